@@ -116,7 +116,7 @@ Status check_place(Expectation& expectation) {
     if (expectation.queue.empty() == expectation.topic.empty())
         return fail(Code::invalid, "one queue is needed, or one topic");
     if (expectation.topic.empty() && !(expectation.tags.empty() && expectation.bindings.empty()))
-        return fail(Code::invalid, "tags and binding keys are for a topic");
+        return fail(Code::invalid, "tags and binding keys apply only to a topic");
     if (expectation.is_none && expectation.count)
         return fail(Code::invalid, "none and a count cannot both be expected");
     if (expectation.count == 0 && !expectation.no_extra && !expectation.is_none)
@@ -254,23 +254,24 @@ struct Expect final : Command {
             "messages present at the start and all that arrive later, even if a consumer deletes "
             "them immediately. The queue is not changed unless --consume is given. If the "
             "expectation is not met, it reports what arrived instead and exits with 11. If "
-            "messages were missed, it exits with 12; see cmq-testing(7).");
+            "messages were missed, it exits with 12; see cmq-testing-reference(7).");
         arguments.about(
-            "With --topic, it watches messages published from now on. A program after -- runs "
-            "once watching has started, and --within counts from its exit; if it fails, the exit "
-            "status is 1. A script can wait for --ready-file instead, which may be a named pipe.");
+            "With --topic, the command watches messages published from now on. A program after -- "
+            "runs once watching has started, and --within counts from its exit; if the program "
+            "fails, the exit status is 1. A script can wait for --ready-file instead, which may be "
+            "a named pipe.");
         arguments.about(
             "A condition compares a value in a JSON body, selected by a JSON pointer ('/type == "
             "\"paid\"', '/total != 0'), or the whole body ('== hello'). The ~ operator searches "
             "for a regular expression ('/name ~ ^A', '~ ^order'). After a pointer, a pattern in "
             "double quotes is read as a JSON string. A message that lacks the value matches no "
-            "comparison, but makes --none fail if the operator is !=.");
+            "comparison. With the != operator, such a message still makes --none fail.");
         arguments.about(
             "The operators <, <=, > and >= compare two numbers or two texts ('/total > 100'); a "
             "value of another type does not match, but makes --none fail. '/coupon exists' and "
             "'/coupon missing' test for presence. In place of a pointer, attributes.NAME selects a "
             "message attribute ('attributes.zone == \"eu\"'), and dead_letter_from, "
-            "dead_letter_reason or dead_letter_attempts the history of a dead letter.");
+            "dead_letter_reason or dead_letter_attempts selects the history of a dead letter.");
         arguments.optional("queue", given.queue, "queue name").offers(Offer::queue);
         arguments.words_behind("program", program, "program to run, and its arguments");
         arguments.option("--topic", given.topic, "watch this topic instead of a queue");
@@ -286,8 +287,9 @@ struct Expect final : Command {
             .placeholder("/POINTER")
             .assign = [this](const std::string& text) { return take_pointer(given, text); };
         arguments
-            .option("--unique-by", given.unique_by,
-                    "require this value, or with `body` the whole body, to occur only once")
+            .option(
+                "--unique-by", given.unique_by,
+                "require this value to be different in every message; `body` compares whole bodies")
             .placeholder("/POINTER")
             .assign = [this](const std::string& text) { return take_unique(given, text); };
         arguments.flag("--no-extra", given.no_extra,
@@ -298,8 +300,8 @@ struct Expect final : Command {
             std::bind_front(take_within, std::ref(given));
         arguments
             .option("--advance", given.advance,
-                    "step a development broker's clock through what is due within this time, up to "
-                    "366d")
+                    "advance a development broker's clock by up to this long (at most 366d), "
+                    "stopping at each event that is due")
             .assign = [this](const std::string& text) { return take_advance(given, text); };
         arguments.option("--settle", given.settle, "require the expectation to hold for this long");
         describe_strictness(arguments);
@@ -372,8 +374,8 @@ private:
 
     void describe_strictness(Arguments& arguments) {
         arguments.flag("--strict", strictness.is_on,
-                       "hold a development broker's clock, judge at the end, and fail if a message "
-                       "is dropped, refused or left over");
+                       "freeze a development broker's clock, check the expectations at the end, "
+                       "and fail if a message is dropped, refused or left over");
         arguments.flag("--ends-empty", given.ends_empty,
                        "with --strict, require that the queue is empty at the end");
         arguments
@@ -387,15 +389,15 @@ private:
             .assign = std::bind_front(take_period, std::ref(strictness.quiet_period));
         arguments
             .option("--lease-grace", strictness.lease_grace,
-                    "with --strict, let a step pass leases that are untouched for this long "
-                    "(default: 3s)")
+                    "with --strict, let the clock skip a visibility timeout once the queue's "
+                    "consumers have been inactive for this long (default: 3s)")
             .assign = std::bind_front(take_period, std::ref(strictness.lease_grace));
     }
 
     Result<std::vector<Expectation>> expectations(std::ostream& err) {
         for (const auto& text : conditions) CMQ_TRY(take_condition(given, text));
         if (file.empty()) {
-            if (!variables.empty()) return fail(Code::invalid, "--var is for --file");
+            if (!variables.empty()) return fail(Code::invalid, "--var needs --file");
             if (given.queue.empty() && given.topic.empty() && program.size() == 1 &&
                 broker::is_queue_name(program[0]))
                 given.queue = std::exchange(program, {})[0];  // `cmq expect -- QUEUE`
@@ -404,15 +406,16 @@ private:
                             "give QUEUE, --topic, or --file with several expectations");
             CMQ_TRY(check_place(given));
             if (consumes && !given.topic.empty())
-                return fail(Code::invalid,
-                            "--consume is for a queue; nobody else gets what is looked at of a "
-                            "topic");
+                return fail(
+                    Code::invalid,
+                    "--consume is for a queue; watching a topic leaves no messages to delete");
             return std::vector{given};
         }
         if (says_something())
-            return fail(Code::invalid,
-                        "with --file, write what is expected into the file: only --consume, "
-                        "--ready-file, --junit, --var, and --strict with its settings go with it");
+            return fail(
+                Code::invalid,
+                "with --file, write what is expected into the file: the only other options allowed "
+                "are --consume, --ready-file, --junit, --var, and --strict with its settings");
         return read_expectations(file, variables, strictness, err);
     }
 

@@ -75,7 +75,7 @@ struct Taking : Command {
             .man_page_only();
         arguments.flag(
             "--arg", rules.body_as_argument,
-            "pass the body as the last argument, or in place of each that is exactly {}");
+            "pass the body as the last argument, or in place of each argument that is exactly {}");
         arguments.flag("--replace", rules.placeholders.is_on,
                        "like --arg, but also inside arguments, and with {.} (no extension), {/} "
                        "(base name), {//} (directory), {/.}, {#} (job number) and {%} (slot)");
@@ -98,7 +98,7 @@ struct Taking : Command {
         auto form = CMQ_TRY(context.form());
         if (has_nuls && (form.format == Format::json || form.format == Format::ndjson))
             return fail(Code::invalid,
-                        "--null separates bodies, and JSON needs none: leave it out");
+                        "--null separates bodies, and JSON needs no separator: leave out --null");
         rules.together = kept_together(context);
         warn_of_braces(context);
         auto options = CMQ_TRY(consumer_options(context));
@@ -187,7 +187,7 @@ private:
 
     Status check(const Context& context) const {
         if (int{drains} + int{follows} + int{count.has_value()} > 1)
-            return fail(Code::invalid, "give one of --count, --drain and --follow only");
+            return fail(Code::invalid, "give only one of --count, --drain and --follow");
         if (empties && (drains || follows || count))
             return fail(
                 Code::invalid,
@@ -262,9 +262,9 @@ struct Receive final : Taking {
             "Without --count, --drain, --follow or --until-empty, one batch is processed.");
         arguments.about(
             "With --runtime the program keeps running, and fetches such batches from the runtime "
-            "API of AWS Lambda, or CMQ events from that of Tencent's SCF, on a loopback port. It "
-            "is restarted after an exit or a timeout. If it fails before it fetches its first "
-            "event, cmq releases the batch and exits with 1.");
+            "API of AWS Lambda, or CMQ events from the runtime API of Tencent's SCF, on a loopback "
+            "port. It is restarted after an exit or a timeout. If it fails before it fetches its "
+            "first event, cmq releases the batch and exits with 1.");
         arguments
             .option("--runtime", runtime, "run the program as a function, with this runtime API")
             .one_of({"lambda", "scf"});
@@ -272,21 +272,21 @@ struct Receive final : Taking {
                        "give the program a batch as the SQS event of AWS Lambda");
         arguments.flag(
             "--sns-event", is_sns,
-            "give a Lambda function the event of SNS, with one message, instead of that of SQS");
+            "give a Lambda function an SNS event, with one message, instead of an SQS event");
         arguments.flag("--lambda-timing", has_timing,
                        "retry a failed message when Lambda would: after its visibility timeout, or "
                        "with --sns-event after one minute and then two");
         arguments.option("--batch-size", batch_size,
-                         "most messages in one event (default: 10, or 1 for scf)",
+                         "maximum number of messages in one event (default: 10, or 1 for scf)",
                          count_within(lambda_batch));
     }
 
     void describe_job_output(Arguments& arguments) {
         arguments.about(
             "With --output-to, the standard output of each successful run becomes one message, and "
-            "the job is deleted only once that is stored. While that queue is full, cmq waits. The "
-            "output of a job from `cmq send --results` goes to its sender instead of being "
-            "printed.");
+            "the job is deleted only once that message is stored. While the output queue is full, "
+            "cmq waits. The output of a job from `cmq send --results` goes to its sender instead "
+            "of being printed.");
         arguments
             .option("--keep-together", together,
                     "print whole lines, or each job's whole output at its end (default: lines for "
@@ -306,9 +306,10 @@ struct Receive final : Taking {
     static void describe_rules(Arguments& arguments) {
         arguments.about(
             "Takes one message, or more with --count, --drain, --until-empty or --follow. A "
-            "program after -- gets each body on its standard input; the message is deleted if it "
-            "exits with 0, and otherwise comes back. The exit status is 4 if no message arrived, 1 "
-            "if the program failed for every message, and 10 if it failed for some.");
+            "program after -- gets each body on its standard input; the message is deleted if the "
+            "program exits with 0, and is otherwise redelivered. The exit status is 4 if no "
+            "message arrived, 1 if the program failed for every message, and 10 if it failed for "
+            "some.");
         arguments.about(
             "A message is deleted only after it has been written to standard output without error "
             "and, if that is a pipe, read from it. Messages that were received but not printed or "
@@ -327,9 +328,9 @@ struct Receive final : Taking {
         arguments.about(
             "--until-empty works until no message is ready, in flight at any consumer, or waiting "
             "for a retry. It does not wait for messages that were sent with a delay. Failed "
-            "messages are retried as with --follow, and each counts once, by its last run. An "
-            "empty queue is a success; with --wait, cmq waits that long for its first message, and "
-            "exits with 4 if none comes.");
+            "messages are retried as with --follow, and only the last run of each message counts. "
+            "An empty queue is a success; with --wait, cmq waits that long for its first message, "
+            "and exits with 4 if none comes.");
         arguments.about(
             "After --job-timeout, the program and all its descendants get SIGTERM, and five "
             "seconds later SIGKILL. The run counts as a failure. A dead letter shows why its last "
@@ -371,7 +372,7 @@ struct Receive final : Taking {
         describe_output(arguments);
         arguments.option(
             "--job-timeout", rules.timeout,
-            "end a program that runs for longer, with its children, and count a failure");
+            "stop a program and its children after this long, and count the run as a failure");
         arguments
             .option("--dead-letter-exit", rules.dead_letter_exit,
                     "exit status that sends the message to the dead-letter queue at once",
@@ -402,13 +403,13 @@ struct Receive final : Taking {
         if (batch_size && !is_lambda && !runtime)
             return fail(Code::invalid, "--batch-size is for --lambda-event and --runtime");
         if (is_lambda && runtime)
-            return fail(Code::invalid, "give one of --lambda-event and --runtime only");
+            return fail(Code::invalid, "give only one of --lambda-event and --runtime");
         if ((is_sns || has_timing) && !is_lambda && runtime != "lambda")
             return fail(
                 Code::invalid,
                 "--sns-event and --lambda-timing are for --runtime lambda and --lambda-event");
         if (is_sns && batch_size > 1U)
-            return fail(Code::invalid, "an event of SNS has one message: leave out --batch-size");
+            return fail(Code::invalid, "an SNS event has one message: leave out --batch-size");
         if (is_sns) batch_size = 1;
         if (runtime == "scf") {
             // A handler that reads only the first record would lose the others.
@@ -469,7 +470,7 @@ struct Subscribe : Taking {
         warn_of_secret(options.secret, given, context.err);
         if (!name &&
             options != client::SubscribeOptions{.tags = options.tags, .bindings = options.bindings})
-            return fail(Code::invalid, "--to and what belongs to it need a NAME: cmq subscribe " +
+            return fail(Code::invalid, "--to and its related options need a NAME: cmq subscribe " +
                                            topic + " NAME ...");
         if (name) CMQ_TRY(check_named(context, options));
         CMQ_TRY(prepare_for_programs(context));
@@ -524,7 +525,7 @@ private:
                 Code::invalid,
                 "with a NAME nothing is printed: leave out the program, --arg, -o, --null and "
                 "--base64; cmq receive " +
-                    topic + '.' + *name + " has them");
+                    topic + '.' + *name + " accepts these options");
         if (options.to.empty() && is_pushed(options))
             return fail(Code::invalid,
                         "--parallel, --retry, --content and --secret-file need --to and an "

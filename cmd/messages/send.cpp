@@ -62,7 +62,7 @@ public:
             out_ << (count_ == 0 ? "{\"version\":1,\"messages\":[]}\n" : "\n]}\n");
         if (count_ == 0 || out_.flush()) return {};
         return fail(Code::io, counted(count_, "message") +
-                                  " stored, but the standard output does not take the ids");
+                                  " stored, but the ids could not be written to standard output");
     }
 
 private:
@@ -173,10 +173,10 @@ struct Putting : Command {
         arguments.option("--priority", common.priority,
                          "message priority; a queue with priorities delivers the highest first",
                          count_within(broker::priority_range));
-        arguments.option("--attribute", common.attributes,
-                         "message attribute; repeat for up to 10; names consist of letters, "
-                         "digits, '-', '_' and '.'; NAME:TYPE=VALUE gives it a type of SQS and "
-                         "SNS, as in price:Number=12");
+        arguments.option(
+            "--attribute", common.attributes,
+            "message attribute; repeat for up to 10; names consist of letters, digits, '-', '_' "
+            "and '.'; NAME:TYPE=VALUE gives it an SQS or SNS data type, as in price:Number=12");
         arguments.flag("--exact", is_exact,
                        "send standard input byte for byte; by default it is read as text, and a "
                        "trailing newline is dropped");
@@ -307,8 +307,9 @@ private:
                 "give only one of BODY, --file, --lines, --null and --ndjson; the last three "
                 "read the standard input");
         if (sources == 0 && ::isatty(context.in))
-            return fail(Code::invalid, "BODY is missing: a text, or - for the input. See: cmq " +
-                                           path + " --help");
+            return fail(Code::invalid,
+                        "BODY is missing: give a text, or - to read standard input. See: cmq " +
+                            path + " --help");
         if (!common.dedup_id.empty() && reads_input)
             return fail(Code::invalid,
                         "--dedup-id is for one message; with --ndjson each line has its own");

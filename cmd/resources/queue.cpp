@@ -101,11 +101,12 @@ struct QueueCreate final : Command {
         const auto order = [](const broker::Attributes& of) {
             return std::tuple(of.fifo, of.priorities, of.fair);
         };
-        CMQ_TRY(check_same(
-            "queue \"" + queue + '"', settings_of(present.attributes, present.transactions),
-            settings_of(wanted, changed(present.transactions, given)),
-            order(wanted) != order(present.attributes) ? "That cannot be changed; take another name"
-                                                       : "To change it: cmq queue set " + queue));
+        CMQ_TRY(check_same("queue \"" + queue + '"',
+                           settings_of(present.attributes, present.transactions),
+                           settings_of(wanted, changed(present.transactions, given)),
+                           order(wanted) != order(present.attributes)
+                               ? "That cannot be changed; choose another name"
+                               : "To change it: cmq queue set " + queue));
         print(context.out, "unchanged " + queue, queue_record(queue, present.id), form);
         return {};
     }
@@ -130,7 +131,7 @@ struct QueueSet final : Command {
 
     Status run(Context& context) override {
         if (!attributes.are_given())
-            return fail(Code::invalid, "nothing to change is given. See: cmq queue set --help");
+            return fail(Code::invalid, "nothing to change. See: cmq queue set --help");
         auto changes = CMQ_TRY(attributes.changes({}));
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
@@ -296,7 +297,8 @@ struct QueueConsumers final : Command {
         arguments.about(
             "Lists up to 1000 clients that hold a message, wait for one, or were seen in the last "
             "five minutes. Connections with the same host, key, program and name count as one "
-            "consumer. After a restart or a failover, each reappears with its next receive.");
+            "consumer. After a restart or a failover, each consumer reappears with its next "
+            "receive.");
         arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(consumer_columns));
         arguments.connects_to_namespace();
@@ -491,8 +493,8 @@ struct QueuePeek final : Looking {
             "again.");
         arguments.about(
             "The table says \"blocked\" for a message that waits for an earlier one of its FIFO "
-            "group "
-            "or subscription. For --phase, JSON and templates it is ready, with the key blocked.");
+            "group or subscription. For --phase, and in JSON and templates, such a message counts "
+            "as ready; the output key \"blocked\" identifies it.");
         arguments.queue(queue);
         arguments.option("--count", count, "maximum number of messages to show");
         arguments.option("--id", ids, "show the message with this id; repeat for several")
@@ -534,7 +536,7 @@ struct QueuePeek final : Looking {
         const auto seen = CMQ_TRY(look(context, client, form, {.most = count}));
         if (seen.is_reader_gone) return context.flush();
         if (seen.has_more && (!ids.empty() || context.reader_of_err() == Reader::terminal))
-            context.err << "cmq: there are more; see --count\n";
+            context.err << "cmq: there are more messages; see --count\n";
         for (const auto& id : seen.missing)
             context.err << "cmq: no " << (phase.empty() ? "" : "such ") << "message has the id "
                         << id << '\n';
@@ -547,7 +549,7 @@ struct QueuePeek final : Looking {
         auto text = '"' + queue + "\" is empty";
         // A commit that was forgotten looks like a message that was lost.
         if (const auto details = client.queue(queue); details && details->undecided > 0)
-            text += " but for " + counted(details->undecided, "undecided transaction") +
+            text += " except for " + counted(details->undecided, "undecided transaction") +
                     ": cmq transaction list " + queue;
         return fail(Code::empty, std::move(text));
     }
@@ -562,8 +564,8 @@ struct Tail final : Looking {
         arguments.about(
             "Prints the messages in the queue, then follows new ones until interrupted. Consumers "
             "are not affected. A message that was deleted before it could be printed has the phase "
-            "\"deleted\". If messages were missed, the exit status is 12; see cmq-testing(7). To "
-            "watch a topic, use cmq subscribe TOPIC.");
+            "\"deleted\". If messages were missed, the exit status is 12; see "
+            "cmq-testing-reference(7). To watch a topic, use cmq subscribe TOPIC.");
         arguments.about(
             "With a --phase other than all, the queue is sampled ten times per second, and only "
             "messages found in that phase are printed.");
@@ -618,7 +620,7 @@ struct Export final : Looking {
         warn(seen.dead_letters > 0, "the origin of " + counted(seen.dead_letters, "dead letter") +
                                         ", which cmq queue redrive needs");
         warn(seen.received > 0,
-             "the receive count and any lease of " + counted(seen.received, "message"));
+             "the receive count and in-flight state of " + counted(seen.received, "message"));
         warn(details.undecided > 0, counted(details.undecided, "undecided transaction"));
         warn(details.attributes.results, "the tickets and results of jobs");
     }

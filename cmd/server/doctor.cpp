@@ -495,16 +495,16 @@ struct Doctor final : Command {
         arguments.about(
             "Checks the user's settings and each node's address, certificate, clock and release, "
             "and asks the broker for whatever refuses, drops or blocks messages. An operator sees "
-            "the cluster and all namespaces; any other key sees what it may inspect. It changes "
-            "nothing. An HTTP or HTTPS endpoint is required; TCP endpoints in the same list are "
-            "also tested. The exit status is 1 if there is a problem, or if something could not be "
-            "checked; a suggestion is not a problem. Findings that need attention, such as recent "
-            "drops and messages without progress, count only with --strict. To accept a kind of "
-            "finding for a queue, use cmq queue set --accept.");
+            "the cluster and all namespaces; any other key sees what it may inspect. The command "
+            "changes nothing. An HTTP or HTTPS endpoint is required; TCP endpoints in the same "
+            "list are also tested. The exit status is 1 if there is a problem, or if something "
+            "could not be checked; a suggestion is not a problem. Findings that need attention, "
+            "such as recent drops and messages without progress, count only with --strict. To "
+            "accept a kind of finding for a queue, use cmq queue set --accept.");
         arguments.about(
-            "If no broker responds, it reports what it can find out and what to try. --data checks "
-            "the data directory, disk and ports of a stopped broker; to check the data itself, use "
-            "cmq verify.");
+            "If no broker responds, the command reports what it can find out and what to try. "
+            "--data checks the data directory, disk and ports of a stopped broker; to check the "
+            "data itself, use cmq verify.");
         arguments.option("--idle", idle, "report messages that nobody has received for this long");
         arguments.flag("--strict", is_strict, "exit with 1 also for findings that need attention");
         arguments.option("--data", data, "check only this data directory").offers(Offer::directory);

@@ -128,9 +128,10 @@ Status move_http_port(node::Options& options, std::uint16_t port) {
     for (const auto other :
          {options.https_port, options.tcp_port, options.peer_port, options.tcps_port})
         if (port != 0 && other == port)
-            return fail(Code::invalid,
-                        "--http-port " + std::to_string(port) +
-                            " is the port of another listener; move those with --port");
+            return fail(
+                Code::invalid,
+                "--http-port " + std::to_string(port) +
+                    " is the port of another listener; move the other listeners with --port");
     options.http_port = port;
     return {};
 }
@@ -300,7 +301,7 @@ struct Serve final : Command {
                 "a replica is missing (default: in-sync, unless set in the configuration)")
             .placeholder("in-sync|majority|all");
         arguments.option("--queue", queues, "create this queue if it does not exist; repeatable");
-        arguments.option("--seed", seed, "apply this file at each start, as `cmq apply` does")
+        arguments.option("--seed", seed, "apply this seed file at each start, as `cmq apply` does")
             .offers(Offer::file);
         describe_variables(arguments, seed_variables).goes_with("--seed");
         arguments.flag("--remote-queue-metrics", pages.remote_queue_metrics,
@@ -359,7 +360,7 @@ struct Serve final : Command {
         arguments
             .option("--save-context", context_name,
                     "once ready, save the address and the first key as the current context; a node "
-                    "with cluster.seeds does so before it waits for its cluster")
+                    "with seed nodes (cluster.seeds) does so before it waits for its cluster")
             .placeholder("NAME")
             .goes_with("--config");
         arguments.flag("--verbose", verbose,
@@ -371,8 +372,8 @@ struct Serve final : Command {
         arguments
             .option("--name", names,
                     "with --dev: host name or address to add to the certificate, besides "
-                    "localhost, this machine's name and --listen; unsigned requests may name it, "
-                    "too; repeatable")
+                    "localhost, this machine's name and --listen; unsigned requests may also use "
+                    "this host name; repeatable")
             .goes_with("--dev");
         arguments
             .option("--http-port", emulator.port,
@@ -388,7 +389,7 @@ struct Serve final : Command {
         arguments
             .flag("--strict-aws", emulator.strict,
                   "with --dev: refuse SQS and SNS requests as Amazon does, such as a second purge "
-                  "within 60s; see cmq-sqs(7)")
+                  "within 60s; see cmq-sqs-reference(7)")
             .goes_with("--dev");
         arguments
             .option("--account-id", emulator.account_id,
@@ -431,7 +432,8 @@ struct Serve final : Command {
                         "--ready-fd " + std::to_string(*ready.fd) + " is not open for writing");
         const bool may_reuse = if_not_running && background;
         if (may_reuse && (!dev || !file.empty()))
-            return fail(Code::invalid, "--if-not-running goes with --dev, and not with --config");
+            return fail(Code::invalid,
+                        "--if-not-running needs --dev, and cannot be used with --config");
         if (background) apart = CMQ_TRY(begin_background());
         std::optional<StartedBroker> started;
         if (may_reuse) {
@@ -604,8 +606,8 @@ struct Serve final : Command {
                 "DIR` writes one");
         if (!dev && !cluster.join.empty())
             return fail(Code::invalid,
-                        "--join goes with --dev; with a configuration, before the first start: cmq "
-                        "cluster join");
+                        "--join needs --dev; for a node with a configuration file, run cmq cluster "
+                        "join before the first start");
         auto options = dev ? CMQ_TRY(dev_options()) : CMQ_TRY(configured_options());
         options.version = version();
         options.on_removed = [] { ::kill(::getpid(), SIGTERM); };
@@ -762,7 +764,7 @@ struct Serve final : Command {
         data = CMQ_TRY(choose_data());
         if (const auto made = files->make_directory(data); !made)
             return fail(made.error().code,
-                        made.error().message + "; choose another place with --data");
+                        made.error().message + "; choose another directory with --data");
         // Another user may have put a key there that he knows.
         for (const auto& place : {data, data / "identity", data / "identity" / "secret_key"})
             CMQ_TRY(config::check_own(place));
@@ -868,7 +870,7 @@ struct Serve final : Command {
         });
         if (api::is(error, broker::Reason::last_operator) ||
             (api::is(error, broker::Reason::too_frequent) && !blocks_itself))
-            return Words{"the rest of the seed is skipped: " + error.message};
+            return Words{"the rest of the seed file is skipped: " + error.message};
         return applied;
     }
 

@@ -235,13 +235,14 @@ struct With final : Command {
 
     void describe_services(Arguments& arguments) {
         arguments.about(
-            "All services start once the seed is applied, and the command starts once every "
+            "All services start once the seed file is applied, and the command starts once every "
             "--ready condition holds. If a service ends early, the command is stopped and the exit "
             "status is 1. At the end, the services and their descendants get SIGTERM, and SIGKILL "
             "five seconds later. Other processes that the command leaves behind cause a warning.");
         arguments
             .option("--service", service_commands,
-                    "run this shell command for as long as the command runs; up to 100 times")
+                    "run this shell command in the background while the main command runs; repeat "
+                    "for up to 100 services")
             .placeholder("COMMAND");
         arguments
             .option("--ready", ready,
@@ -274,8 +275,8 @@ struct With final : Command {
             "endpoint variables and would call Amazon. Give them the value of AWS_ENDPOINT_URL_SQS "
             "as their endpoint URL; cmq-programs(7) shows how.");
         arguments.about(
-            "With --data, --port or --http-port, the broker gets a context as that of `cmq serve "
-            "--dev` does, so that commands in other terminals can reach it.");
+            "With --data, --port or --http-port, a context is saved for the broker, as with `cmq "
+            "serve --dev`, so that commands in other terminals can reach the broker.");
         arguments.about(
             "The command finds the broker through CMQ_ENDPOINT, CMQ_CA_FILE, CMQ_SECRET_ID and "
             "CMQ_SECRET_KEY, which `cmq` itself reads. CMQ_SECRET_KEY_FILE names a file that "
@@ -284,23 +285,25 @@ struct With final : Command {
         arguments.about(
             "Amazon SQS and SNS clients find the broker through AWS_ENDPOINT_URL_SQS and "
             "AWS_ENDPOINT_URL_SNS, and ask it for their account through AWS_ENDPOINT_URL_STS. AWS "
-            "credentials and a region are also set. These two and the endpoint of STS are kept if "
-            "the environment already has them; any credentials are accepted. STS is also left "
-            "alone if AWS_ENDPOINT_URL, AWS_PROFILE or AWS_ROLE_ARN is set. See cmq-sqs(7).");
+            "credentials and a region are also set. Credentials, a region and an STS endpoint that "
+            "are already in the environment are kept; the broker accepts any credentials. The STS "
+            "endpoint is also left unchanged if AWS_ENDPOINT_URL, AWS_PROFILE or AWS_ROLE_ARN is "
+            "set. See cmq-sqs-reference(7).");
         arguments.about(
             "CMQ_WITH names a directory with one data directory per node: 1, 2 and so on. `cmq "
             "stop --data $CMQ_WITH/2` stops a node, and `kill -9 $(head -1 $CMQ_WITH/2/lock)` "
-            "kills it. See cmq-testing(7).");
+            "kills it. See cmq-test-faults(7).");
         arguments.words_behind("command", words, "command to run, and its arguments");
         arguments.option("--queue", queues, "create this queue; repeatable");
-        arguments.option("--seed", seed, "apply this file first, as `cmq apply` does")
+        arguments.option("--seed", seed, "apply this seed file first, as `cmq apply` does")
             .offers(Offer::file);
         describe_variables(arguments, seed_variables).goes_with("--seed");
         describe_services(arguments);
         arguments.option("--nodes", nodes, "number of nodes in the cluster")
             .one_of({"1", "3", "5"});
         arguments
-            .option("--data", data, "use this data directory, and never delete it; for one node")
+            .option("--data", data,
+                    "use this data directory, and never delete it; only for a single node")
             .offers(Offer::directory);
         arguments.option("--port", port,
                          "HTTPS port of the first node, which also takes the next four; 0 picks "
@@ -314,7 +317,7 @@ struct With final : Command {
             .placeholder("ID");
         arguments.flag("--strict-aws", strict_aws,
                        "refuse SQS and SNS requests as Amazon does, such as a second purge within "
-                       "60s; see cmq-sqs(7)");
+                       "60s; see cmq-sqs-reference(7)");
         arguments.flag("--keep-on-failure", keeps,
                        "if the command fails, keep the data and logs and print their location");
         describe_headings(arguments);
