@@ -107,7 +107,7 @@ TEST_SUITE("cli") {
                   "there is no queue \"no\""},
                  {"queues: {fresh: {}}\ntopics: {news: {subscriptions: {all: {binding_key: a}}}}\n",
                   "filters by tag"},
-                 {subscribed("tag: [a, b, c, d, e, f]"), "up to 5 tags, not 6"},
+                 {subscribed("tag: [a, b, c, d, e, f]"), "at most 5 tags, not 6"},
                  {subscribed("tag: " + std::string(90, 'a')), "a\" is not a tag: 1 to 16"},
                  {subscribed("tag: [a, '']"), "\"\" is not a tag"},
                  {subscribed("to: 'https://h:99999/x'"),
@@ -124,7 +124,7 @@ TEST_SUITE("cli") {
                  {"rules: aws\n", ":1:8: rules must be amazon or cmq"},
                  {"rules: amazon\ntopics: {t: {subscriptions: {s: {to: 'http://127.0.0.1:1/'}}}}\n",
                   "for raw delivery, add content: body"},
-                 {"fresh: {}\n", ":1:1: \"fresh\" is not queues or topics"},
+                 {"fresh: {}\n", ":1:1: \"fresh\" is not one of queues, topics"},
                  {"queue: {fresh: {}}\n", "did you mean \"queues\""}}) {
             const auto wrong = own.apply(text);
             CHECK(wrong.status == exit_usage);

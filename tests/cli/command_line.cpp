@@ -27,7 +27,7 @@ TEST_SUITE("cli") {
         };
         for (const auto& mistake : std::vector<Mistake>{
                  {{"send", "queue", "--timeout=", "5s"}, "--timeout: a value is needed"},
-                 {{"send", "queue", "a", "--timeout"}, "--timeout wants a value: DURATION"},
+                 {{"send", "queue", "a", "--timeout"}, "--timeout requires a value: DURATION"},
                  {{"send", "queue", "--help=false"}, "--help takes no value"},
                  {{"send", "queue", "-hello"},
                   "there is no option \"-hello\"; if it is BODY, put -- before it"}}) {

@@ -116,9 +116,11 @@ TEST_SUITE("cli") {
     TEST_CASE("an argument that is typed as an option is named") {
         CHECK(broker()
                   .cmq({"queue", "drain", "a", "--to", "b"})
-                  .err.find("there is no option \"--to\"; TO is given without it") !=
-              std::string::npos);
-        CHECK(broker().cmq({"send", "--queue", "a"}).err.find("QUEUE is given without it") !=
+                  .err.find("there is no option \"--to\"; TO is an argument, so leave out the "
+                            "option name") != std::string::npos);
+        CHECK(broker()
+                  .cmq({"send", "--queue", "a"})
+                  .err.find("QUEUE is an argument, so leave out the option name") !=
               std::string::npos);
     }
 

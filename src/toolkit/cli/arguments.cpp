@@ -161,8 +161,8 @@ Status Sorting::take_value(const std::string& word) {
     if (!slot)
         return fail(Code::invalid, in_quotes(word) + " is one argument too many" +
                                        (slot_behind() ? "; a program to run goes after --"
-                                        : has_body    ? "; put quotes around a text with blanks"
-                                                      : ""));
+                                        : has_body ? "; put quotes around text that contains spaces"
+                                                   : ""));
     slot->values.push_back(word);
     return {};
 }
@@ -215,7 +215,7 @@ Error Sorting::wrong_option(const std::string& word) {
     const auto& argument = *slot->argument;
     if (argument.kind == Argument::Kind::flag)
         return {Code::invalid, argument.name + " takes no value"};
-    return {Code::invalid, argument.name + " wants a value: " + argument.value};
+    return {Code::invalid, argument.name + " requires a value: " + argument.value};
 }
 
 /// Returns the one of `ours` that parallel, xargs or other workers call `name`.
@@ -248,7 +248,8 @@ Error Sorting::no_such_option(const std::string& word) {
     auto meant = option_by_another_name(name, names);
     if (!meant) meant = nearest(name, names);
     if (argument != slots_.end()) {
-        text += "; " + label_of(*argument->argument) + " is given without it";
+        text +=
+            "; " + label_of(*argument->argument) + " is an argument, so leave out the option name";
     } else if (meant) {
         text += ", did you mean " + in_quotes(*meant);
     } else if (const auto* slot = next_positional(); slot && !name.starts_with("--")) {
@@ -395,7 +396,7 @@ void Arguments::connects(Schemes schemes) {
 
 void Arguments::connects_to_namespace(Schemes schemes) {
     connects(schemes);
-    setting("--namespace", "act in this namespace; any but the key's own needs an operator")
+    setting("--namespace", "act in this namespace; other namespaces require an operator key")
         .placeholder("NAMESPACE")
         .offers(Offer::name_space)
         .group = Argument::Group::connection;

@@ -60,7 +60,7 @@ void describe_retention(Arguments& arguments, const std::string& name,
 Status check_filter(const client::SubscribeOptions& options) {
     const auto most = std::to_string(broker::filters_max);
     if (options.tags.size() > broker::filters_max)
-        return fail(Code::invalid, "a subscription has up to " + most + " tags, not " +
+        return fail(Code::invalid, "a subscription can have at most " + most + " tags, not " +
                                        std::to_string(options.tags.size()));
     for (const auto& tag : options.tags)
         if (!broker::is_tag(tag))
@@ -68,7 +68,8 @@ Status check_filter(const client::SubscribeOptions& options) {
                                            std::to_string(broker::tag_characters_max) +
                                            " characters, no control characters");
     if (options.bindings.size() > broker::filters_max)
-        return fail(Code::invalid, "a subscription has up to " + most + " binding keys, not " +
+        return fail(Code::invalid, "a subscription can have at most " + most +
+                                       " binding keys, not " +
                                        std::to_string(options.bindings.size()));
     for (const auto& key : options.bindings)
         if (key.empty() || key.size() > broker::routing_key_bytes_max ||
@@ -89,11 +90,11 @@ Status check_address(std::string_view to) {
         return fail(Code::invalid, "--to " + url.error().message);
     if (broker::is_redacted_url(to))
         return fail(Code::invalid,
-                    "--to has *** in place of its path, as shown to a key without the right "
-                    "manage; give the whole URL");
+                    "--to has *** in place of its path, which is hidden from keys without the "
+                    "manage grant; give the whole URL");
     if (to.size() <= broker::endpoint_bytes_max) return {};
     return fail(Code::invalid, "--to has an address of " + std::to_string(to.size()) +
-                                   " bytes, and may have " +
+                                   " bytes; the limit is " +
                                    std::to_string(broker::endpoint_bytes_max));
 }
 
@@ -155,7 +156,8 @@ void show_table_defaults(Arguments& arguments, const auto& table, const auto& va
 Result<std::int64_t> parse_quota(const std::string& text, bool is_size) {
     if (text == "unlimited") return broker::unlimited;
     const auto number = is_size ? config::parse_size(text) : config::parse_whole(text);
-    if (!number) return fail(Code::invalid, number.error().message + "; no limit is: unlimited");
+    if (!number)
+        return fail(Code::invalid, number.error().message + "; for no limit, write unlimited");
     if (*number > INT64_MAX) return fail(Code::invalid, text + " is too large");
     return static_cast<std::int64_t>(*number);
 }
@@ -349,7 +351,7 @@ Result<broker::AttributeChanges> QueueAttributes::changes(
     const auto rewind = config::format_duration(std::chrono::seconds{*changes.rewind});
     return fail(Code::invalid, "--rewind " + rewind + " is longer than the retention of " +
                                    config::format_duration(std::chrono::seconds{*kept}) +
-                                   "; a longer one: --retention " + rewind);
+                                   "; to raise the retention, add --retention " + rewind);
 }
 
 Pairs settings_of(const broker::Attributes& queue,
@@ -435,8 +437,9 @@ void describe_quotas(Arguments& arguments, broker::Quotas& quotas) {
         };
     }
     arguments
-        .option("--quota-scope", quotas.scope,
-                "shard: counts and bytes hold in each; cluster: in all together")
+        .option(
+            "--quota-scope", quotas.scope,
+            "apply count and byte quotas to each shard (shard) or to all shards together (cluster)")
         .placeholder("SCOPE");
 }
 
@@ -457,7 +460,7 @@ Status check_same(const std::string& what, const Pairs& present, const Pairs& wa
                   const std::string& advice) {
     const auto all = differences(present, wanted);
     if (all.empty()) return {};
-    return fail(Code::exists, what + " exists already, with " + all[0].key + ' ' + all[0].before +
+    return fail(Code::exists, what + " already exists with " + all[0].key + ' ' + all[0].before +
                                   ", not " + all[0].after + ". " + advice);
 }
 
@@ -494,9 +497,9 @@ std::optional<broker::TransactionPolicy> changed(std::optional<broker::Transacti
 Status check_transactions(const broker::Attributes& queue,
                           const broker::AttributeChanges& changes) {
     if (!queue.fifo || (!changes.query_interval && !changes.max_queries)) return {};
-    return fail(
-        Code::invalid,
-        "--query-interval and --max-queries are for transactions, and a FIFO queue takes none");
+    return fail(Code::invalid,
+                "--query-interval and --max-queries are for transactions, which a FIFO queue does "
+                "not support");
 }
 
 broker::PeekLoss loss_query(const std::string& name, const broker::AttributeChanges& changes) {
@@ -708,7 +711,7 @@ Result<client::SubscribeOptions> checked(const SubscribeOptions& options,
         all.secret = std::string(trimmed(all.secret));
     if (all.secret.size() > broker::secret_bytes_max)
         return fail(Code::invalid, "--secret-file holds " + std::to_string(all.secret.size()) +
-                                       " bytes, and may hold " +
+                                       " bytes; the limit is " +
                                        std::to_string(broker::secret_bytes_max));
     const bool keeps_secret = all.secret.empty() && options.to == present;
     if (is("cmq+") && !keeps_secret && all.secret.find(':') == std::string::npos)
@@ -718,11 +721,10 @@ Result<client::SubscribeOptions> checked(const SubscribeOptions& options,
     auto for_endpoints = all;
     if (all.content != "json") for_endpoints.content.clear();
     if (is("queue:") && is_pushed(for_endpoints))
-        return fail(
-            Code::invalid,
-            "--parallel, --retry, --content json and --secret-file are for what is pushed to an "
-            "endpoint, not for --to " +
-                options.to);
+        return fail(Code::invalid,
+                    "--parallel, --retry, --content json and --secret-file apply only to pushes to "
+                    "an endpoint, not to --to " +
+                        options.to);
     return all;
 }
 

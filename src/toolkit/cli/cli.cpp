@@ -194,8 +194,9 @@ Error with_advice_on_key(const Context& context, Error error) {
             if (setting.name == config::setting::endpoint || setting.name.starts_with("secret_"))
                 sources.insert(setting.source);
     const bool is_mixed = sources.size() > 1;
-    error.message += is_mixed ? "; address, id and key come from different places: "
-                              : "; where the key comes from: ";
+    error.message += is_mixed
+                         ? "; the endpoint, secret id and secret key come from different places: "
+                         : "; to see where the key comes from: ";
     error.message += "cmq config explain";
     return error;
 }
@@ -208,7 +209,7 @@ std::string advice_on_start(const Context& context) {
     if (first.starts_with("tcp"))
         return "; the broker is not running, or its cmq.yaml does not set " +
                first.substr(0, first.find(':')) + "_port";
-    if (first != options.endpoints) return "; how to start its nodes: cmq doctor";
+    if (first != options.endpoints) return "; to see how to start its nodes: cmq doctor";
     const auto again = context.how_to_restart(first, options.ca_file);
     return again ? "; to start it again: " + *again
                  : "; to start a new broker: cmq serve --dev --background";
@@ -230,11 +231,12 @@ Error with_advice(const Context& context, Error error) {
     if (error.code == Code::unavailable) return with_advice_on_leader(context, std::move(error));
     if (error.code != Code::unreachable || error.cause == Error::Cause::none) return error;
     if (error.cause == Error::Cause::certificate) {
-        error.message += "; another broker may be there than was meant: cmq context list";
+        error.message +=
+            "; a different broker may be listening at this address; see: cmq context list";
     } else if (error.cause == Error::Cause::no_listener) {
         error.message += advice_on_start(context);
     }
-    error.message += "; where the address comes from: cmq config explain";
+    error.message += "; to see where the address comes from: cmq config explain";
     return error;
 }
 
@@ -502,7 +504,7 @@ Result<std::string> Context::form_text() const {
     const auto* wish = known ? known->find(config::setting::output) : nullptr;
     if (!wish) return std::string(name_of(usual_format()));
     const auto format = format_of(wish->value);
-    if (!format) return tl::unexpected(unknown_word(*wish, "a form of output", format_names()));
+    if (!format) return tl::unexpected(unknown_word(*wish, "an output format", format_names()));
     // A project file must not choose raw output for a terminal.
     const bool is_refused = *format == Format::raw && reader_of_out() == Reader::terminal &&
                             wish->source == config::Source::project;
@@ -597,8 +599,7 @@ Status Context::confirm(const std::string& question) const {
     const auto space = given_namespace();
     const auto text =
         space.empty() ? question : "In namespace " + in_quotes(space) + ": " + question;
-    if (!can_ask())
-        return fail(Code::invalid, text + " There is no terminal to ask on: give --yes");
+    if (!can_ask()) return fail(Code::invalid, text + " To confirm without a terminal, give --yes");
     err << printable(text) << " [y/N] " << std::flush;
     const auto answer = lower(read_answer(in));
     if (answer == "y" || answer == "yes") return {};

@@ -153,7 +153,7 @@ Page configuration_page(const std::vector<config::ServerKey>& keys) {
         ".PP\nDurations are written 500ms, 5s, 2m, 1h or 4d, sizes 512B, 64KiB, 1MiB or "
         "2GiB.\nBooleans are true, false, on or off, in any case.\n"
         ".SH YAML FILES\nThese rules apply to every YAML file that cmq reads: configuration, keys, "
-        "contexts, seeds and expectations.\nA file may be JSON. It is UTF\\-8, UTF\\-16 or "
+        "contexts, seed files and expectations.\nA file may be JSON. It is UTF\\-8, UTF\\-16 or "
         "UTF\\-32, with or without a byte order mark,\nand its lines end with LF, CRLF or CR. Only "
         "configuration, keys and contexts may contain bytes that are not valid text.\nAnchors, "
         "aliases, tags and indentation with tabs are errors.\nA file may have at most 4 MiB, "

@@ -93,9 +93,9 @@ TEST_SUITE("unit/cli") {
 
     TEST_CASE("an option without a value, and a flag with one, are refused") {
         check_lines({
-            {{"q", "--key"}, "--key wants a value: TEXT"},
-            {{"q", "-k"}, "--key wants a value: TEXT"},
-            {{"q", "--key", "--", "a"}, "--key wants a value: TEXT"},
+            {{"q", "--key"}, "--key requires a value: TEXT"},
+            {{"q", "-k"}, "--key requires a value: TEXT"},
+            {{"q", "--key", "--", "a"}, "--key requires a value: TEXT"},
             {{"q", "--force="}, "--force takes no value"},
             {{"q", "--force=true"}, "--force takes no value"},
             {{"--force=false", "q"}, "--force takes no value"},
@@ -117,7 +117,8 @@ TEST_SUITE("unit/cli") {
             {{"q", "-f-key", "a"}, R"(there is no option "-f-key", did you mean "--key")"},
             {{"q", "--keys=a"}, R"(there is no option "--keys", did you mean "--key")"},
             {{"q", "-f", "---key"}, R"(there is no option "---key", did you mean "--key")"},
-            {{"q", "-f", "--body="}, R"(there is no option "--body"; BODY is given without it)"},
+            {{"q", "-f", "--body="},
+             R"(there is no option "--body"; BODY is an argument, so leave out the option name)"},
         });
     }
 
