@@ -368,7 +368,7 @@ TEST_SUITE("cli") {
               "unchanged namespace default\n");
         CHECK(has(own.apply(file, {"--save-secrets", folder}).err, "app.key is from another key"));
         own.home.write("boss.key", "another-made-up-key");
-        CHECK(has(own.apply(file, {"--diff"}).err, "has another secret"));
+        CHECK(has(own.apply(file, {"--diff"}).err, "secret differs from secret_file"));
     }
 
     SCENARIO("a reset returns each namespace of the seed to it") {

@@ -179,7 +179,7 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
                  {with_schedule("to: fresh, body: a, cron: '61 * * * *'"), ":2:13: "},
                  {with_schedule("to: absent, body: a, every: 1m"), "there is no queue \"absent\""},
                  {with_schedule("to: fresh, every: 1m, body: " + std::string(1025, 'a')),
-                  "body has 1025 bytes, and may have 1024"}}) {
+                  "body has 1025 bytes, but the limit is 1024"}}) {
             CAPTURE(said);
             const auto refused = own.apply(text);
             CHECK(refused.status == status);
