@@ -580,11 +580,10 @@ private:
         return check_endpoints(endpoints, options, findings);
     }
 
-    /// The readiness route gives its reason only as text.
-    static Finding not_ready(const std::string& reason) {
+    static Finding not_ready(const std::string& reason, const Findings& diagnosis) {
         return {"not-ready", reason, "messages are refused meanwhile",
-                reason.find("its disk is ") != reason.npos
-                    ? "cmq health --wait 30s   # after making room on that disk"
+                has_finding(diagnosis, "disk-full")
+                    ? "cmq health --wait 30s   # after making room on the full disk"
                     : "cmq health --wait 30s   # start the other nodes; if all have new "
                       "addresses: cmq serve --peer; if they are lost for good: cmq "
                       "repair --alone, which gives up what only they held"};
@@ -598,9 +597,11 @@ private:
             add_refusal(context, client.error(), findings);
             return {};
         }
-        if (const auto ready = client->admin().ready(); !ready)
-            findings.push_back(not_ready(ready.error().message));
+        const auto ready = client->admin().ready();
         const auto told = client->admin().diagnose(idle);
+        if (!ready)
+            findings.push_back(
+                not_ready(ready.error().message, told ? told->findings : Findings{}));
         const bool is_old = !told && told.error().code == Code::invalid;
         Result<client::ClusterDetails> described = client::ClusterDetails{};
         // Any other request would use up a pending fault.
