@@ -597,8 +597,10 @@ private:
             add_refusal(context, client.error(), findings);
             return {};
         }
-        const auto ready = client->admin().ready();
+        auto ready = client->admin().ready();
         const auto told = client->admin().diagnose(idle);
+        // A discovered node may have answered in place of a dead endpoint.
+        if (!ready && told) ready = client->admin().ready();
         if (!ready)
             findings.push_back(
                 not_ready(ready.error().message, told ? told->findings : Findings{}));

@@ -121,6 +121,7 @@ TEST_SUITE("cluster") {
         worker.variables["CMQ_INVITE"] = good(admin.cmq(invite)).out;
         good(worker.cmq({"send", "jobs", "b"}));
         CHECK(has(admin.cmq({"doctor"}).out, "commands use the other endpoints"));
+        CHECK_FALSE(has(admin.cmq({"doctor", "-o", "json"}).out, "not-ready"));
         CHECK(older.cmq({"queue", "list"}).status == 9);
         CHECK(admin.cmq({"health"}).status == 9);
         CHECK(admin.cmq({"queue", "list", "--endpoint", first}).status == 9);
