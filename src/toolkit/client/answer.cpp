@@ -78,7 +78,7 @@ Result<Stamp> time(const Json& object, std::string_view name) {
 
 Result<bool> truth(const Json& object, std::string_view name) {
     const auto* value = member(object, name);
-    if (!value || !value->IsBool()) return odd(std::string(name) + " is not a truth");
+    if (!value || !value->IsBool()) return odd(std::string(name) + " is not a boolean");
     return value->GetBool();
 }
 
