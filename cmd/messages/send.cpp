@@ -523,14 +523,14 @@ struct Send : Putting {
                        "the order of the input, instead of ids; the queue needs --results on");
         arguments
             .option("--attempts", common.attempts,
-                    "runs after which a job fails for good, in a queue without a dead-letter "
-                    "queue",
+                    "number of runs after which a job fails permanently, in a queue without a "
+                    "dead-letter queue",
                     count_within(broker::job_attempts))
             .goes_with("--results");
         arguments
             .option("--redeliveries", common.redeliveries,
-                    "deliveries of a job that do not count as attempts if no worker reports a run, "
-                    "as when a worker or broker dies",
+                    "how many times a job may be redelivered without using an attempt when no "
+                    "worker reports a run, for example because a worker or broker dies",
                     count_within(broker::job_redeliveries))
             .goes_with("--results");
         arguments
