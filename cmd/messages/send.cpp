@@ -62,7 +62,7 @@ public:
             out_ << (count_ == 0 ? "{\"version\":1,\"messages\":[]}\n" : "\n]}\n");
         if (count_ == 0 || out_.flush()) return {};
         return fail(Code::io, counted(count_, "message") +
-                                  " stored, but the standard output does not take the ids");
+                                  " stored, but the ids could not be written to standard output");
     }
 
 private:
@@ -173,10 +173,10 @@ struct Putting : Command {
         arguments.option("--priority", common.priority,
                          "message priority; a queue with priorities delivers the highest first",
                          count_within(broker::priority_range));
-        arguments.option("--attribute", common.attributes,
-                         "message attribute; repeat for up to 10; names consist of letters, "
-                         "digits, '-', '_' and '.'; NAME:TYPE=VALUE gives it a type of SQS and "
-                         "SNS, as in price:Number=12");
+        arguments.option(
+            "--attribute", common.attributes,
+            "message attribute; repeat for up to 10; names consist of letters, digits, '-', '_' "
+            "and '.'; NAME:TYPE=VALUE gives it an SQS or SNS data type, as in price:Number=12");
         arguments.flag("--exact", is_exact,
                        "send standard input byte for byte; by default it is read as text, and a "
                        "trailing newline is dropped");
@@ -185,6 +185,10 @@ struct Putting : Command {
                        "with --base64");
         arguments.output({Format::plain, Format::json, Format::ndjson}, std::move(keys));
         arguments.connects_to_namespace();
+        arguments.heading("Input",
+                          {"--lines", "--null", "--ndjson", "--file", "--exact", "--base64"});
+        arguments.heading("Message properties", {"--tag", "--routing-key", "--attribute", "--group",
+                                                 "--priority", "--dedup-id"});
     }
 
     Status run(Context& context) override {
@@ -303,8 +307,9 @@ private:
                 "give only one of BODY, --file, --lines, --null and --ndjson; the last three "
                 "read the standard input");
         if (sources == 0 && ::isatty(context.in))
-            return fail(Code::invalid, "BODY is missing: a text, or - for the input. See: cmq " +
-                                           path + " --help");
+            return fail(Code::invalid,
+                        "BODY is missing: give a text, or - to read standard input. See: cmq " +
+                            path + " --help");
         if (!common.dedup_id.empty() && reads_input)
             return fail(Code::invalid,
                         "--dedup-id is for one message; with --ndjson each line has its own");
@@ -518,14 +523,14 @@ struct Send : Putting {
                        "the order of the input, instead of ids; the queue needs --results on");
         arguments
             .option("--attempts", common.attempts,
-                    "runs after which a job fails for good, in a queue without a dead-letter "
-                    "queue; 3 by default",
+                    "number of runs after which a job fails permanently, in a queue without a "
+                    "dead-letter queue",
                     count_within(broker::job_attempts))
             .goes_with("--results");
         arguments
             .option("--redeliveries", common.redeliveries,
-                    "deliveries of a job that do not count as attempts if no worker reports a run, "
-                    "as when a worker or broker dies; 0 by default",
+                    "how many times a job may be redelivered without using an attempt when no "
+                    "worker reports a run, for example because a worker or broker dies",
                     count_within(broker::job_redeliveries))
             .goes_with("--results");
         arguments
@@ -540,6 +545,12 @@ struct Send : Putting {
                   "only send the jobs; cmq results prints their results")
             .goes_with("--ticket");
         result_options.describe(arguments, "--results");
+        arguments.heading("Delivery time", {"--delay", "--at", "--transaction"});
+        arguments.heading("Jobs and results", {"--results", "--attempts", "--redeliveries",
+                                               "--ticket", "--detach", "--halt", "--unordered"});
+        arguments.show_defaults(
+            {{"--attempts", std::to_string(broker::job_attempts.usual)},
+             {"--redeliveries", std::to_string(broker::job_redeliveries.usual)}});
         arguments.example("echo hello | cmq send orders", "send standard input as one message");
         arguments.example("seq 100 | cmq send orders --lines --delay 5s",
                           "send 100 messages, to be delivered in five seconds");

@@ -495,16 +495,16 @@ struct Doctor final : Command {
         arguments.about(
             "Checks the user's settings and each node's address, certificate, clock and release, "
             "and asks the broker for whatever refuses, drops or blocks messages. An operator sees "
-            "the cluster and all namespaces; any other key sees what it may inspect. It changes "
-            "nothing. An HTTP or HTTPS endpoint is required; TCP endpoints in the same list are "
-            "also tested. The exit status is 1 if there is a problem, or if something could not be "
-            "checked; a suggestion is not a problem. Findings that need attention, such as recent "
-            "drops and messages without progress, count only with --strict. To accept a kind of "
-            "finding for a queue, use cmq queue set --accept.");
+            "the cluster and all namespaces; any other key sees what it may inspect. The command "
+            "changes nothing. An HTTP or HTTPS endpoint is required; TCP endpoints in the same "
+            "list are also tested. The exit status is 1 if there is a problem, or if something "
+            "could not be checked; a suggestion is not a problem. Findings that need attention, "
+            "such as recent drops and messages without progress, count only with --strict. To "
+            "accept a kind of finding for a queue, use cmq queue set --accept.");
         arguments.about(
-            "If no broker responds, it reports what it can find out and what to try. --data checks "
-            "the data directory, disk and ports of a stopped broker; to check the data itself, use "
-            "cmq verify.");
+            "If no broker responds, the command reports what it can find out and what to try. "
+            "--data checks the data directory, disk and ports of a stopped broker; to check the "
+            "data itself, use cmq verify.");
         arguments.option("--idle", idle, "report messages that nobody has received for this long");
         arguments.flag("--strict", is_strict, "exit with 1 also for findings that need attention");
         arguments.option("--data", data, "check only this data directory").offers(Offer::directory);
@@ -580,6 +580,15 @@ private:
         return check_endpoints(endpoints, options, findings);
     }
 
+    static Finding not_ready(const std::string& reason, const Findings& diagnosis) {
+        return {"not-ready", reason, "messages are refused meanwhile",
+                has_finding(diagnosis, "disk-full")
+                    ? "cmq health --wait 30s   # after making room on the full disk"
+                    : "cmq health --wait 30s   # start the other nodes; if all have new "
+                      "addresses: cmq serve --peer; if they are lost for good: cmq "
+                      "repair --alone, which gives up what only they held"};
+    }
+
     /// Returns the broker's findings, and adds to `findings` what goes wrong with asking for them.
     Findings ask(const Context& context, const client::Options& options, std::vector<Page>& pages,
                  Findings& findings) const {
@@ -588,13 +597,13 @@ private:
             add_refusal(context, client.error(), findings);
             return {};
         }
-        if (const auto ready = client->admin().ready(); !ready)
-            findings.push_back({"not-ready", ready.error().message,
-                                "messages are refused meanwhile",
-                                "cmq health --wait 30s   # start the other nodes; if all have new "
-                                "addresses: cmq serve --peer; if they are lost for good: cmq "
-                                "repair --alone, which gives up what only they held"});
+        auto ready = client->admin().ready();
         const auto told = client->admin().diagnose(idle);
+        // A discovered node may have answered in place of a dead endpoint.
+        if (!ready && told) ready = client->admin().ready();
+        if (!ready)
+            findings.push_back(
+                not_ready(ready.error().message, told ? told->findings : Findings{}));
         const bool is_old = !told && told.error().code == Code::invalid;
         Result<client::ClusterDetails> described = client::ClusterDetails{};
         // Any other request would use up a pending fault.

@@ -189,10 +189,10 @@ TEST_SUITE("cli") {
         const std::string stands_by =
             "node 3 stands by: it has a copy of every message, but no vote";
         const auto of_three = status();
-        CHECK(of_three.find(stands_by + "; it gets the vote of a node") != std::string::npos);
+        CHECK(of_three.find(stands_by + "; it becomes a voter if another") != std::string::npos);
         nodes.erase(1);
         const auto of_two = status();
-        CHECK(of_two.find(stands_by + "; with two votes neither") != std::string::npos);
+        CHECK(of_two.find(stands_by + "; with two voters, neither") != std::string::npos);
     }
 
     TEST_CASE("cluster status names the zones whose loss would stop service") {
@@ -364,7 +364,7 @@ TEST_SUITE("cli") {
         };
         const auto nobody = join("127.0.0.1:1", listener.token());
         CHECK(nobody.status == 9);
-        CHECK(nobody.err.find("at its HTTPS port") != std::string::npos);
+        CHECK(nobody.err.find("use the node's HTTPS port") != std::string::npos);
         CHECK(join(listener.address(), "cmq-join-wrong").status == 2);
         CHECK(join(listener.address(), "").status == 2);
         CHECK(join("http://" + listener.address(), listener.token()).status == 2);

@@ -152,9 +152,9 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
                  {std::string(4'000'000, '['), ":1:65: lists and maps are nested more than 64"},
                  {"queues:\n  fresh: {}\n  q: {retention: 1m, delay: 10m, messages: [a]}\n",
                   ":3:3: delay 10m is not shorter than retention 1m"},
-                 {"queues: {fresh: {}, q: {messages: [null]}}", "has null or nothing"},
+                 {"queues: {fresh: {}, q: {messages: [null]}}", "is null or has no value"},
                  {"queues: {fresh: {}, q: {fifo: true, max_queries: 2}}",
-                  "a FIFO queue takes none"},
+                  "a FIFO queue does not support"},
                  {"queues: {q: {dead_letter: old., max_receives: 2}}",
                   ":1:10: \"old.\": not a queue name"},
                  {"queues: {fresh: {}, OLD: {}}", "differs only in case from the queue \"old\"", 7},
@@ -179,7 +179,7 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
                  {with_schedule("to: fresh, body: a, cron: '61 * * * *'"), ":2:13: "},
                  {with_schedule("to: absent, body: a, every: 1m"), "there is no queue \"absent\""},
                  {with_schedule("to: fresh, every: 1m, body: " + std::string(1025, 'a')),
-                  "body has 1025 bytes, and may have 1024"}}) {
+                  "body has 1025 bytes, but the limit is 1024"}}) {
             CAPTURE(said);
             const auto refused = own.apply(text);
             CHECK(refused.status == status);

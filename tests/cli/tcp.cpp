@@ -276,7 +276,7 @@ TEST_SUITE("cli") {
         const auto peeked = tcp.cmq({"queue", "peek", "q"});
         CHECK(peeked.status == 4);
         CHECK(peeked.err ==
-              "cmq: \"q\" is empty but for 2 undecided transactions: cmq transaction list q\n");
+              "cmq: \"q\" is empty except for 2 undecided transactions: cmq transaction list q\n");
         CHECK(tcp.cmq({"queue", "purge", "q", "--yes"}).status == 0);
         CHECK(undecided() == 0);
         CHECK(tcp.cmq({"queue", "peek", "q"}).err == "cmq: \"q\" is empty\n");
@@ -299,7 +299,8 @@ TEST_SUITE("cli") {
         const TcpBroker tcp;
         REQUIRE(tcp.cmq({"queue", "create", "f", "--fifo"}).status == 0);
         const auto sent = tcp.cmq({"send", "f", "x", "--group", "g", "--transaction"});
-        CHECK_MESSAGE(sent.err.find("A FIFO queue takes no") != std::string::npos, sent.err);
+        CHECK_MESSAGE(sent.err.find("A FIFO queue does not support") != std::string::npos,
+                      sent.err);
     }
 
     TEST_CASE("over TCP a transaction ends, and a topic has its subscribers") {

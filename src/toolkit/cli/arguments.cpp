@@ -161,8 +161,8 @@ Status Sorting::take_value(const std::string& word) {
     if (!slot)
         return fail(Code::invalid, in_quotes(word) + " is one argument too many" +
                                        (slot_behind() ? "; a program to run goes after --"
-                                        : has_body    ? "; put quotes around a text with blanks"
-                                                      : ""));
+                                        : has_body ? "; put quotes around text that contains spaces"
+                                                   : ""));
     slot->values.push_back(word);
     return {};
 }
@@ -215,7 +215,7 @@ Error Sorting::wrong_option(const std::string& word) {
     const auto& argument = *slot->argument;
     if (argument.kind == Argument::Kind::flag)
         return {Code::invalid, argument.name + " takes no value"};
-    return {Code::invalid, argument.name + " wants a value: " + argument.value};
+    return {Code::invalid, argument.name + " requires a value: " + argument.value};
 }
 
 /// Returns the one of `ours` that parallel, xargs or other workers call `name`.
@@ -248,7 +248,8 @@ Error Sorting::no_such_option(const std::string& word) {
     auto meant = option_by_another_name(name, names);
     if (!meant) meant = nearest(name, names);
     if (argument != slots_.end()) {
-        text += "; " + label_of(*argument->argument) + " is given without it";
+        text +=
+            "; " + label_of(*argument->argument) + " is an argument, so leave out the option name";
     } else if (meant) {
         text += ", did you mean " + in_quotes(*meant);
     } else if (const auto* slot = next_positional(); slot && !name.starts_with("--")) {
@@ -292,6 +293,11 @@ Argument& Argument::never_empty() {
         if (text.empty()) return fail(Code::invalid, "a value is needed");
         return take(text);
     };
+    return *this;
+}
+
+Argument& Argument::man_page_only() {
+    is_in_help = false;
     return *this;
 }
 
@@ -390,7 +396,7 @@ void Arguments::connects(Schemes schemes) {
 
 void Arguments::connects_to_namespace(Schemes schemes) {
     connects(schemes);
-    setting("--namespace", "act in this namespace; any but the key's own needs an operator")
+    setting("--namespace", "act in this namespace; other namespaces require an operator key")
         .placeholder("NAMESPACE")
         .offers(Offer::name_space)
         .group = Argument::Group::connection;
@@ -428,6 +434,35 @@ void Arguments::example(std::string line, std::string what) {
 }
 
 void Arguments::about(std::string paragraph) { paragraphs_.push_back(std::move(paragraph)); }
+
+void Arguments::heading(std::string title, Words options) {
+    headings_.emplace_back(std::move(title), std::move(options));
+}
+
+void Arguments::show_defaults(const Pairs& defaults) {
+    for (auto& argument : all_)
+        for (const auto& [option, value] : defaults)
+            if (argument.name == option) argument.initial = value;
+}
+
+std::vector<OptionSection> Arguments::sections() const {
+    std::vector<const Argument*> others;
+    for (const auto& argument : all_)
+        if (argument.kind != Argument::Kind::positional && argument.group == Argument::Group::own)
+            others.push_back(&argument);
+    std::vector<OptionSection> result;
+    for (const auto& [title, names] : headings_) {
+        result.push_back({title, {}});
+        for (const auto& name : names) {
+            const auto found = std::ranges::find(others, name, &Argument::name);
+            if (found == others.end()) continue;
+            result.back().options.push_back(*found);
+            others.erase(found);
+        }
+    }
+    result.push_back({headings_.empty() ? "Options" : "Other options", std::move(others)});
+    return result;
+}
 
 Status parse(Arguments& arguments, const Words& words) {
     Sorting sorting(arguments);

@@ -58,6 +58,17 @@ std::string options(const char* title, const Arguments& arguments, Argument::Gro
     });
 }
 
+std::string own_options(const Arguments& arguments) {
+    const auto groups = arguments.sections();
+    std::string text;
+    for (const auto& group : groups) {
+        if (groups.size() > 1 && !group.options.empty()) text += ".SS " + roff(group.title) + '\n';
+        for (const auto* option : group.options)
+            text += tagged(label_of(*option), explanation_of(*option));
+    }
+    return text.empty() ? text : ".SH OPTIONS\n" + text;
+}
+
 std::string paragraphs(const Arguments& arguments) {
     std::string text;
     for (const auto& paragraph : arguments.paragraphs()) {
@@ -86,7 +97,7 @@ Page command_page(const Described& described) {
     text += tagged_arguments("ARGUMENTS", arguments, [](const Argument& argument) {
         return argument.kind == Argument::Kind::positional;
     });
-    text += options("OPTIONS", arguments, Argument::Group::own);
+    text += own_options(arguments);
     const auto keys = keys_text(arguments);
     if (!keys.empty()) text += ".SH KEYS OF TEMPLATES\n" + roff(keys) + '\n';
     text += options("BROKER", arguments, Argument::Group::connection);
@@ -142,7 +153,7 @@ Page configuration_page(const std::vector<config::ServerKey>& keys) {
         ".PP\nDurations are written 500ms, 5s, 2m, 1h or 4d, sizes 512B, 64KiB, 1MiB or "
         "2GiB.\nBooleans are true, false, on or off, in any case.\n"
         ".SH YAML FILES\nThese rules apply to every YAML file that cmq reads: configuration, keys, "
-        "contexts, seeds and expectations.\nA file may be JSON. It is UTF\\-8, UTF\\-16 or "
+        "contexts, seed files and expectations.\nA file may be JSON. It is UTF\\-8, UTF\\-16 or "
         "UTF\\-32, with or without a byte order mark,\nand its lines end with LF, CRLF or CR. Only "
         "configuration, keys and contexts may contain bytes that are not valid text.\nAnchors, "
         "aliases, tags and indentation with tabs are errors.\nA file may have at most 4 MiB, "
