@@ -48,7 +48,7 @@ _cmq() {
         namespace) verbs='create list show set suspend resume defaults delete';;
         queue) verbs='create list show set pause resume delete purge peek consumers redrive drain copy';;
         schedule) verbs='add list remove';;
-        subscription) verbs='list show test set pause resume delete';;
+        subscription) verbs='create list show test set pause resume delete';;
         topic) verbs='create list show set delete match';;
         transaction) verbs='list commit rollback';;
     esac
@@ -1164,6 +1164,44 @@ _cmq() {
             esac
             if [[ "$word" == -* ]]; then
                 _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --exec --arg --replace --colsep --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+            else
+                COMPREPLY=()
+            fi;;
+        'subscription create')
+            case "$before" in
+                --tag) COMPREPLY=(); return;;
+                --binding-key) COMPREPLY=(); return;;
+                --to) COMPREPLY=(); return;;
+                --retry) _cmq_words 'decay backoff'; return;;
+                --content) _cmq_words 'json body envelope scf'; return;;
+                --filter-policy) COMPREPLY=(); return;;
+                --filter-scope) _cmq_words 'attributes body'; return;;
+                --secret-file) COMPREPLY=(); return;;
+                --parallel) COMPREPLY=(); return;;
+                --max-messages) COMPREPLY=(); return;;
+                --max-size) COMPREPLY=(); return;;
+                --max-receives) COMPREPLY=(); return;;
+                --retention) COMPREPLY=(); return;;
+                --rate) COMPREPLY=(); return;;
+                --burst) COMPREPLY=(); return;;
+                --dead-letter) COMPREPLY=(); return;;
+                --header-file) _cmq_files -f; return;;
+                --basic-auth-file) _cmq_files -f; return;;
+                --content-type) COMPREPLY=(); return;;
+                --accept) COMPREPLY=(); return;;
+                --final-4xx) _cmq_words 'on off'; return;;
+                --sns-rules) _cmq_words 'on off'; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --namespace) _cmq_names namespace list; return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 COMPREPLY=()
             fi;;
