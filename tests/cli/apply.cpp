@@ -79,7 +79,7 @@ TEST_SUITE("cli") {
 
         const auto fixed = own.apply("queues:\n  fresh: {}\n  orders: {fifo: true}");
         CHECK(fixed.status == exit_exists);
-        CHECK_MESSAGE(has(fixed.err, ":3:3: fifo of \"orders\" is false there"), fixed.err);
+        CHECK_MESSAGE(has(fixed.err, ":3:3: fifo of \"orders\" is false on the broker"), fixed.err);
         CHECK_FALSE(has(own.names("queue"), "fresh"));
     }
 

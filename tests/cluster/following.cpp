@@ -155,7 +155,7 @@ TEST_SUITE("cluster") {
 
         outrun_follower(broker);
         site.start();
-        site.await_saying("copying shard 1 afresh");
+        site.await_saying("copying shard 1 from the start");
         site.end(SIGKILL);
         CHECK(site.has_said("no longer has the log"));
         CHECK(site.restored({"orders"}) == "1\n2\n");
@@ -212,7 +212,7 @@ TEST_SUITE("cluster") {
         good(broker.cmq({"send", "orders", "1"}));
         site.await_current();
         site.end(SIGKILL);
-        CHECK_FALSE(site.has_said("afresh"));
+        CHECK_FALSE(site.has_said("from the start"));
         CHECK(site.restored({"orders"}) == "1\n");
         rotate();
     }
@@ -252,7 +252,7 @@ TEST_SUITE("cluster") {
         for (const auto& queue : queues) good(shards.cmq({"send", queue, "2"}));
         site.await_current();
         site.end(SIGKILL);
-        CHECK_FALSE(site.has_said("afresh"));
+        CHECK_FALSE(site.has_said("from the start"));
         CHECK(site.restored(queues) == "near\n2\nfar\n2\n");
         for (const auto& node : shards.status().nodes)
             if (cmq::broker::is_backup_node(node)) CHECK(node.role == "learner");

@@ -68,7 +68,7 @@ Uuid uuid_with(std::string_view digits) {
     Uuid uuid{};
     char* end = uuid.data();
     const auto add = [&](std::string_view fixed, std::size_t count) {
-        end = std::copy_n(digits.data(), count, std::copy(fixed.begin(), fixed.end(), end));
+        end = std::copy_n(digits.begin(), count, std::copy(fixed.begin(), fixed.end(), end));
         digits.remove_prefix(count);
     };
     add("", 8);
