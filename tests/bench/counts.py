@@ -65,9 +65,10 @@ def make_round_trips(client, bursts):
 def write_profile(binary, protocol, target):
     with tempfile.TemporaryDirectory() as home, ProfiledProgram(binary, home) as program:
         broker = ProductionBroker(program, "data")
-        client = connect(protocol, broker)
+        broker.use()
         program.run("queue", "create", "q", "--visibility-timeout", "10m")
         wait_until("the broker has written its spare log files", broker.has_spare_log_files)
+        client = connect(protocol, broker)  # Only now, because the broker closes a silent connection.
         make_round_trips(client, WARM_UP_BURSTS)
         program.control(broker, "--zero")
         make_round_trips(client, COUNTED_BURSTS)
