@@ -172,7 +172,7 @@ inline constexpr std::array subscription_numbers{
                        Unit::count, max_receives, &SubscriptionChanges::max_receives,
                        &SubscriptionAttributes::max_receives, jobs_format, 3},
     SubscriptionNumber{"msgRetentionSeconds", "--retention", "retention",
-                       "how long a message waits, by default a day; then it becomes a dead letter, "
+                       "how long a message waits; then it becomes a dead letter, "
                        "or is dropped without --dead-letter",
                        Unit::seconds, backlog_retention, &SubscriptionChanges::retention,
                        &SubscriptionAttributes::retention, ledger_format, 6},
