@@ -46,6 +46,17 @@ TEST_SUITE("api") {
         CHECK(outcome.out.find("ok    delete queue") != std::string::npos);
     }
 
+    SCENARIO("signatures are the same when OpenSSL has a custom provider") {
+        const TemporaryDirectory folder;
+        const auto settings = folder.path() / "openssl.cnf";
+        std::ofstream(settings) << "openssl_conf = all\n[all]\nproviders = list\n"
+                                   "[list]\ndefault = on\nnull = on\n[on]\nactivate = 1\n";
+        const Broker broker({}, {{"OPENSSL_CONF", settings}});
+        const auto outcome = run_python(broker, "tests/api/v3.py");
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+        CHECK(broker.cmq({"queue", "create", "provided"}).status == 0);
+    }
+
     SCENARIO("the TCP protocol is spoken as its public client does") {
         const auto port = cmq::net::free_ports("127.0.0.1", 1)->front();
         run_configured(

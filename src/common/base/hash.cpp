@@ -1,5 +1,7 @@
 #include "base/hash.h"
 
+#include <openssl/evp.h>
+#include <openssl/provider.h>
 #include <xxhash.h>
 #if defined(__aarch64__)
 #include <sys/auxv.h>
@@ -96,6 +98,11 @@ std::uint32_t crc_by_instruction(const char* data, std::size_t size, std::uint64
 
 }  // namespace
 
+HashValue::HashValue(const unsigned char* digest, std::size_t size) : size_(size) {
+    CMQ_CHECK(size <= bytes_.size());
+    std::memcpy(bytes_.data(), digest, size);
+}
+
 HashValue HashValue::encoded(char* (*write)(char*, std::string_view)) const {
     CMQ_CHECK(2 * size_ <= bytes_.size());
     HashValue text;
@@ -139,9 +146,24 @@ HashValue Hasher::finish() {
 
 #pragma GCC diagnostic pop
 
-std::string hex_sha256(std::string_view bytes) {
-    return hex_encode(Hasher(Hasher::Kind::sha256).add(bytes).finish());
+bool has_custom_provider() {
+    constexpr auto is_usual = [](OSSL_PROVIDER* provider, void*) {
+        const std::string_view name = OSSL_PROVIDER_get0_name(provider);
+        return name == "default" || name == "legacy" || name == "base" ? 1 : 0;
+    };
+    static const bool found = OSSL_PROVIDER_do_all(nullptr, is_usual, nullptr) != 1;
+    return found;
 }
+
+HashValue sha256_of(std::string_view bytes) {
+    if (!has_custom_provider()) return Hasher(Hasher::Kind::sha256).add(bytes).finish();
+    static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+    std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
+    CMQ_CHECK(EVP_Digest(bytes.data(), bytes.size(), digest.data(), nullptr, kind, nullptr) == 1);
+    return {digest.data(), digest.size()};
+}
+
+std::string hex_sha256(std::string_view bytes) { return hex_encode(sha256_of(bytes)); }
 
 std::string hex_md5(std::string_view bytes) {
     return hex_encode(Hasher(Hasher::Kind::md5).add(bytes).finish());

@@ -22,6 +22,9 @@ std::uint64_t xxh3(std::string_view bytes, std::uint64_t seed = 0);
 /// The bytes of a digest, or their encoding as text. Holds them without an allocation.
 class HashValue {
 public:
+    HashValue() = default;
+    HashValue(const unsigned char* digest, std::size_t size);
+
     operator std::string_view() const { return {bytes_.data(), size_}; }
     /// Both require a value that is not encoded yet.
     HashValue hex() const;  // lower case
@@ -36,7 +39,7 @@ private:
 };
 
 /// Computes a digest piece by piece: `Hasher(Hasher::Kind::md5).add(body).finish().hex()`.
-/// Allocates nothing. A copy continues from the same state.
+/// Allocates nothing. A copy continues from the same state. Always runs OpenSSL's built-in code.
 class Hasher {
 public:
     enum class Kind : std::uint8_t { md5, sha1, sha256 };
@@ -48,6 +51,12 @@ public:
 private:
     std::variant<MD5_CTX, SHA_CTX, SHA256_CTX> state_;
 };
+
+/// Whether OpenSSL is configured with a provider other than its usual ones, such as that for FIPS.
+/// If so, signatures and SHA-256 are computed through EVP, and not by a Hasher.
+bool has_custom_provider();
+
+HashValue sha256_of(std::string_view bytes);
 
 /// Digests that other people's protocols ask for, in lower-case hex.
 std::string hex_sha256(std::string_view bytes);

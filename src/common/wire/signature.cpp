@@ -1,6 +1,8 @@
 #include "wire/signature.h"
 
+#include <openssl/core_names.h>
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
 
 #include <algorithm>
 #include <array>
@@ -24,6 +26,40 @@ Hasher keyed_hasher(std::string_view key, Digest digest, char pad) {
     hasher.add({block.data(), block.size()});
     OPENSSL_cleanse(block.data(), block.size());
     return hasher;
+}
+
+using MacContext = std::unique_ptr<EVP_MAC_CTX, decltype(&EVP_MAC_CTX_free)>;
+
+const unsigned char* unsigned_bytes(std::string_view text) {
+    // To OpenSSL a null key means "keep the previous key", even if the size is 0.
+    return reinterpret_cast<const unsigned char*>(text.empty() ? "" : text.data());
+}
+
+MacContext provided_key(std::string_view key, Digest digest) {
+    EVP_MAC* const hmac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
+    CMQ_CHECK(hmac != nullptr);
+    MacContext keyed(EVP_MAC_CTX_new(hmac), EVP_MAC_CTX_free);
+    EVP_MAC_free(hmac);  // the context keeps a reference
+    CMQ_CHECK(keyed != nullptr);
+    std::string name = digest == Digest::sha1 ? "SHA1" : "SHA256";
+    const std::array parameters{
+        OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, name.data(), name.size()),
+        OSSL_PARAM_construct_end()};
+    CMQ_CHECK(EVP_MAC_init(keyed.get(), unsigned_bytes(key), key.size(), parameters.data()) == 1);
+    return keyed;
+}
+
+HashValue provided_mac(const EVP_MAC_CTX* keyed, std::span<const std::string_view> head,
+                       std::span<const std::string_view> rest) {
+    const MacContext context(EVP_MAC_CTX_dup(keyed), EVP_MAC_CTX_free);
+    CMQ_CHECK(context != nullptr);
+    for (const auto pieces : {head, rest})
+        for (const auto piece : pieces)
+            CMQ_CHECK(EVP_MAC_update(context.get(), unsigned_bytes(piece), piece.size()) == 1);
+    std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
+    std::size_t size = 0;
+    CMQ_CHECK(EVP_MAC_final(context.get(), digest.data(), &size, digest.size()) == 1);
+    return {digest.data(), size};
 }
 
 std::atomic<std::uint64_t> hmac_keys_made = 0;
@@ -112,26 +148,31 @@ bool equal_in_constant_time(std::string_view a, std::string_view b) {
 }
 
 HmacKey::HmacKey(std::string_view secret_key, Digest digest)
-    : inner_(keyed_hasher(secret_key, digest, 0x36)),
-      outer_(keyed_hasher(secret_key, digest, 0x5c)),
+    : provided_(has_custom_provider() ? provided_key(secret_key, digest) : decltype(provided_)()),
+      inner_(keyed_hasher(provided_ ? "" : secret_key, digest, 0x36)),
+      outer_(keyed_hasher(provided_ ? "" : secret_key, digest, 0x5c)),
       number_(++hmac_keys_made) {}
 
 HmacKey::~HmacKey() {
     for (auto* hasher : {&inner_, &outer_}) OPENSSL_cleanse(hasher, sizeof(Hasher));
 }
 
-HashValue HmacKey::mac(std::initializer_list<std::string_view> pieces) const {
+HashValue HmacKey::mac_of(std::initializer_list<std::string_view> head,
+                          std::span<const std::string_view> rest) const {
+    if (provided_) return provided_mac(provided_.get(), head, rest);
     auto inner = inner_;
-    for (const auto piece : pieces) inner.add(piece);
+    for (const auto piece : head) inner.add(piece);
+    for (const auto piece : rest) inner.add(piece);
     return Hasher(outer_).add(inner.finish()).finish();
+}
+
+HashValue HmacKey::mac(std::initializer_list<std::string_view> pieces) const {
+    return mac_of(pieces, {});
 }
 
 HashValue HmacKey::mac(std::initializer_list<std::string_view> head,
                        const QueryToSign& query) const {
-    auto inner = inner_;
-    for (const auto piece : head) inner.add(piece);
-    for (const auto piece : query.pieces()) inner.add(piece);
-    return Hasher(outer_).add(inner.finish()).finish();
+    return mac_of(head, {query.pieces().data(), query.pieces().size()});
 }
 
 std::string HmacKey::sign(std::initializer_list<std::string_view> pieces) const {

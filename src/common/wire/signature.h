@@ -13,11 +13,14 @@
 //     signature = hex(hmac(key, text))
 #pragma once
 
+#include <openssl/types.h>
+
 #include <cstdint>
 #include <functional>
 #include <initializer_list>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -55,6 +58,10 @@ public:
     std::shared_ptr<const HmacKey> derived(std::initializer_list<std::string_view> scope) const;
 
 private:
+    HashValue mac_of(std::initializer_list<std::string_view> head,
+                     std::span<const std::string_view> rest) const;
+
+    std::shared_ptr<const EVP_MAC_CTX> provided_;  // replaces the hashers if has_custom_provider()
     Hasher inner_, outer_;  // each has hashed its padded key, and is only ever copied
     std::uint64_t number_;  // unique in the process, unlike the address
 };

@@ -50,10 +50,6 @@ struct Authorization {
     std::optional<std::string_view> credential, signed_headers, signature;
 };
 
-HashValue sha256_in_hex(std::string_view text) {
-    return Hasher(Hasher::Kind::sha256).add(text).finish().hex();
-}
-
 bool is_region(std::string_view name) {
     return name.size() <= region_bytes_max && has_only(name, "-_");
 }
@@ -133,7 +129,7 @@ std::string canonical_request(const Claim& claim, TextParts names, const Request
     for (const auto name : names) append_canonical_field(text, request, name);
     text += '\n';
     text.append(claim.signed_headers) += '\n';
-    text += sha256_in_hex(request.body);
+    text += sha256_of(request.body).hex();
     return text;
 }
 
@@ -235,7 +231,7 @@ Checked<auth::Caller> verify(Claim claim, const Request& request, const auth::Pa
                       "day of the credential.");
     std::array<std::string_view, signed_names_max> room;
     const auto names = CMQ_TRY(signed_names_of(claim, request, room));
-    const auto digest = sha256_in_hex(canonical_request(claim, names, request, query));
+    const auto digest = sha256_of(canonical_request(claim, names, request, query)).hex();
     const auto signs = [&](const auto& one) { return is_signed(claim, digest, one.aws4()); };
     if (!known->secret->signer(signs))
         return refuse(errors::wrong_signature,
