@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -45,7 +46,7 @@ public:
     /// In strict mode, after `check`: returns the verdict on what no expectation covers; nothing:
     /// `check` has returned an error instead.
     std::optional<expect::Outcome> check_rest() const;
-    /// After the last `check`: returns why expectations that were met may fail in strict mode.
+    /// After the last `check`: returns why expectations that were met may prove too little.
     std::vector<std::string> doubts();
     /// Deletes the messages that met this expectation. errors  as cmd::consume.
     Status consume(std::size_t index);
@@ -71,6 +72,7 @@ private:
         bool is_decided = false;
         bool listens_to_end = false;                   // in strict mode, or for `doubts`
         std::map<std::string, std::uint64_t> claimed;  // sequences by label, to be consumed
+        std::set<std::uint64_t> delayed;               // sequences that counted while delayed
     };
     /// A message that a case wants to consume, but that is in flight or delayed.
     struct Deferred {
