@@ -255,9 +255,16 @@ private:
         CMQ_TRY(find(client));
         const bool is_named = !broker::is_ticket(common.ticket);
         // A broker of an earlier release fails here, before it has any job.
-        if (is_named || common.redeliveries || result_options.halt || result_options.is_unordered)
-            CMQ_TRY(list_tickets(client, target, "send to",
-                                 "--ticket, --halt, --unordered and --redeliveries"));
+        if (is_named || common.redeliveries || result_options.halt || result_options.is_unordered) {
+            const auto tickets = CMQ_TRY(list_tickets(
+                client, target, "send to", "--ticket, --halt, --unordered and --redeliveries"));
+            for (const auto& old : tickets)
+                if (old.name == common.ticket && old.finished > 0)
+                    context.err << "cmq: ticket " << in_quotes(old.name) << ": " << old.finished
+                                << " of " << counted(old.jobs, "job")
+                                << " finished earlier and will not run again; to rerun the batch, "
+                                   "use a new ticket name\n";
+        }
         const Interrupt interrupt([&client] { client.cancel(); });
         const bool is_json = form.format == Format::json;
         ResultCollector results(context, std::move(form), client, interrupt, target, common.ticket,

@@ -247,6 +247,9 @@ struct Repair final : Command {
                                       "both clusters among its endpoints\n"
                                     : "never start the other members again, and take their "
                                       "addresses out of the endpoints of all clients\n");
+        if (!was_removed)
+            context.err << "cmq: to point a context at this node's URL: cmq context add NAME "
+                           "--context NAME --endpoint URL --replace\n";
         return {};
     }
 

@@ -147,6 +147,12 @@ TEST_SUITE("cli") {
             11, {"too late: jobs", "raise --lease-grace"});
     }
 
+    SCENARIO("expect warns when it counts a message that is still delayed") {
+        const StrictTest test;
+        test.check("cmq send out a --delay 1h; cmq expect out", 0, {"is still delayed"});
+        CHECK(test.shell("cmq expect out --advance 61m").err == "");
+    }
+
     SCENARIO("strict mode holds the clock until it ends or dies") {
         const StrictTest test;
         test.check("cmq send jobs a; cmq expect jobs --strict --quiet-period 1ms", 0, {});

@@ -25,7 +25,9 @@ void check_loss(const Broker& own, std::vector<std::string> words, const std::st
     words.emplace_back("--refuse-loss");
     check_told(own.cmq(words), 7, loss + "; nothing was changed");
     words.pop_back();
-    check_told(own.cmq(words), 0, loss + '\n');
+    const auto changed = own.cmq(words);
+    check_told(changed, 0, loss + '\n');
+    check_told(changed, 0, "this will drop ");
 }
 
 void check_no_loss(const Broker& own, std::vector<std::string> words) {

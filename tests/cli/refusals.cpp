@@ -120,6 +120,7 @@ TEST_SUITE("cli") {
         good(person.shell("cmq receive q"));
         CHECK(person.finding("requests-refused", "what") ==
               "queue \"q\" refused 3 sends in the last hour: it was full (10240)");
+        CHECK(has(person.finding("requests-refused", "why"), "automatic retries count"));
         CHECK(person.finding("requests-refused", "severity") == "suggestion");
         CHECK(person.shell("cmq doctor --strict").status == 1);
         person.follow("requests-refused");

@@ -196,6 +196,7 @@ TEST_SUITE("cli") {
         CHECK(good(send, "echo a\n\necho b\necho c\n").out == "a\nb\nc\n");
         CHECK(good({"results", "named", "friday", "-o", "template={job} {line} {input}"}).out ==
               "1 1 echo a\n2 3 echo b\n3 4 echo c\n");
+        CHECK(has(good(send, "echo a\n\necho b\necho c\n").err, "3 of 3 jobs finished earlier"));
         good({"results", "named", "friday", "--delete"});
         failing({"results", "named", "friday"}, 3, "ticket");
         CHECK(good(send).out.empty());
@@ -264,6 +265,7 @@ TEST_SUITE("cli") {
             broker().start_cmq({"receive", "narrow", "--follow", "--", "grep", "-v", "1"});
         CHECK(failing({"results", "narrow", "t", "--retry"}, 10, "retrying 9 jobs\n") ==
               numbered_lines(9).substr(2));
+        CHECK(has(broker().cmq({"doctor", "-o", "json"}).out, "even if cmq results --retry"));
     }
 
     TEST_CASE("a function's batch is split, so that no sender reads about another message") {

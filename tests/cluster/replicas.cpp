@@ -220,6 +220,7 @@ TEST_SUITE("cluster") {
         const auto repaired =
             cluster.cmq({"repair", cluster.data(2).string(), "--alone", "--apply"});
         REQUIRE_MESSAGE(repaired.status == 0, repaired.err);
+        CHECK(contains(repaired.err, "context add NAME --context NAME --endpoint URL --replace"));
         cluster.start(2);
         const auto what = cluster.finding("clusters-differ").value("what", "");
         CHECK(contains(what, "2 different clusters"));

@@ -63,6 +63,8 @@ std::string sentence_for(const ErrorRow* row, Code status, std::string_view text
     if (skip("exceed maximum message size: "))
         return std::string(text) + "; raise its --max-message-size";
     if (skip("no leader, try again: ")) return std::string(text) + "; see what to do: cmq doctor";
+    if (text.starts_with(error_row(Reason::disk_low).text))
+        return std::string(text) + "; to see what frees space: cmq doctor";
     skip("request parameters error: ");
     if (status == Code::throttled && says(text, quota_reached))
         return std::string(text.substr(text.find(quota_reached))) + "; see: cmq namespace show";

@@ -223,14 +223,15 @@ void check_refusal(Report& report, const RecentRefusal& refusal) {
                         (refusal.count > 0 ? "; " + counted : ""),
                     advice.remedy});
     } else if (refusal.count > 0 && !refusal.code.empty()) {
-        report.add(named, {"requests-refused",
-                           title_of(named) + " refused " + counted + ": " + advice.cause + " (" +
-                               refusal.code + ')',
-                           "the last was " + rounded_time(refusal.ago) + " ago" +
-                               (refusal.is_receive
-                                    ? ""
-                                    : "; a message is lost unless its producer sent it again"),
-                           advice.remedy});
+        report.add(
+            named,
+            {"requests-refused",
+             title_of(named) + " refused " + counted + ": " + advice.cause + " (" + refusal.code +
+                 ')',
+             "the last was " + rounded_time(refusal.ago) + " ago, and automatic retries count too" +
+                 (refusal.is_receive ? ""
+                                     : "; a message is lost unless its producer sent it again"),
+             advice.remedy});
     }
 }
 

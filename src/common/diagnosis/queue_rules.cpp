@@ -135,6 +135,9 @@ Advice advice_on_drop(const Report& report, const QueueFacts& queue, const std::
         return {"the backlog was at its limit",
                 is_by_size ? report.set(holder, "--max-size " + size) : report.enlarge(holder)};
     }
+    if (reason == "final_answer" && queue.type == Type::queue)
+        return {"their last attempt failed; a job counts even if cmq results --retry has rerun it",
+                add_dead_letter_queue(report, queue)};
     if (reason == "final_answer")
         return {"their last attempt failed", add_dead_letter_queue(report, queue)};
     if (reason == "undecided_transaction")

@@ -592,9 +592,10 @@ Result<std::string> LossCheck::forecast(client::Client& client, const broker::Pe
 Status LossCheck::report(const std::string& name, const std::string& loss,
                          std::ostream& err) const {
     if (loss.empty()) return {};
-    const auto text = in_quotes(name) + ": this " + loss;
-    if (refuses) return fail(Code::exists, text + "; nothing was changed (--refuse-loss)");
-    err << "cmq: warning: " << printable(text) << '\n';
+    const auto text = in_quotes(name) + ": this ";
+    if (refuses) return fail(Code::exists, text + loss + "; nothing was changed (--refuse-loss)");
+    const auto effect = loss.starts_with("would ") ? "will" + loss.substr(loss.find(' ')) : loss;
+    err << "cmq: warning: " << printable(text + effect) << '\n';
     return {};
 }
 

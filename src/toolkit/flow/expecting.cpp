@@ -165,8 +165,10 @@ void Expecting::dispatch(Source& source, const client::PeekedMessage& message,
             return source.deferred.push_back({message, index});
         const bool is_timed = one.began && expectation.settle.count() > 0;
         const auto now = is_timed ? time_since(*one.began) : std::chrono::milliseconds{0};
-        if (one.judge.take(label, message.body, now, message.attributes, origin_fields(message)) &&
-            consumes) {
+        if (!one.judge.take(label, message.body, now, message.attributes, origin_fields(message)))
+            continue;
+        if (message.phase == "delayed") one.delayed.insert(message.sequence);
+        if (consumes) {
             one.claimed[label] = message.sequence;
             return;
         }
@@ -205,6 +207,15 @@ void Expecting::note_unreceived(const broker::Activity& activity) {
 
 std::vector<std::string> Expecting::doubts() {
     std::vector<std::string> all;
+    for (const auto& one : cases_) {
+        // This only leads to a warning, so an error must not change the verdict.
+        const auto phases = phases_of(client_, one.queue(), one.delayed);
+        const auto is_delayed = [](const auto& entry) { return entry.second == "delayed"; };
+        if (phases && std::ranges::any_of(*phases, is_delayed))
+            all.push_back(name_of(one.expectation) +
+                          ": counted a message that is still delayed; to test a delay, check the "
+                          "queue that the consumer writes to, as in cmq-test-faults(7)");
+    }
     if (strict_) return all;
     if (cases_.size() > 1) poll();
     for (const auto& one : cases_) {
