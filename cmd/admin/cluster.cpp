@@ -31,8 +31,8 @@ Result<std::string> find_node(client::Client& client, const std::string& name) {
     }
     if (named.size() == 1) return named.front();
     if (named.empty())
-        return fail(Code::not_found,
-                    "the cluster has no node \"" + name + " is not within " + joined(all, ", "));
+        return fail(Code::not_found, "the cluster has no node \"" + name +
+                                         "\"; its nodes are: " + joined(all, ", "));
     return fail(Code::invalid, "number " + name + " has more than one incarnation: " +
                                    joined(named, ", ") + "; give the id");
 }
@@ -135,9 +135,9 @@ void print_standbys(std::ostream& out, const client::ClusterDetails& cluster) {
     for (const auto& node : cluster.nodes) {
         if (node.progress != "stands by" || cluster.shards.size() > 1) continue;
         out << "node " << node.number << " stands by: it has a copy of every message, but no vote; "
-            << (cluster.nodes.size() == 2 ? "with two voters, neither node could fail; once a "
-                                            "third node joins, all three vote\n"
-                                          : "it becomes a voter if another voter stays down\n");
+            << (cluster.nodes.size() == 2
+                    ? "with two votes neither node could fail, with a third node all three vote\n"
+                    : "it gets the vote of a node that stays down\n");
     }
 }
 

@@ -142,7 +142,7 @@ Result<Description> description_of_seed(const Seed& seed, const Description& at_
     if (std::error_code none; std::filesystem::is_regular_file(seed.file, none))
         wanted = CMQ_TRY(read_description(seed.file, seed.variables, err));
     else if (seed.file != at_start.file)
-        return fail(Code::invalid, seed.file.string() + ": the seed file cannot be read again");
+        return fail(Code::invalid, seed.file.string() + ": the seed cannot be read again");
     return wanted;
 }
 

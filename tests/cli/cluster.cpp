@@ -189,10 +189,10 @@ TEST_SUITE("cli") {
         const std::string stands_by =
             "node 3 stands by: it has a copy of every message, but no vote";
         const auto of_three = status();
-        CHECK(of_three.find(stands_by + "; it becomes a voter if another") != std::string::npos);
+        CHECK(of_three.find(stands_by + "; it gets the vote of a node") != std::string::npos);
         nodes.erase(1);
         const auto of_two = status();
-        CHECK(of_two.find(stands_by + "; with two voters, neither") != std::string::npos);
+        CHECK(of_two.find(stands_by + "; with two votes neither") != std::string::npos);
     }
 
     TEST_CASE("cluster status names the zones whose loss would stop service") {
@@ -250,7 +250,7 @@ TEST_SUITE("cli") {
         CHECK(cluster.asked().at("node") == "131074");
         const auto missing = cluster.cmq({"remove", "9"});
         CHECK(missing.status == 3);
-        CHECK(missing.err.find("65537, 131073, 131074, 196609") != std::string::npos);
+        CHECK(missing.err.ends_with("\"9\"; its nodes are: 65537, 131073, 131074, 196609\n"));
         const auto ambiguous = cluster.cmq({"remove", "2"});
         CHECK(ambiguous.status == 2);
         CHECK(ambiguous.err.find("131073, 131074") != std::string::npos);

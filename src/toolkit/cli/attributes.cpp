@@ -91,7 +91,7 @@ Status check_address(std::string_view to) {
     if (broker::is_redacted_url(to))
         return fail(Code::invalid,
                     "--to has *** in place of its path, which is hidden from keys without the "
-                    "manage grant; give the whole URL");
+                    "manage right; give the whole URL");
     if (to.size() <= broker::endpoint_bytes_max) return {};
     return fail(Code::invalid, "--to has an address of " + std::to_string(to.size()) +
                                    " bytes; the limit is " +
