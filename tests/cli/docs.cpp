@@ -131,6 +131,7 @@ TEST_SUITE("cli") {
         CHECK(complete("cmq queue peek x --ph") == "--phase\n");
         CHECK(complete("cmq queue peek x --phase del") == "delayed deleted\n");
         CHECK(complete("cmq ack q --end") == "--endpoint\n");
+        CHECK(complete("cmq queue add q --fif") == "--fifo\n");
         CHECK(complete("cmq audit ret") == "retention\n");
         CHECK(complete("cmq audit --act") == "--action\n");
         CHECK(complete("cmq queue peek x --phase = del") == "delayed deleted\n");
@@ -164,6 +165,7 @@ TEST_SUITE("cli") {
         CHECK(complete("cmq queue pe").rfind("peek\tLook at messages", 0) == 0);
         CHECK(complete("cmq queue peek x --ph").rfind("--phase\t", 0) == 0);
         CHECK(complete("cmq queue peek x --phase del").find("deleted") != std::string::npos);
+        CHECK(complete("cmq queue add q --fif").starts_with("--fifo\t"));
         CHECK(complete("cmq send queue pe").empty());
         CHECK(complete("cmq ack q --end").rfind("--endpoint\t", 0) == 0);
     }

@@ -51,11 +51,27 @@ std::string summary_of(const Commands& commands, const std::string& word) {
     return joined(second_words(commands, word), " ");
 }
 
-/// A command's path and alias as a pattern of `case`.
+/// Arguments are completed after these verbs too, but only a command's own verb is offered.
+Words synonym_verbs() {
+    return {"add", "create", "delete", "remove", "create-shard", "delete-shard"};
+}
+
+/// A command's path, alias and synonym.
+Words spellings_of(const Command& command) {
+    Words all{command.path};
+    if (!command.alias.empty()) all.push_back(command.alias);
+    for (const auto& verb : synonym_verbs()) {
+        const auto other = command.path.substr(0, command.path.rfind(' ') + 1) + verb;
+        if (other != command.path && is_same_command(command.path, other)) all.push_back(other);
+    }
+    return all;
+}
+
+/// A command's spellings as a pattern of `case`.
 std::string pattern_of(const Command& command) {
-    auto pattern = shell_quoted(command.path);
-    if (!command.alias.empty()) pattern += '|' + shell_quoted(command.alias);
-    return pattern;
+    auto all = spellings_of(command);
+    for (auto& one : all) one = shell_quoted(one);
+    return joined(all, "|");
 }
 
 std::string bash_words(const std::string& words) { return "_cmq_words " + words; }
@@ -165,7 +181,9 @@ Page bash_page(const Commands& commands) {
         "        return\n"
         "    fi\n"
         "    path=\"$first\"\n"
-        "    [[ -n \"$verbs\" && \" $verbs \" == *\" $second \"* ]] && path=\"$first $second\"\n"
+        "    [[ -n \"$verbs\" && \" $verbs " +
+        joined(synonym_verbs(), " ") +
+        " \" == *\" $second \"* ]] && path=\"$first $second\"\n"
         "    case \"$path\" in\n";
     for (const auto& described : describe_all(commands)) text += bash_cases(described);
     return {"cmq.bash", text + "    esac\n}\ncomplete -F _cmq cmq\n"};
@@ -270,6 +288,9 @@ Page zsh_page(const Commands& commands) {
         "        return\n"
         "    fi\n"
         "    shift words; ((CURRENT--))\n"
+        "    ((${#verbs})) && verbs+=(" +
+        joined(synonym_verbs(), " ") +
+        ")\n"
         "    if ((${verbs[(Ie)${words[2]}]})); then\n"
         "        command_path=\"$command_path ${words[2]}\"\n"
         "        shift words; ((CURRENT--))\n"
@@ -302,8 +323,9 @@ std::string fish_action(const Argument& argument) {
     return " -x";
 }
 
-std::string fish_arguments(const Described& described, const std::string& path) {
-    const auto begin = "complete -c cmq -n " + shell_quoted("__cmq_begins " + path);
+std::string fish_arguments(const Described& described) {
+    const auto paths = joined(spellings_of(*described.command), "; or __cmq_begins ");
+    const auto begin = "complete -c cmq -n " + shell_quoted("__cmq_begins " + paths);
     std::string text;
     for (const auto& argument : described.arguments.all()) {
         const auto help = " -d " + shell_quoted(argument.help) + '\n';
@@ -359,11 +381,7 @@ Page fish_page(const Commands& commands) {
         "end\n"
         "complete -c cmq -f\n" +
         fish_words(commands);
-    for (const auto& described : describe_all(commands)) {
-        text += fish_arguments(described, described.command->path);
-        if (!described.command->alias.empty())
-            text += fish_arguments(described, described.command->alias);
-    }
+    for (const auto& described : describe_all(commands)) text += fish_arguments(described);
     return {"cmq.fish", text};
 }
 
