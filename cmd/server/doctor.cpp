@@ -612,6 +612,12 @@ private:
         const bool lacks_nodes = !described && described.error().code != Code::forbidden;
         if (lacks_nodes) add_refusal(context, described.error(), findings);
         if (!told && !is_old) add_refusal(context, told.error(), findings);
+        if (!ready && (!told || lacks_nodes))  // Then `cmq cluster status` fails, too.
+            for (auto& one : findings)
+                if (one.remedy.starts_with("cmq cluster status"))
+                    one.remedy =
+                        "systemctl start cmq   # or cmq serve, on that node; a leader needs a "
+                        "majority of the nodes";
         const auto cluster = described.value_or(client::ClusterDetails{});
         if (cluster.nodes.size() > 1)
             ask_others(cluster, options.ca_file, options.deadline, pages, findings);
@@ -621,8 +627,9 @@ private:
         for (auto& one : found) add_restart_advice(cluster, one);
         if (told) {
             for (const auto& part : told->unchecked)
-                found.push_back(
-                    unchecked(part, "cmq cluster status   # start or upgrade the nodes"));
+                found.push_back(unchecked(
+                    part, lacks_nodes ? "cmq doctor   # once the other findings are gone"
+                                      : "cmq cluster status   # start or upgrade the nodes"));
         } else {
             const std::string all = "queues, subscriptions, schedules, quotas and keys: ";
             found.push_back(is_old ? unchecked(all + "the broker is too old",

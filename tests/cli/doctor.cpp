@@ -661,6 +661,10 @@ TEST_SUITE("cli") {
             return outage.findings.contains("not-ready") && outage.findings.contains("no-answer");
         });
         CHECK(outage.findings.contains("not-checked"));
+        auto both = survivor.options;
+        both.environment["CMQ_ENDPOINT"] += ',' + nodes.url(0, "https");
+        const auto advice = Json(doctor(both).findings).dump();
+        CHECK_MESSAGE(!has(advice, "cmq cluster status"), advice);
         nodes.start(0);
         nodes.start(1);
         for (const auto* kind : {"not-ready", "no-answer"}) {
