@@ -57,7 +57,7 @@ _cmq() {
         return
     fi
     path="$first"
-    [[ -n "$verbs" && " $verbs " == *" $second "* ]] && path="$first $second"
+    [[ -n "$verbs" && " $verbs add create delete remove create-shard delete-shard " == *" $second "* ]] && path="$first $second"
     case "$path" in
         'serve')
             case "$before" in
@@ -254,7 +254,7 @@ _cmq() {
             if [[ "$word" == -* ]]; then
                 _cmq_words '--fail-next --delay-next --lose-next --repeat-next --action --code --by --clear --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             fi;;
-        'queue create')
+        'queue create'|'queue add')
             case "$before" in
                 --visibility-timeout) COMPREPLY=(); return;;
                 --polling-wait) COMPREPLY=(); return;;
@@ -403,7 +403,7 @@ _cmq() {
             else
                 _cmq_names queue list
             fi;;
-        'queue delete')
+        'queue delete'|'queue remove')
             case "$before" in
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
@@ -611,7 +611,7 @@ _cmq() {
             else
                 _cmq_names queue list
             fi;;
-        'delete'|'ack')
+        'delete'|'ack'|'remove')
             case "$before" in
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
@@ -756,7 +756,7 @@ _cmq() {
             else
                 _cmq_names queue list
             fi;;
-        'schedule add')
+        'schedule add'|'schedule create')
             case "$before" in
                 --to) _cmq_names queue list; return;;
                 --every) COMPREPLY=(); return;;
@@ -792,7 +792,7 @@ _cmq() {
             if [[ "$word" == -* ]]; then
                 _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             fi;;
-        'schedule remove')
+        'schedule remove'|'schedule delete')
             case "$before" in
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
@@ -989,7 +989,7 @@ _cmq() {
             else
                 _cmq_names queue list
             fi;;
-        'topic create')
+        'topic create'|'topic add')
             case "$before" in
                 --max-message-size) COMPREPLY=(); return;;
                 --trace) _cmq_words 'on off'; return;;
@@ -1065,7 +1065,7 @@ _cmq() {
             else
                 COMPREPLY=()
             fi;;
-        'topic delete')
+        'topic delete'|'topic remove')
             case "$before" in
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
@@ -1167,7 +1167,7 @@ _cmq() {
             else
                 COMPREPLY=()
             fi;;
-        'subscription create')
+        'subscription create'|'subscription add')
             case "$before" in
                 --tag) COMPREPLY=(); return;;
                 --binding-key) COMPREPLY=(); return;;
@@ -1331,7 +1331,7 @@ _cmq() {
             else
                 COMPREPLY=()
             fi;;
-        'subscription delete')
+        'subscription delete'|'subscription remove')
             case "$before" in
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
@@ -1348,7 +1348,7 @@ _cmq() {
             else
                 COMPREPLY=()
             fi;;
-        'namespace create')
+        'namespace create'|'namespace add')
             case "$before" in
                 --max-queues) COMPREPLY=(); return;;
                 --max-topics) COMPREPLY=(); return;;
@@ -1488,7 +1488,7 @@ _cmq() {
             if [[ "$word" == -* ]]; then
                 _cmq_words '--max-queues --max-topics --max-subscriptions --max-schedules --max-keys --max-bytes --max-delayed --messages-per-second --control-per-second --quota-scope --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             fi;;
-        'namespace delete')
+        'namespace delete'|'namespace remove')
             case "$before" in
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
@@ -1504,7 +1504,7 @@ _cmq() {
             else
                 _cmq_names namespace list
             fi;;
-        'key create')
+        'key create'|'key add')
             case "$before" in
                 --name) COMPREPLY=(); return;;
                 --namespace) _cmq_names namespace list; return;;
@@ -1634,7 +1634,7 @@ _cmq() {
             else
                 _cmq_names key list
             fi;;
-        'key delete')
+        'key delete'|'key remove')
             case "$before" in
                 --namespace) _cmq_names namespace list; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
@@ -1767,7 +1767,7 @@ _cmq() {
             else
                 COMPREPLY=()
             fi;;
-        'cluster remove')
+        'cluster remove'|'cluster delete')
             case "$before" in
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -1868,7 +1868,7 @@ _cmq() {
             if [[ "$word" == -* ]]; then
                 _cmq_words '--replicas --heal-after --rezone-after --split-at-disk --split-at-load --split-load-for --copy-rate --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             fi;;
-        'cluster add-shard')
+        'cluster add-shard'|'cluster create-shard')
             case "$before" in
                 --output|-o) _cmq_words 'table wide plain json template='; return;;
                 --context) _cmq_names context list; return;;
@@ -1901,7 +1901,7 @@ _cmq() {
             else
                 COMPREPLY=()
             fi;;
-        'cluster remove-shard')
+        'cluster remove-shard'|'cluster delete-shard')
             case "$before" in
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
@@ -1931,7 +1931,7 @@ _cmq() {
             if [[ "$word" == -* ]]; then
                 _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             fi;;
-        'context add')
+        'context add'|'context create')
             case "$before" in
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -1955,7 +1955,7 @@ _cmq() {
             else
                 _cmq_names context list
             fi;;
-        'context remove')
+        'context remove'|'context delete')
             case "$before" in
                 --color) _cmq_words 'auto always never'; return;;
             esac
