@@ -12,6 +12,19 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr auto for_ever = 24h;
+/// No delete of a light load may fail, so its lease must outlast a stall of a busy machine.
+constexpr auto light_lease = 5s;
+
+void make_queue_with_lease(const client::Options& broker, const std::string& name,
+                           std::chrono::seconds length, std::chrono::seconds rewind = {}) {
+    auto client = client::Client::open(broker);
+    broker::AttributeChanges attributes;
+    attributes.visibility_timeout = length.count();
+    attributes.rewind = rewind.count();
+    const auto made =
+        client ? client->create_queue(name, attributes) : tl::unexpected(client.error());
+    if (!made) throw std::runtime_error("no queue: " + made.error().message);
+}
 
 load::LoadOptions shape(client::Options broker, Chance& chance) {
     auto options = verified(std::move(broker), "load");
@@ -52,19 +65,13 @@ load::LoadOptions light(client::Options broker, std::string queue, std::uint64_t
 
 void make_queue(const client::Options& broker, const std::string& name,
                 std::chrono::seconds rewind) {
-    auto client = client::Client::open(broker);
-    broker::AttributeChanges attributes;
-    attributes.visibility_timeout = lease.count();
-    attributes.rewind = rewind.count();
-    const auto made =
-        client ? client->create_queue(name, attributes) : tl::unexpected(client.error());
-    if (!made) throw std::runtime_error("no queue: " + made.error().message);
+    make_queue_with_lease(broker, name, lease, rewind);
 }
 
 Load::Load(client::Options broker, Chance& chance) : Load(shape(std::move(broker), chance)) {}
 
 Load::Load(load::LoadOptions options) : options_(std::move(options)) {
-    make_queue(options_.broker, options_.queue);
+    make_queue_with_lease(options_.broker, options_.queue, options_.rate ? light_lease : lease);
     thread_ = std::thread([this] {
         report_ = load::run_load(options_, [this](const auto&) {
             return end_ ? load::LoadWish::end : load::LoadWish::go_on;
