@@ -1,6 +1,8 @@
 #include "tests/chaos/nodes.h"
 
+#include <netinet/in.h>
 #include <signal.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 
 #include <fstream>
@@ -97,6 +99,9 @@ void Nodes::read_port_file(Number node) {
     its.plain = url(node, "http");
     its.peer = its.place.address + ':' + std::to_string(ports.at("peer").get<int>());
     its.id = ports.at("node_id").get<std::string>();
+    its.ports.clear();
+    for (const char* listener : {"https", "http", "peer", "tcp", "tcps"})
+        if (ports.contains(listener)) its.ports.push_back(ports.at(listener).get<std::uint16_t>());
     if (node > 0) return;
     join_address_ = url(node, "https");
     options_.ca_file = ports.at("ca_file").get<std::string>();
@@ -104,6 +109,21 @@ void Nodes::read_port_file(Number node) {
     key_file_ = ports.at("secret_key_file").get<std::string>();
     options_.signer.secret_key = support::read_file(key_file_);
     while (options_.signer.secret_key.ends_with('\n')) options_.signer.secret_key.pop_back();
+}
+
+/// A member needs its old ports to restart, and a broker of another test could draw one meanwhile.
+/// A socket that does not listen prevents that, but refuses connections and lets the node bind.
+void Nodes::reserve_ports(Number node) {
+    for (const auto port : nodes_[node].ports) {
+        Descriptor socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+        const int on = 1;
+        if (::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0)
+            throw std::runtime_error("cannot make a socket to reserve a port");
+        const sockaddr_in address{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+        // A node at another address may share the number with a listener on loopback.
+        if (::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0)
+            reserved_ports_[port] = std::move(socket);
+    }
 }
 
 void Nodes::kill(Number node) { end_by(node, SIGKILL, support::killed_status); }
@@ -118,6 +138,7 @@ void Nodes::await_end(Number node) {
 void Nodes::end_by(Number node, int signal, int status) {
     nodes_[node].process->signal(signal);
     const auto ended = nodes_[node].process->finish().status;
+    reserve_ports(node);
     if (ended != status)
         throw std::runtime_error(name_of(node) + " ended with status " + std::to_string(ended) +
                                  ": " + last_words(node));

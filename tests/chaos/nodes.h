@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/descriptor.h"
 #include "client/client.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
@@ -92,15 +93,18 @@ private:
         Place place;
         std::unique_ptr<support::Process> process;
         std::string endpoint, plain, peer, id;
+        std::vector<std::uint16_t> ports{};
     };
 
     std::vector<std::string> words(Number node, int ready) const;
     void read_port_file(Number node);
+    void reserve_ports(Number node);
     void end_by(Number node, int signal, int status);
     std::optional<client::ClusterDetails> ask(Number node) const;
 
     support::TemporaryDirectory directory_;
     std::vector<Node> nodes_;
+    std::map<std::uint16_t, Descriptor> reserved_ports_;
     std::string join_address_;  // of the first node
     client::Options options_;   // but for the endpoints
     std::filesystem::path key_file_;
