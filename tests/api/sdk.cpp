@@ -46,14 +46,20 @@ TEST_SUITE("api") {
         CHECK(outcome.out.find("ok    delete queue") != std::string::npos);
     }
 
-    SCENARIO("signatures are the same when OpenSSL has a custom provider") {
+    SCENARIO("signatures go through OpenSSL's providers if a custom one is configured") {
         const TemporaryDirectory folder;
         const auto settings = folder.path() / "openssl.cnf";
         std::ofstream(settings) << "openssl_conf = all\n[all]\nproviders = list\n"
                                    "[list]\ndefault = on\nnull = on\n[on]\nactivate = 1\n";
-        const Broker broker({}, {{"OPENSSL_CONF", settings}});
+        const auto hmacs = folder.write("hmacs", "");
+        auto environment =
+            preloading("tests/support/counted_hmac_preload.c", folder.path() / "preload.so");
+        environment.insert({{"OPENSSL_CONF", settings}, {"COUNTED_HMAC", hmacs}});
+        const Broker broker({}, environment);
+        const auto at_start = read_file(hmacs).size();
         const auto outcome = run_python(broker, "tests/api/v3.py");
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+        CHECK(read_file(hmacs).size() > at_start);  // The script uses no TLS, which would count.
         CHECK(broker.cmq({"queue", "create", "provided"}).status == 0);
     }
 
