@@ -229,16 +229,15 @@ Result<StrictRun::Next> StrictRun::when_idle(const broker::Activity& activity, W
 }
 
 Status StrictRun::step(const broker::Activity& activity) {
-    using Leases = client::Admin::Leases;
     auto by = next_step(activity, advance_ - advanced_);
-    auto leases = Leases::keep;  // for a receive that came after `activity`
+    auto leases = client::Admin::Leases::keep;  // for a receive that came after `activity`
     bool ends_lease = false;
     for (const auto& item : activity.items) {
         if (item.messages > 0 && !unscheduled_.contains(item.name) &&
             CMQ_TRY(backlog_.has_unscheduled(item.name)))
             unscheduled_.insert(item.name);
         if (!is_lease_item(item)) continue;
-        leases = Leases::pass;
+        leases = client::Admin::Leases::pass;
         ends_lease |= item.due_in == by;
     }
     // The last millisecond is a step of its own. The round before it sees the leases that began
