@@ -1,7 +1,7 @@
 # `make test` and `make test-all`. tests/README.md says what they check, and long.mk has the checks that take hours.
 .PHONY: test test-all test-rest test-flavour run-test run-test-rest run-test-flavour test-objects
 brokers   := $(BUILD)/cmq $(BUILD)/cmq_previous
-for_tests := CMQ_BINARY=$(BUILD)/cmq CMQ_PREVIOUS_BINARY=$(BUILD)/cmq_previous CMQ_TEST_OPTIMIZED=$(if $(filter -O0,$(flags.$(FLAVOUR))),0,1)
+for_tests := CMQ_BINARY=$(BUILD)/cmq CMQ_PREVIOUS_BINARY=$(BUILD)/cmq_previous CMQ_TEST_OPTIMIZED=$(if $(filter -O0,$(cold_flags)),0,1)
 run_tests  = $(for_tests) MAKE='$(MAKE)' $(PYTHON) -B tests/run.py $(SUITE:%=--suite %)
 # The files of `make test`, and those that only `make test-long` has time for.
 first_files      = $(shell sed 's/\#.*//' tests/first.txt)

@@ -122,8 +122,10 @@ TEST_SUITE("cli") {
         CHECK(shown.err.find(" sent, ") != std::string::npos);
         CHECK(shown.err.ends_with("\r\033[K"));
         CHECK(shown.out.find('\033') == std::string::npos);
-        const auto about_the_build = run({cmq_binary(), "version"}).err;  // empty if optimized
+        auto about_the_build = run({cmq_binary(), "version"}).err;  // empty if optimized
         CHECK(in_pipe.finish().err == about_the_build);
+        // A terminal ends the line with CR LF.
+        if (!about_the_build.empty()) about_the_build.insert(about_the_build.size() - 1, "\r");
         CHECK(on_dumb_one.finish().err == about_the_build);
     }
 }
