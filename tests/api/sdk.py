@@ -88,9 +88,13 @@ check("names with stray blanks are found", answer["code"] == 0 and answer["total
 check("counts are left out unless asked for", "activeMsgNum" not in answer["queueList"][0], answer)
 attributes = python.call("GetQueueAttributes", queueName=queue)
 answer = python.call("ListQueue", searchWord=queue, withCounts="true")
-names = ("queueId", "activeMsgNum", "inactiveMsgNum", "delayMsgNum", "minMsgTime")
+names = ("queueId", "activeMsgNum", "inactiveMsgNum", "delayMsgNum")
 check("withCounts: the same numbers as GetQueueAttributes", answer["totalCount"] == 1 and
       all(answer["queueList"][0][name] == attributes[name] for name in names), (answer, attributes))
+# For an empty queue this is the current time, which may reach the next second between two requests.
+later = python.call("GetQueueAttributes", queueName=queue)
+check("withCounts: the same minMsgTime",
+      attributes["minMsgTime"] <= answer["queueList"][0]["minMsgTime"] <= later["minMsgTime"], (answer, attributes))
 # A node has the metrics of its own shard's queues, and a spare has none.
 connection = http.client.HTTPConnection(os.environ.get("CMQ_TEST_METRICS_HOST", wire.host), timeout=60)
 connection.request("GET", "/metrics")
