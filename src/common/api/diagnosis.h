@@ -67,6 +67,7 @@ struct OldestAttempt {
 };
 
 /// Describes whatever holds messages or passes them on.
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): short-lived, and grouped by meaning
 struct QueueFacts {
     enum class Type : std::uint8_t { queue, topic, subscription, transactions, outbox, schedule };
     enum class Push : std::uint8_t { none, active, unconfirmed };
