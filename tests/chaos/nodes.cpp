@@ -111,7 +111,7 @@ void Nodes::read_port_file(Number node) {
     while (options_.signer.secret_key.ends_with('\n')) options_.signer.secret_key.pop_back();
 }
 
-/// A member needs its old ports to restart, and a broker of another test could draw one meanwhile.
+/// A member needs its old ports to restart, and a new node of the same test could draw one meanwhile.
 /// A socket that does not listen prevents that, but refuses connections and lets the node bind.
 void Nodes::reserve_ports(Number node) {
     for (const auto port : nodes_[node].ports) {

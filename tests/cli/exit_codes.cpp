@@ -170,7 +170,7 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("9: cannot connect, or TLS") {
-        const auto closed = FakeBroker().url();
+        const std::string closed = "http://127.0.0.1:1";
         const auto refused = with({{"CMQ_ENDPOINT", closed}}, {"queue", "list"});
         CHECK(refused.status == 9);
         CHECK(refused.err.find(closed) != std::string::npos);

@@ -85,7 +85,7 @@ TEST_SUITE("cli") {
         Dying dying, followed;
         CHECK(run_with(dying.url(), {"receive", "q"}).status == 12);
         CHECK(run_with(followed.url(), {"receive", "q", "--follow"}).status == 12);
-        const auto closed = FakeBroker().url();
+        const std::string closed = "http://127.0.0.1:1";
         const auto refused = run_with(closed, {"receive", "q", "--follow"});
         CHECK(refused.status == 9);
         CHECK(refused.err.find("trying again") == std::string::npos);

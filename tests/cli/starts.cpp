@@ -76,17 +76,8 @@ void end(Process& broker) {
     CHECK(broker.finish().status == 0);
 }
 
-/// The first of them. They are below those that connections take, but brokers of other tests may
-/// listen there.
-int five_free_ports() {
-    auto first = 20'000 + ::getpid() % 2'000 * 6;
-    for (auto port = first; port < first + 5; ++port) {
-        const auto is_free = cmq::net::is_free_port("127.0.0.1", static_cast<std::uint16_t>(port));
-        REQUIRE(is_free);
-        if (!*is_free) first = port + 1;
-    }
-    return first;
-}
+/// Neither `--port 0` nor the system chooses a port as low as this one and the next four.
+constexpr int given_port = 7'910;
 
 /// A certificate that a user put into the place of the generated one.
 cmq::net::Identity put_own_certificate(const std::filesystem::path& data, std::chrono::days ago) {
@@ -292,7 +283,7 @@ TEST_SUITE("cli") {
                   .status == 2);
         CHECK_FALSE(std::filesystem::exists(ports));
 
-        const auto port = std::to_string(five_free_ports());
+        const auto port = std::to_string(given_port);
         for (const Words& more : {Words{"--port", port}, Words{}}) {
             Words words{cmq_binary(), "serve", "--dev", "--data", "data", "--print-env"};
             words.insert(words.end(), more.begin(), more.end());
@@ -305,8 +296,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("a directory whose last start had no TLS port for TCP gets the usual one") {
         const Home home;
-        const auto first = five_free_ports();
-        const auto port = [first](int more) { return std::to_string(first + more); };
+        const auto port = [](int more) { return std::to_string(given_port + more); };
         std::filesystem::create_directory(home.directory.path() / "data");
         const auto four = port(0) + ' ' + port(1) + ' ' + port(3) + ' ' + port(2) + ' ';
         const auto ports = home.directory.write("data/ports", four + "0\n");

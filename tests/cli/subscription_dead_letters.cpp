@@ -101,7 +101,7 @@ TEST_SUITE("cli") {
         CHECK(first_dead_letter("final")["dead_letter_reason"] == "HTTP 400");
         CHECK(first_dead_letter("final")["dead_letter_attempts"] == 2);
 
-        const auto closed = RawServer().url();
+        const std::string closed = "http://127.0.0.1:1";
         good({"subscription", "set", "strict.web", "--to", closed, "--max-receives", "1"});
         good({"queue", "redrive", "final"});
         shown_when("strict.web", "dead_lettered", 2);

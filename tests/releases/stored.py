@@ -36,6 +36,7 @@ import objects
 import waiting_messages
 from brokers import PATIENCE, Broker, PatientClient, Program, show_signs_of_life, wait_until
 
+OWN_NETWORK = Path(__file__).resolve().parents[1] / "support/own_network.sh"
 NODES = tuple(f"node{number}" for number in range(1, 8))
 KEYS = [("AKIDfirst", "key-of-the-first-namespace"), ("AKIDsecond", "key-of-the-second-namespace")]
 DEFAULT_MAX_QUERIES = 15
@@ -444,11 +445,9 @@ def check(binary, archive):
 
 
 def main(arguments):
-    private = ["unshare", "--map-root-user", "--net", "sh", "-c",
-               'PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec "$@"', "sh"]
-    if "CMQ_PRIVATE_NETWORK" not in os.environ and subprocess.run(["env", *private, "true"]).returncode == 0:
+    if "CMQ_PRIVATE_NETWORK" not in os.environ:
         os.environ["CMQ_PRIVATE_NETWORK"] = "1"
-        os.execvp("unshare", [*private, sys.executable, "-B", __file__, *arguments])
+        os.execv(OWN_NETWORK, [OWN_NETWORK, sys.executable, "-B", __file__, *arguments])
     for port in (*range(7800, 7900), objects.PUSH_PORT):
         socket.create_server(("127.0.0.1", port)).close()  # fails if another program listens there
     show_signs_of_life()

@@ -26,7 +26,7 @@ Client connect(const std::string& endpoints) {
 }
 
 /// A port on which nobody listens.
-std::string closed_endpoint() { return FakeBroker().url(); }
+std::string closed_endpoint() { return "http://127.0.0.1:1"; }
 
 }  // namespace
 
