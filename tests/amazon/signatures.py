@@ -1,17 +1,20 @@
 """Signatures and namespaces on a broker that is not in development. CMQ_BINARY is the path of `cmq`."""
 
-import datetime
+import contextlib
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
-from unittest import mock
 
 from botocore.auth import SigV4Auth, SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 from raw import ask, call, check_refused, signed
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "releases"))
+from brokers import faked_clock  # noqa: E402
 
 KEYS = """keys:
   - {id: AKIDown, secret_key: secret}
@@ -21,11 +24,17 @@ KEYS = """keys:
 OWN, TENANT = Credentials("AKIDown", "secret"), Credentials("AKIDtenant", "other")
 
 
-def minutes_ago(minutes, make):
-    then = datetime.datetime.utcnow() - datetime.timedelta(minutes=minutes)
-    with mock.patch("botocore.auth.datetime") as clock:
-        clock.datetime.utcnow.return_value = then
-        return make()
+@contextlib.contextmanager
+def serving(minutes_ahead=0):
+    """Yields the endpoint of a broker whose clock is ahead of the one that botocore signs with."""
+    environment = os.environ | faked_clock(Path.cwd(), 60 * minutes_ahead)
+    command = [os.environ["CMQ_BINARY"], "serve", "--config", "broker/cmq.yaml", "--print-env"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment) as broker:
+        try:
+            yield re.search(r"http://[\d.:]+", broker.stdout.readline().decode())[0]
+        finally:
+            broker.terminate()
+    assert broker.returncode == 0
 
 
 def presigned(at, seconds):
@@ -50,10 +59,6 @@ def check_signatures(at):
     check_refused(AWSRequest("GET", at + "/?Action=ListQueues&Version=2012-11-05"), 403, "MissingAuthenticationToken")
     assert ask(AWSRequest("GET", at + "/_localstack/health"))[0] == 404
     check_refused(signed(at + "/_aws/sqs/messages", "ReceiveMessage", {"QueueUrl": "q"}, OWN), 404, "InvalidAddress")
-    assert ask(minutes_ago(13, listing))[0] == 200
-    assert ask(minutes_ago(-14, listing))[0] == 200
-    for minutes in (16, -17):
-        check_refused(minutes_ago(minutes, listing), 400, "RequestExpired")
 
     other_body, other_action, added_action = listing(), listing(), signed(at, None, "{}", OWN)
     other_body.data = "{ }"
@@ -68,8 +73,6 @@ def check_signatures(at):
     smuggled.headers = {"x-amz-target": "", **smuggled.headers}
     check_refused(smuggled, 403, "SignatureDoesNotMatch")
 
-    assert ask(minutes_ago(30, lambda: presigned(at, 3600)))[0] == 200
-    check_refused(minutes_ago(2, lambda: presigned(at, 60)), 400, "RequestExpired")
     longer = presigned(at, 60)
     longer.url = longer.url.replace("Expires=60", "Expires=600")
     check_refused(longer, 403, "SignatureDoesNotMatch")
@@ -101,16 +104,21 @@ def check_namespaces(at):
 
 
 os.chdir(os.environ["HOME"])
-cmq = os.environ["CMQ_BINARY"]
-subprocess.run([cmq, "init", "broker"], check=True, capture_output=True)
+subprocess.run([os.environ["CMQ_BINARY"], "init", "broker"], check=True, capture_output=True)
 Path("broker/keys.yaml").write_text(KEYS)
 Path("broker/cmq.yaml").write_text("http_port: 0\nkeys: keys.yaml\n")
-with subprocess.Popen([cmq, "serve", "--config", "broker/cmq.yaml", "--print-env"], stdout=subprocess.PIPE) as broker:
-    try:
-        endpoint = re.search(r"http://[\d.:]+", broker.stdout.readline().decode())[0]
-        check_signatures(endpoint)
-        check_canonical_forms(endpoint)
-        check_namespaces(endpoint)
-    finally:
-        broker.terminate()
-assert broker.returncode == 0
+# In this order, the clock of the data directory never goes back.
+with serving(-17) as endpoint:
+    check_refused(signed(endpoint, "ListQueues", {}, OWN), 400, "RequestExpired")
+with serving(-14) as endpoint:
+    call(endpoint, "ListQueues", OWN)
+with serving() as endpoint:
+    check_signatures(endpoint)
+    check_canonical_forms(endpoint)
+    check_namespaces(endpoint)
+with serving(13) as endpoint:
+    call(endpoint, "ListQueues", OWN)
+    check_refused(presigned(endpoint, 12 * 60), 400, "RequestExpired")
+with serving(16) as endpoint:
+    check_refused(signed(endpoint, "ListQueues", {}, OWN), 400, "RequestExpired")
+    assert ask(presigned(endpoint, 3600))[0] == 200
