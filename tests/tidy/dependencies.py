@@ -53,7 +53,7 @@ SUDO = {"sudo": '[ $1 = -n ] || USER_ID=0 exec "$@"'}
 CONDA = {"micromamba": """echo "micromamba $*" >>calls
     mkdir -p build/conda/conda-meta && cd build/conda/conda-meta && : >history
     until [ $1 = conda-forge ]; do shift; done; shift
-    for name; do : >"${name%>=*}-1.json"; done"""}
+    for name; do : >"${name%[>=]=*}-1-h.json"; done"""}
 
 
 class Choice(unittest.TestCase):
@@ -76,7 +76,7 @@ class Choice(unittest.TestCase):
 
     def packages(self):
         return set((self.home / "installed").read_text().split()[::2]) | {
-            "conda:" + path.name.removesuffix("-1.json") for path in self.home.glob("build/conda/conda-meta/*.json")}
+            "conda:" + path.name.removesuffix("-1-h.json") for path in self.home.glob("build/conda/conda-meta/*.json")}
 
     def script(self, name, *words, status=0, **variables):
         self.write("calls")
@@ -143,7 +143,19 @@ class Choice(unittest.TestCase):
             self.assertLess({"conda:clangxx", "conda:mold", "conda:libboost-headers"}, new)
             self.assertFalse(new & (TRY | {"conda:gxx", "conda:python"}))
             self.assertEqual(self.install(), {"conda:gxx", "conda:ccache", "conda:go-md2man"})
-            self.assertRegex(self.calls, r"^micromamba install --freeze-installed (?!.*clang)")
+            self.assertRegex(self.calls, r"^micromamba install (?!.*freeze).* clangxx==1 .* openssl==1 .* gxx>=")
+
+    def test_conda_gets_both_bounds_for_every_compiler_and_library(self):
+        def rows(name):
+            return [line.split() for line in (THIRD_PARTY / name).read_text().splitlines() if line[:1].isalpha()]
+
+        self.machine({}, CONDA)
+        self.install("testall")
+        bounded = [row[0] for row in rows("conda.txt") if len(row) > 1]
+        for name in ["clangxx", "gxx", "python", "boto3", *bounded, *(row[3] for row in rows("libraries.txt"))]:
+            self.assertRegex(self.calls, rf" {name}>=[\d.]+,<[\d.]+\s")
+        self.install("testall")
+        self.assertEqual(self.calls, "")
 
     def test_machine_that_cannot_install_uses_what_it_has(self):
         for programs, reason in (({}, "no apt"), (APT, "needs root or sudo")):
