@@ -1,5 +1,5 @@
 # `make test-long`: the checks that are too slow for CI. tests/long.py runs the target long-PART for each part.
-long_parts := amazon amazon-tools upgrade programs pipeline shop console simulation gcc dockerfile costs analyzer chaos asan tsan
+long_parts := amazon amazon-tools upgrade programs pipeline shop console simulation gcc newest dockerfile costs analyzer chaos asan tsan
 PARTS      ?= $(long_parts)
 .PHONY: test-long asan tsan $(long_parts:%=long-%)
 test-long: deps
@@ -21,6 +21,8 @@ long-simulation:
 long-gcc:
 	@HOURS=1 $(MAKE) test-flavour CXX=g++ BUILD=build/gcc WERROR=1
 	@$(MAKE) check-unit-links CXX=g++ BUILD=build/gcc WERROR=1
+long-newest:
+	+@MAKE='$(MAKE)' third_party/newest.sh build/newest
 long-dockerfile:   test-dockerfile
 long-costs: all
 	@$(MAKE) bench-cost ARGS=--check
@@ -33,6 +35,16 @@ long-asan:
 	@AMAZON_CASES=all $(MAKE) asan SUITE=
 long-tsan:
 	@$(MAKE) tsan SUITE=
+
+# For newest.sh: checks the sources that use OpenSSL against the headers in $(OPENSSL)/include.
+openssl_users := $(if $(OPENSSL),$(shell grep -rlE --include='*.cpp' 'openssl[/.]|<httplib|\b(SSL|X509|EVP|BIO|ERR)_' src cmd tests))
+.PHONY: check-openssl
+check-openssl: $(openssl_users:%=$(BUILD)/%.openssl)
+	$(if $^,,$(error name an installation: make check-openssl OPENSSL=/usr/local))
+$(BUILD)/%.openssl: % $(OPENSSL)/include/openssl/opensslv.h $(libraries).test
+	@mkdir -p $(@D)
+	$(say) check $< against $(OPENSSL)
+	$(quiet)$(CXX) -I$(OPENSSL)/include $(CPPFLAGS) -MF $@.d -MT $@ $(library_flags) $(CXXFLAGS) -fsyntax-only $< && touch $@
 
 # Simulated clusters take ten times as long then: one hour of them.
 # A race in a process that is killed later is told by its end.

@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [amazon, amazon-tools, upgrade, programs, pipeline, shop, console, simulation, gcc, dockerfile, costs, analyzer, chaos, asan, tsan]
+        part: [amazon, amazon-tools, upgrade, programs, pipeline, shop, console, simulation, gcc, newest, dockerfile, costs, analyzer, chaos, asan, tsan]
     runs-on: ubuntu-24.04
     container:
       image: debian:12
@@ -28,7 +28,7 @@ jobs:
           fetch-depth: 0  # the last release is built from the history, which also says which files are new
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
-        if: matrix.part == 'amazon-tools' || matrix.part == 'analyzer'
+        if: matrix.part == 'amazon-tools' || matrix.part == 'analyzer' || matrix.part == 'newest'
         with:
           init-shell: none
       - name: Limit address randomization to what the sanitizers of g++ 12 support
@@ -41,5 +41,7 @@ jobs:
         if: failure()
         with:
           name: ${{ matrix.part }}
-          path: build/*/test-logs
+          path: |
+            build/*/test-logs
+            build/newest/build/*/test-logs
           if-no-files-found: ignore
