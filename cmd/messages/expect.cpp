@@ -248,7 +248,7 @@ struct Expect final : Command {
         arguments.heading("Files", {"--file", "--var", "--ready-file", "--junit"});
     }
 
-    void describe(Arguments& arguments) override {
+    static void describe_purpose(Arguments& arguments) {
         arguments.about(
             "Watches the queue until the expected messages have arrived. It sees the undeleted "
             "messages present at the start and all that arrive later, even if a consumer deletes "
@@ -272,6 +272,10 @@ struct Expect final : Command {
             "'/coupon missing' test for presence. In place of a pointer, attributes.NAME selects a "
             "message attribute ('attributes.zone == \"eu\"'), and dead_letter_from, "
             "dead_letter_reason or dead_letter_attempts selects the history of a dead letter.");
+    }
+
+    void describe(Arguments& arguments) override {
+        describe_purpose(arguments);
         arguments.optional("queue", given.queue, "queue name").offers(Offer::queue);
         arguments.words_behind("program", program, "program to run, and its arguments");
         arguments.option("--topic", given.topic, "watch this topic instead of a queue");
@@ -325,6 +329,10 @@ struct Expect final : Command {
             .offers(Offer::file);
         arguments.connects_to_namespace();
         describe_headings(arguments);
+        describe_examples(arguments);
+    }
+
+    static void describe_examples(Arguments& arguments) {
         arguments.example("cmq expect orders --count 2 --within 5s",
                           "expect two messages within 5 seconds");
         arguments.example("cmq expect orders --match '/type == \"paid\"' --none --within 1s",

@@ -573,6 +573,19 @@ private:
         return {};
     }
 
+    static auto subscribing(const SubscriptionWish& wish, const client::SubscribeOptions& given,
+                            bool is_new, bool clears_tags) {
+        return [&wish, is_new, clears_tags, given](client::Client& client) -> Status {
+            if (is_new) return subscribe(client, wish.topic, wish.name, given);
+            if (clears_tags)
+                CMQ_TRY(explain(client, "change", wish.full_name(),
+                                client.topics().clear_tags(wish.topic, wish.name)));
+            const auto done = client.topics().set_subscription(wish.topic, wish.name, given);
+            if (done) return {};
+            return explained(client, "change", wish.full_name(), given, done.error());
+        };
+    }
+
     Status add(const SubscriptionWish& wish) {
         const auto present =
             CMQ_TRY(if_there(client_.topics().subscription(wish.topic, wish.name)));
@@ -618,16 +631,7 @@ private:
         if (before.to == options->to) options->to.clear();  // or waiting messages would begin anew
         if (before.retry == options->retry) options->retry.clear();  // or a DeliveryPolicy ends
         const auto action = action_for(is_new, all);
-        const auto run = [&wish, is_new, clears_tags,
-                          given = *options](client::Client& client) -> Status {
-            if (is_new) return subscribe(client, wish.topic, wish.name, given);
-            if (clears_tags)
-                CMQ_TRY(explain(client, "change", wish.full_name(),
-                                client.topics().clear_tags(wish.topic, wish.name)));
-            const auto done = client.topics().set_subscription(wish.topic, wish.name, given);
-            if (done) return {};
-            return explained(client, "change", wish.full_name(), given, done.error());
-        };
+        const auto run = subscribing(wish, *options, is_new, clears_tags);
         then_.push_back({action, "subscription", wish.full_name(), std::move(all), run});
         then_.back().omitted = omitted;
         then_.back().hidden = hidden;

@@ -1,114 +1,204 @@
 // The house rules as tests: which way modules look, what may be called where, how large things are.
-// Runs in the project's root.
+// Each has samples that must fail it (rule.h). Runs in the project's root.
 
 #include <doctest/doctest.h>
-#include <regex.h>
 
-#include <array>
-#include <filesystem>
-#include <fstream>
+#include <algorithm>
 #include <map>
-#include <regex>
 #include <set>
 #include <sstream>
 #include <string>
 #include <vector>
 
+#include "tests/tidy/rule.h"
+
+using namespace cmq::tidy;
+
 namespace {
 
-namespace fs = std::filesystem;
+constexpr auto modules_file = "tests/tidy/modules.txt";
+constexpr auto sample_file = "src/daemon/broker/sample.cpp";
 
-struct Source {
-    fs::path path;
-    std::vector<std::string> lines;
-    /// The path as an #include has it.
-    fs::path included_as() const {
-        static const std::regex root("^src/((common|toolkit|daemon)/)?");
-        return std::regex_replace(path.string(), root, "");
+/// The C++ files below `folders`, and then the patterns of `more`. src/make is not a module.
+Scope cpp_in(const Strings& folders, const Scope& more = {}) {
+    Scope scope;
+    for (const auto& folder : folders)
+        scope.insert(scope.end(), {folder + "/*.cpp", folder + "/*.h"});
+    scope.emplace_back("!src/make/*");
+    scope.insert(scope.end(), more.begin(), more.end());
+    return scope;
+}
+
+Scope product(const Scope& more = {}) { return cpp_in({"src", "cmd"}, more); }
+
+template <class... More>
+Samples samples(const std::string& first, const More&... more) {
+    Samples all(sample_file, first);
+    (all.also(more), ...);
+    return all;
+}
+
+std::string repeated(const std::string& line, unsigned times) {
+    std::string text;
+    for (unsigned done = 0; done < times; ++done) text += line;
+    return text;
+}
+
+/// Forbids a pattern outside of comments, except on lines that `excused` matches.
+void forbid(const Scope& scope, const std::string& forbidden, const Samples& bad,
+            const char* excused = "^$") {
+    const Pattern pattern(forbidden), excuse(excused);
+    enforce_in_each(scope, bad, [&](const Source& source) {
+        auto found = pattern.find_in(source.code);
+        std::erase_if(found, [&](auto at) { return excuse.is_in(line_at(source.code, at)); });
+        return found;
+    });
+}
+
+/// Forbids whole words, also in comments. Each word is its own sample.
+void forbid_words(Scope scope, const Strings& words) {
+    scope.emplace_back("!tests/tidy/tidy.cpp");
+    auto bad = samples(words.at(0));
+    std::string choices;
+    for (const auto& word : words) {
+        bad.also("// " + word + '.');
+        choices += '|' + word;
     }
-    std::string module() const { return included_as().begin()->string(); }
+    const Pattern pattern("\\b(" + choices.substr(1) + ")\\b");
+    enforce_in_each(scope, bad, [&](const Source& source) { return pattern.find_in(source.text); });
+}
+
+struct Modules {
+    std::map<std::string, std::set<std::string>> allowed;
+    Strings pointing_up;
 };
 
-std::vector<std::string> read_lines(const fs::path& path) {
-    std::ifstream file(path);
-    REQUIRE_MESSAGE(file.good(), path.string());
-    std::vector<std::string> lines;
-    for (std::string line; std::getline(file, line);) lines.push_back(line);
-    return lines;
-}
-
-std::vector<Source> sources_under(std::initializer_list<const char*> folders) {
-    std::vector<Source> sources;
-    for (const auto* folder : folders)
-        for (const auto& entry : fs::recursive_directory_iterator(folder)) {
-            if (entry.path().parent_path() == "src/make") continue;  // not a module
-            const auto extension = entry.path().extension();
-            if (extension == ".cpp" || extension == ".h")
-                sources.push_back({entry.path(), read_lines(entry.path())});
-        }
-    REQUIRE(!sources.empty());
-    return sources;
-}
-
-std::map<std::string, std::set<std::string>> read_modules() {
-    std::map<std::string, std::set<std::string>> modules;
-    for (const auto& line : read_lines("tests/tidy/modules.txt")) {
+Modules read_modules(const Sources& sources) {
+    const auto file = std::ranges::find(sources, std::string(modules_file), &Source::path);
+    REQUIRE(file != sources.end());
+    Modules modules;
+    std::istringstream lines((*file)->text);
+    for (std::string line; std::getline(lines, line);) {
         if (line.empty() || line[0] == '#') continue;
         std::istringstream words(line);
         std::string module, word;
         words >> module;
         module.pop_back();
-        modules[module].insert(module);
+        modules.allowed[module].insert(module);
         const auto prefix = module.substr(0, module.find('/') + 1);  // empty for a whole module
         while (words >> word) {
-            CHECK_MESSAGE(modules.contains(prefix + word), module << " points up to " << word);
-            modules[module].insert(prefix + word);
+            if (!modules.allowed.contains(prefix + word))
+                modules.pointing_up.push_back(module + " points up to " + word);
+            modules.allowed[module].insert(prefix + word);
         }
     }
     return modules;
 }
 
+/// Returns a path below src as an #include has it.
+std::string included_as(const std::string& path) {
+    for (const std::string root : {"src/common/", "src/toolkit/", "src/daemon/", "src/"})
+        if (path.starts_with(root)) return path.substr(root.size());
+    return path;
+}
+
+std::string module_of(const std::string& file) { return file.substr(0, file.find('/')); }
+
 /// Returns the name that modules.txt has for the folder of `file`, as an #include has it.
-std::string folder_of(const fs::path& file) {
-    const auto folder = file.parent_path();
-    return (folder.has_parent_path() ? folder : folder / ".").string();
+std::string folder_of(const std::string& file) {
+    const auto folder = file.substr(0, file.rfind('/'));
+    return folder == module_of(file) ? folder + "/." : folder;
 }
 
-std::string without_comment(const std::string& line) { return line.substr(0, line.find("//")); }
-
-/// A POSIX regular expression, which searches many times faster than std::regex.
-class Pattern {
-public:
-    explicit Pattern(const std::string& text) {
-        REQUIRE(regcomp(&compiled_, text.c_str(), REG_EXTENDED | REG_NOSUB) == 0);
+Strings forbidden_includes(const Sources& sources) {
+    const auto allowed = read_modules(sources).allowed;
+    const Pattern include(R"(^#include "[a-z_]+/)");
+    Strings found;
+    for (const auto* source : sources) {
+        if (source->path == modules_file) continue;
+        const auto file = included_as(source->path);
+        if (!allowed.contains(module_of(file))) found.push_back(source->path + " is in no module");
+        for (const auto at : include.find_in(source->code)) {
+            const auto begin = source->code.find('"', at) + 1;
+            const auto header = source->code.substr(begin, source->code.find('"', begin) - begin);
+            const auto name_of = module_of(header) == module_of(file) ? folder_of : module_of;
+            const auto from = name_of(file), to = name_of(header);
+            if (from != to && !(allowed.contains(from) && allowed.at(from).contains(to)))
+                found.push_back(source->quote(at));
+        }
     }
-    Pattern(const Pattern&) = delete;
-    ~Pattern() { regfree(&compiled_); }
-
-    bool is_in(const std::string& line) const {
-        return regexec(&compiled_, line.c_str(), 0, nullptr, 0) == 0;
-    }
-
-private:
-    regex_t compiled_{};
-};
-
-/// Every line of `sources` that `forbidden` matches, but in files for which `excused` is true.
-template <class Excused>
-void forbid(const std::vector<Source>& sources, const char* forbidden, Excused excused) {
-    const Pattern pattern(forbidden);
-    for (const auto& source : sources) {
-        if (excused(source.path.string())) continue;
-        for (std::size_t at = 0; at < source.lines.size(); ++at)
-            CHECK_MESSAGE(!pattern.is_in(without_comment(source.lines[at])),
-                          source.path.string() << ':' << at + 1 << ": " << source.lines[at]);
-    }
+    return found;
 }
 
-bool starts_with_any(const std::string& path, std::initializer_list<const char*> prefixes) {
-    for (const auto* prefix : prefixes)
-        if (path.rfind(prefix, 0) == 0) return true;
-    return false;
+Strings modules_in_both_wings(const Sources& sources) {
+    const auto modules = read_modules(sources).allowed;
+    std::set<std::string> servers{"raft", "log", "broker"};
+    for (std::size_t round = 0; round < modules.size(); ++round)
+        for (const auto& [module, allowed] : modules)
+            for (const auto& other : allowed)
+                if (servers.contains(other)) servers.insert(module);
+    Strings found;
+    for (const auto& module : servers) {
+        if (module == "launch" || module == "load" || module.starts_with("unit.")) continue;
+        for (const auto* client : {"client", "expect", "cli", "flow"})
+            if (modules.at(module).contains(client)) found.push_back(module + " sees both wings");
+    }
+    return found;
+}
+
+/// Returns what precedes `offset` since the last semicolon or brace, on one line.
+std::string statement_before(const Source& source, std::size_t offset) {
+    const auto begin = offset == 0 ? 0 : source.syntax.find_last_of(";{}", offset - 1) + 1;
+    auto statement = source.syntax.substr(begin, offset - begin);
+    std::ranges::replace(statement, '\n', ' ');
+    return statement;
+}
+
+/// Finds the long blocks that are not namespaces, types or lists of values.
+Offsets long_functions(const Source& source) {
+    constexpr unsigned lines_max = 60;
+    static const Pattern type(R"(\b(namespace|class|struct|union|enum)\b( \w+<.*>)?[^()]*$)");
+    // clang-format puts exactly one space before the brace of a body.
+    static const Pattern body("(^|[^=,( ]) $");
+    Offsets found;
+    std::vector<std::pair<std::size_t, unsigned>> open;
+    unsigned line = 0;
+    for (std::size_t at = 0; at < source.syntax.size(); ++at) {
+        if (source.syntax[at] == '\n') ++line;
+        if (source.syntax[at] == '{') open.emplace_back(at, line);
+        if (source.syntax[at] != '}') continue;
+        if (open.empty()) FAIL("unbalanced braces: " << source.quote(at));
+        const auto [begin, first_line] = open.back();
+        open.pop_back();
+        if (line - first_line <= lines_max) continue;
+        const auto head = statement_before(source, begin);
+        if (body.is_in(head) && !type.is_in(head)) found.push_back(begin);
+    }
+    return found;
+}
+
+Offsets large_classes(const Source& source) {
+    constexpr unsigned methods_max = 40;
+    static const Pattern begins(R"(^(class|struct) \w+.*\{ *$)"), method(R"(^    [^ /}].*\()"),
+        neither("^    (using|friend|struct|enum|static) |std::function<");
+    auto found = begins.find_in(source.code);
+    std::erase_if(found, [&](auto begin) {
+        const auto body = source.code.substr(begin, source.syntax.find("\n}", begin) - begin);
+        auto methods = method.find_in(body);
+        std::erase_if(methods, [&](auto at) { return neither.is_in(line_at(body, at)); });
+        return methods.size() <= methods_max;
+    });
+    return found;
+}
+
+/// make_unique cannot call a private constructor, so a smart pointer may take a `new` directly.
+/// Placement new allocates nothing.
+Offsets naked_news(const Source& source) {
+    static const Pattern allocates(R"(\bnew\b *([^ (>]|$|\(std::nothrow))");
+    static const Pattern owner(R"(((unique|shared)_ptr<[^()]*>( \w+)?|\.reset)\( *$)");
+    auto found = allocates.find_in(source.syntax);
+    std::erase_if(found, [&](auto at) { return owner.is_in(statement_before(source, at)); });
+    return found;
 }
 
 }  // namespace
@@ -116,234 +206,158 @@ bool starts_with_any(const std::string& path, std::initializer_list<const char*>
 TEST_SUITE("tidy") {
     // g++ does not destroy what a list holds so far when a later element returns.
     TEST_CASE("CMQ_TRY never comes behind a comma") {
-        const auto all = sources_under({"src", "cmd"});
-        forbid(all, R"(, CMQ_TRY\()", [](const auto&) { return false; });
-        const std::regex begins(R"(^ +CMQ_TRY\()");
-        for (const auto& source : all)
-            for (std::size_t at = 1; at < source.lines.size(); ++at)
-                if (std::regex_search(source.lines[at], begins))
-                    CHECK_MESSAGE(source.lines[at - 1].back() != ',', source.path.string()
-                                                                          << ':' << at + 1);
+        forbid(product(), R"(,\s+CMQ_TRY\()", samples("{a, CMQ_TRY(b)}", "{a,\n CMQ_TRY(b)}"));
     }
 
-    TEST_CASE("modules include only what modules.txt allows") {
-        const auto modules = read_modules();
-        const std::regex include(R"re(^#include "([a-z_]+)/)re");
-        for (const auto& source : sources_under({"src"})) {
-            const auto module = modules.find(source.module());
-            REQUIRE_MESSAGE(module != modules.end(), source.path.string());
-            for (const auto& line : source.lines) {
-                std::smatch match;
-                if (!std::regex_search(line, match, include)) continue;
-                CHECK_MESSAGE(module->second.contains(match[1]), source.path.string()
-                                                                     << " includes " << match[1]);
-            }
-        }
+    TEST_CASE("modules.txt has no cycle") {
+        enforce({modules_file}, {modules_file, "a: b\nb: a"},
+                [](const Sources& sources) { return read_modules(sources).pointing_up; });
+    }
+
+    TEST_CASE("modules and their folders include only what modules.txt allows") {
+        Samples bad({Source(sample_file, R"(#include "net/loops.h")"),
+                     Source(modules_file, "net:\nbroker:\nbroker/.:\nbroker/rows: .")});
+        enforce(cpp_in({"src"}, {modules_file}), bad.also(R"(#include "broker/rows/row.h")"),
+                forbidden_includes);
     }
 
     TEST_CASE("neither wing may include the other") {
-        const auto modules = read_modules();
-        const std::set<std::string> clients{"client", "expect", "cli", "flow"};
-        std::set<std::string> servers{"raft", "log", "broker"};
-        for (std::size_t round = 0; round < modules.size(); ++round)
-            for (const auto& [module, allowed] : modules)
-                for (const auto& other : allowed)
-                    if (servers.contains(other)) servers.insert(module);
-        for (const std::string& module : servers) {
-            if (module == "launch" || module == "load" || module.starts_with("unit.")) continue;
-            for (const auto& client : clients)
-                CHECK_MESSAGE(!modules.at(module).contains(client), module << " sees both wings");
-        }
-    }
-
-    TEST_CASE("the folders of a module include only what modules.txt allows") {
-        const auto modules = read_modules();
-        const std::regex include(R"re(^#include "(([a-z_]+)/.*)")re");
-        for (const auto& source : sources_under({"src"})) {
-            const auto folder = folder_of(source.included_as());
-            const auto allowed = modules.find(folder);
-            for (const auto& line : source.lines) {
-                std::smatch match;
-                if (!std::regex_search(line, match, include) || match[2] != source.module())
-                    continue;
-                const auto target = folder_of(match.str(1));
-                const bool is_listed = allowed != modules.end() && allowed->second.contains(target);
-                CHECK_MESSAGE((target == folder || is_listed), source.path.string()
-                                                                   << " includes " << target);
-            }
-        }
+        const std::string wings = "cli:\nraft:\nlog:\nbroker:\nengine: log\n";
+        enforce({modules_file},
+                Samples(modules_file, wings + "node: engine cli").also(wings + "flow: engine"),
+                modules_in_both_wings);
     }
 
     TEST_CASE("folders are small") {
-        std::map<fs::path, unsigned> files;
-        for (const auto& source : sources_under({"src", "cmd"})) ++files[source.path.parent_path()];
-        for (const auto& folder : files)
-            CHECK_MESSAGE(folder.second <= 45, folder.first.string() << ": " << folder.second);
+        const Samples bad(std::vector(46, Source(sample_file, "")));
+        enforce(product(), bad, [](const Sources& sources) {
+            std::map<std::string, unsigned> files;
+            Strings found;
+            for (const auto* source : sources)
+                if (++files[folder_of(source->path)] > 45)
+                    found.push_back(folder_of(source->path) + " has more than 45 files");
+            return found;
+        });
     }
 
     TEST_CASE("heavy libraries stay behind one header of ours") {
-        const auto all = sources_under({"src", "cmd"});
-        forbid(all, "#include <(boost)/", [](const auto& path) {
-            return starts_with_any(path, {"src/common/net/", "src/common/base/small_vector.h"});
-        });
-        forbid(all, "#include <httplib",
-               [](const auto& path) { return starts_with_any(path, {"src/toolkit/client/"}); });
-        forbid(all, "#include <CLI/", [](const auto& path) {
-            return starts_with_any(path, {"src/toolkit/cli/parser.cpp"});
-        });
-        forbid(all, "#include <yaml-cpp",
-               [](const auto& path) { return starts_with_any(path, {"src/common/config/"}); });
-        forbid(all, "#include <sqlite3", [](const auto& path) {
-            return starts_with_any(path, {"src/common/store/", "src/daemon/log/"});
-        });
+        forbid(product({"!src/common/net/*", "!src/common/base/small_vector.h"}),
+               "#include <boost/", samples("#include <boost/asio.hpp>"));
+        forbid(product({"!src/toolkit/client/*"}), "#include <httplib",
+               samples("#include <httplib.h>"));
+        forbid(product({"!src/toolkit/cli/parser.cpp"}), "#include <CLI/",
+               samples("#include <CLI/CLI.hpp>"));
+        forbid(product({"!src/common/config/*"}), "#include <yaml-cpp",
+               samples("#include <yaml-cpp/yaml.h>"));
+        forbid(product({"!src/common/store/*", "!src/daemon/log/*"}), "#include <sqlite3",
+               samples("#include <sqlite3.h>"));
     }
 
     TEST_CASE("clocks and chance are asked in base only") {
-        forbid(sources_under({"src"}), R"(_clock::now\(|\brand\(|random_device|\btime\(nullptr)",
-               [](const auto& path) {
-                   return starts_with_any(
-                       path, {"src/common/base/", "src/common/net/", "src/toolkit/client/",
-                              "src/load/", "src/toolkit/cli/", "src/toolkit/flow/", "src/launch/"});
-               });
         forbid(
-            sources_under({"src/daemon/raft", "src/daemon/broker", "src/common/check",
-                           "src/daemon/protocol", "src/daemon/amazon", "src/daemon/auth"}),
+            cpp_in({"src"},
+                   {"!src/common/base/*", "!src/common/net/*", "!src/toolkit/client/*",
+                    "!src/load/*", "!src/toolkit/cli/*", "!src/toolkit/flow/*", "!src/launch/*"}),
+            R"(_clock::now\(|\brand\(|random_device|\btime\(nullptr)",
+            samples("steady_clock::now()", "rand()", "std::random_device seed;", "time(nullptr)"));
+        forbid(
+            cpp_in({"src/daemon/raft", "src/daemon/broker", "src/common/check",
+                    "src/daemon/protocol", "src/daemon/amazon", "src/daemon/auth"}),
             R"(\bClock\b|random_bytes|random_number|std::thread|std::mutex|fstream|log::(info|warn|error|debug))",
-            [](const auto&) { return false; });
+            samples("Clock& clock", "random_bytes(8)", "random_number()", "std::thread a;",
+                    "std::mutex a;", "std::ifstream a;", "log::warn(a)"));
     }
 
     TEST_CASE("files are opened and sockets made only where they belong") {
         forbid(
-            sources_under({"src"}),
+            cpp_in({"src"}, {"!src/common/store/*", "!src/common/net/*", "!src/common/config/*",
+                             "!src/toolkit/cli/*", "!src/toolkit/flow/*", "!src/launch/*"}),
             R"((^|[^[:alnum:]_>])::open\(|\bfopen\(|fstream|\W::socket\(|\bfsync\(|\bfdatasync\()",
-            [](const auto& path) {
-                return starts_with_any(
-                    path, {"src/common/store/", "src/common/net/", "src/common/config/",
-                           "src/toolkit/cli/", "src/toolkit/flow/", "src/launch/"});
-            });
+            samples("a = ::open(b)", "fopen(a)", "std::ofstream a;", "a = ::socket(b)", "fsync(a)",
+                    "fdatasync(a)"));
     }
 
     /// Otherwise a better message changes what the program does.
     TEST_CASE("the text of an error is searched in one place only") {
-        auto all = sources_under({"src", "cmd"});
-        for (const auto& file : fs::recursive_directory_iterator("src/daemon/console"))
-            if (file.path().extension() == ".js")
-                all.push_back({file.path(), read_lines(file.path())});
+        const auto scope = product({"src/daemon/console/*.js", "!src/common/api/error_texts.cpp",
+                                    "!src/daemon/console/data/errors.js"});
         // These find a path or a parameter in order to insert or replace it, and decide nothing.
-        const Pattern edits(R"((message|text)\.find\(("%s"|name|folder_\.string\(\))\))");
-        for (auto& source : all)
-            for (auto& line : source.lines)
-                if (edits.is_in(line)) line.clear();
+        const auto* edits = R"((message|text)\.find\(("%s"|name|folder_\.string\(\))\))";
         const std::string text =
             R"((message|failure|refusal|reason|why|[eE]rror|error\.text|what\(\)|explain\(\w+\))_?)";
-        const std::array searches{
-            text + R"((\.|->)(r?find|(starts|ends)(_with|With)|compare)\(([^']|$))",
-            text + R"(\??\.(includes|indexOf|match|search)\()",
-            R"((\.test|\.exec|strstr|regex_search|regex_match)\(([][:alnum:]_.()>-]*\.)?)" + text +
-                "[,)]",
-            std::string(R"re((\.|->)(message|failure) [!=]==? "[^"]|\(1[01][0-9]{3}\)")re")};
-        for (const auto& search : searches)
-            forbid(all, search.c_str(), [](const auto& path) {
-                return starts_with_any(
-                    path, {"src/common/api/error_texts.cpp", "src/daemon/console/data/errors.js"});
-            });
+        forbid(scope, text + R"((\.|->)(r?find|(starts|ends)(_with|With)|compare)\(([^']|$))",
+               samples(R"(error.message.find("full"))", "reason->starts_with(\n"), edits);
+        forbid(scope, text + R"(\??\.(includes|indexOf|match|search)\()",
+               {"src/daemon/console/sample.js", "error.message?.includes('full')"});
+        forbid(scope,
+               R"((\.test|\.exec|strstr|regex_search|regex_match)\(([][:alnum:]_.()>-]*\.)?)" +
+                   text + "[,)]",
+               samples("strstr(thrown.what(), word)"));
+        forbid(scope, R"re((\.|->)(message|failure) [!=]==? "[^"]|\(1[01][0-9]{3}\)")re",
+               samples(R"(error.message == "full")", R"re(has(text, "(10100)"))re"));
     }
 
     TEST_CASE("functions are small") {
-        for (const auto& source : sources_under({"src", "cmd"})) {
-            std::size_t begin = 0;
-            bool inside = false;
-            for (std::size_t at = 0; at < source.lines.size(); ++at) {
-                const auto& line = source.lines[at];
-                const bool opens = !line.empty() && line[0] != ' ' && line[0] != '}' &&
-                                   line.back() == '{' && line.find("namespace") == line.npos &&
-                                   line.find('(') != line.npos;
-                if (opens) begin = at, inside = true;
-                if (!inside || line != "}") continue;
-                inside = false;
-                CHECK_MESSAGE(at - begin <= 60, source.path.string()
-                                                    << ':' << begin + 1 << ": a function of "
-                                                    << at - begin << " lines");
-            }
-        }
+        const auto body =
+            " {\n" + repeated("    f(1'000, '}', \"}\", R\"(\"})\");  // }\n", 60) + "}";
+        enforce_in_each(
+            product(),
+            samples("void function()" + body, "void wrapped(int a,\n    B b = {})" + body,
+                    "class A {\n    void method() const" + body + "\n};",
+                    "A::A() : member_{1}" + body, "auto lambda = []" + body,
+                    "template <class T>\nvoid create_namespace(T)" + body),
+            long_functions);
     }
 
     TEST_CASE("classes are small") {
-        constexpr unsigned methods_max = 40;
-        const std::regex begins(R"(^(class|struct) (\w+).*\{$)"), method(R"(^    [^ /}].*\()"),
-            neither(R"(^    (using|friend|struct|enum|static) )");
-        for (const auto& source : sources_under({"src", "cmd"})) {
-            unsigned methods = 0;
-            std::smatch name;
-            std::string inside;
-            for (const auto& line : source.lines) {
-                if (std::regex_search(line, name, begins)) {
-                    inside = name[2];
-                    methods = 0;
-                } else if (line == "};") {
-                    CHECK_MESSAGE(methods <= methods_max, source.path.string()
-                                                              << ": " << inside << ": " << methods);
-                    inside.clear();
-                } else if (!inside.empty() && !std::regex_search(line, neither)) {
-                    const auto code = without_comment(line);
-                    const bool is_function_object = code.find("std::function<") != code.npos;
-                    if (!is_function_object && std::regex_search(code, method)) ++methods;
-                }
-            }
-        }
+        enforce_in_each(product(), samples("class A {\n" + repeated("    void f();\n", 41) + "};"),
+                        large_classes);
     }
 
     /// So that readers meet the terms of the field, and one term for each thing.
     TEST_CASE("words that have a plainer one are not used") {
-        const Pattern avoided(
-            R"(\b([Dd]oors?|[Kk]eeper|how-manieth|says goodbye|[Ww]ho leads|the lead)\b)");
-        auto all = sources_under({"src", "cmd", "tests"});
-        for (const auto* page :
-             {"README.md", "src/README.md", "src/DECISIONS.md", "tests/README.md"})
-            all.push_back({page, read_lines(page)});
-        for (const auto& page : fs::recursive_directory_iterator("man"))
-            if (page.is_regular_file()) all.push_back({page.path(), read_lines(page.path())});
-        for (const auto& source : all) {
-            if (source.path == "tests/tidy/tidy.cpp") continue;
-            for (std::size_t at = 0; at < source.lines.size(); ++at)
-                CHECK_MESSAGE(!avoided.is_in(source.lines[at]),
-                              source.path.string() << ':' << at + 1 << ": " << source.lines[at]);
-        }
+        forbid_words(cpp_in({"src", "cmd", "tests"},
+                            {"README.md", "src/*.md", "tests/README.md", "man/*", "!*.png"}),
+                     {"door", "Door", "doors", "Doors", "keeper", "Keeper", "how-manieth",
+                      "says goodbye", "who leads", "Who leads", "the lead"});
     }
 
     TEST_CASE("no unfinished work is left behind") {
-        const Pattern unfinished(std::string("\\b(TO") + "DO|FIX" + "ME|XX" + "X|HA" + "CK)\\b");
-        for (const auto& source : sources_under({"src", "cmd", "tests"}))
-            for (const auto& line : source.lines)
-                CHECK_MESSAGE(!unfinished.is_in(line), source.path.string() << ": " << line);
+        const auto marker = [](const std::string& half, const char* rest) { return half + rest; };
+        forbid_words(cpp_in({"src", "cmd", "tests"}), {marker("TO", "DO"), marker("FIX", "ME"),
+                                                       marker("XX", "X"), marker("HA", "CK")});
     }
 
     /// A loop that begins with a pause is polling. So is an empty loop in a test of real processes.
     TEST_CASE("tests poll with support/await.h, which has a deadline") {
-        const Pattern loop(R"(^ *(while \(|for \([^;]*; *;))");
-        const Pattern pauses(R"(\)[ {]+std::this_thread::(sleep_for|yield)\()");
-        const Pattern spins(R"(^ *while \([^;{]*(\{[^;]*\}[^;{]*)?\) +(continue;|\{ *\}))");
-        for (const auto& source : sources_under({"tests"})) {
-            const auto path = source.path.string();
-            const bool has_processes = starts_with_any(
-                path,
-                {"tests/amazon/", "tests/api/", "tests/chaos/", "tests/cli/", "tests/cluster/"});
-            for (std::size_t at = 0; at + 1 < source.lines.size(); ++at) {
-                if (!loop.is_in(source.lines[at])) continue;
-                const auto code = without_comment(source.lines[at]) + source.lines[at + 1];
-                const bool polls = pauses.is_in(code) || (has_processes && spins.is_in(code));
-                CHECK_MESSAGE(!polls, path << ':' << at + 1 << ": " << source.lines[at]);
-            }
-        }
+        const auto* test = "tests/cli/sample.cpp";
+        forbid(cpp_in({"tests"}),
+               "^ *(while \\(|for \\([^;]*; *;).*(\n.*\\)[ {]+|\\)[ "
+               "{\n]+)std::this_thread::(sleep_for|yield)\\(",
+               Samples(test, "while (!done) std::this_thread::yield();")
+                   .also("for (;;) {\n    std::this_thread::sleep_for(1ms);")
+                   .also("while (a &&\n       b) std::this_thread::yield();"));
+        forbid(cpp_in({"tests/amazon", "tests/api", "tests/chaos", "tests/cli", "tests/cluster"}),
+               "^ *while \\(([^;{]|\n)*(\\{([^;]|\n)*\\}([^;{]|\n)*)?\\)\\s+(continue;|\\{\\s*\\})",
+               Samples(test, "while (!done()) continue;").also("while (!run({a})) {\n}"));
     }
 
-    TEST_CASE("only two macros, and no naked new or sleep") {
-        const auto all = sources_under({"src", "cmd"});
-        const Pattern allowed("^#define (CMQ_TRY|CMQ_CHECK|CPPHTTPLIB_|RAPIDJSON_|BOOST_)");
-        for (const auto& source : all)
-            for (const auto& line : source.lines)
-                if (line.starts_with("#define "))
-                    CHECK_MESSAGE(allowed.is_in(line), source.path.string() << ": " << line);
-        forbid(all, R"(\bsleep_for\(|\busleep\(|\bsleep\()", [](const auto&) { return false; });
+    TEST_CASE("only two macros") {
+        forbid(product(), "^#define ", samples("#define MAX 1"),
+               "^#define (CMQ_TRY|CMQ_CHECK|CPPHTTPLIB_|RAPIDJSON_|BOOST_)");
+    }
+
+    TEST_CASE("no naked new") {
+        enforce_in_each(
+            product(),
+            samples("auto* a = new A;", "f(new char[8]);", "return new (std::nothrow) A;",
+                    "std::unique_ptr<A> a(new A(new B));"),
+            naked_news);
+    }
+
+    TEST_CASE("no sleep") {
+        forbid(product(), R"(\b(sleep_for|usleep|sleep)\()",
+               samples("std::this_thread::sleep_for(1s);", "usleep(1);",
+                       R"(f("http://a"), sleep(1);)"));
     }
 }
