@@ -39,7 +39,7 @@ struct Taking : Command {
     std::optional<milliseconds> wait;
     std::optional<std::chrono::seconds> hides_for;
     bool drains = false, follows = false, keeps = false, is_base64 = false, has_nuls = false;
-    bool empties = false;
+    bool empties = false, awaits_reader = false;
     JobRules rules;
     std::optional<std::string> program, together, runtime;
     std::uint32_t parallel = 1;
@@ -96,12 +96,21 @@ struct Taking : Command {
         if (rules.placeholders.is_on) rules.body_as_argument = true;
         CMQ_TRY(check(context));
         auto form = CMQ_TRY(context.form());
+        if (rules.is_output_exact && !program) {
+            if (has_nuls ||
+                (context.has_given(config::setting::output) && form.format != Format::raw))
+                return fail(Code::invalid,
+                            "--exact prints only the bodies: leave out -o and --null");
+            form.format = Format::raw;
+        }
         if (has_nuls && (form.format == Format::json || form.format == Format::ndjson))
             return fail(Code::invalid,
                         "--null separates bodies, and JSON needs no separator: leave out --null");
         rules.together = kept_together(context);
         warn_of_braces(context);
         auto options = CMQ_TRY(consumer_options(context));
+        const auto output = monitor_standard_output();
+        if (output->is_pipe()) options.job_output = output.get();
         auto consumer = CMQ_TRY(Consumer::open(std::move(options)));
         const Interrupt interrupt([&consumer] { consumer.cancel(); }, program ? -1 : STDOUT_FILENO,
                                   program ? kill_children : nullptr);
@@ -110,9 +119,9 @@ struct Taking : Command {
                           shares_output ? context.progress_beside_results() : context.progress(),
                           program ? "done" : "received");
         const Environment environment{system_scheduler(), interrupt, progress};
-        auto consumed = program ? consumer.execute(environment)
-                                : consumer.print(environment, *monitor_standard_output(),
-                                                 printer(context, std::move(form)));
+        auto consumed =
+            program ? consumer.execute(environment)
+                    : consumer.print(environment, *output, printer(context, std::move(form)));
         if (!interrupt.happened()) return consumed;
         context.status = exit_code::interrupted;
         return {};
@@ -169,6 +178,7 @@ private:
         options.wait = wait;
         options.hides_for = hides_for;
         options.keeps = keeps;
+        options.awaits_reader = awaits_reader;
         options.coding = is_base64 ? Coding::base64 : Coding::none;
         options.program = program_words();
         options.parallel = parallel;
@@ -200,8 +210,11 @@ private:
             return fail(Code::invalid, "--name takes up to 128 bytes of UTF-8");
         if (count && *count == 0) return fail(Code::invalid, "--count must be 1 or more");
         if (drains && wait) return fail(Code::invalid, "--drain does not wait; leave out --wait");
-        if (rules.is_output_exact && rules.output_to.empty())
-            return fail(Code::invalid, "--exact needs --output-to");
+        if (rules.is_output_exact && program && rules.output_to.empty())
+            return fail(Code::invalid, "with a program, --exact needs --output-to");
+        if (awaits_reader && (keeps || rules.lambda || !rules.output_to.empty()))
+            return fail(Code::invalid,
+                        "--await-reader cannot be used with --no-ack, --output-to or a function");
         if (program) return check_program(context);
         if (rules.lambda) return fail(Code::invalid, event_option() + " needs a program after --");
         if (parallel > 1) return fail(Code::invalid, "--parallel needs a program after --");
@@ -300,7 +313,10 @@ struct Receive final : Taking {
             .offers(Offer::queue)
             .never_empty();
         arguments.flag("--exact", rules.is_output_exact,
-                       "with --output-to, keep the final newline of text");
+                       "print bodies byte for byte, without a newline; with --output-to, keep the "
+                       "final newline of text");
+        arguments.flag("--await-reader", awaits_reader,
+                       "never delete a message before its output was read from the pipe");
     }
 
     static void describe_rules(Arguments& arguments) {
@@ -336,18 +352,20 @@ struct Receive final : Taking {
             "seconds later SIGKILL. The run counts as a failure. A dead letter shows why its last "
             "run failed: the exit status, the signal or the timeout.");
         arguments.about(
-            "Read the output while the command runs, or redirect it to a file. If nothing reads "
-            "the pipe, --follow prints one message and waits; --drain and --count continue, and "
-            "delete the printed messages when they finish.");
+            "cmq waits for a reader that is late or has stalled, and says so. The exception is a "
+            "caller that holds the pipe itself and has read nothing, as it may be waiting for cmq "
+            "to exit. Without --follow or --await-reader, cmq then deletes the printed messages "
+            "when it finishes, and warns. See cmq-scripting-reference(7).");
     }
 
     static void describe_headings(Arguments& arguments) {
         arguments.heading("Receiving", {"--count", "--wait", "--follow", "--drain", "--until-empty",
                                         "--no-ack", "--visibility-timeout", "--name"});
-        arguments.heading("Message format", {"--output", "--null", "--base64"});
+        arguments.heading("Printing",
+                          {"--output", "--null", "--base64", "--exact", "--await-reader"});
         arguments.heading("Running a program", {"--parallel", "--arg", "--replace", "--colsep",
                                                 "--job-timeout", "--dead-letter-exit", "--exec"});
-        arguments.heading("Program output", {"--keep-together", "--log", "--output-to", "--exact"});
+        arguments.heading("Program output", {"--keep-together", "--log", "--output-to"});
         arguments.heading("Serverless functions", {"--runtime", "--lambda-event", "--sns-event",
                                                    "--lambda-timing", "--batch-size"});
         arguments.show_defaults(

@@ -68,7 +68,8 @@ struct Results final : Command {
     }
 
     Status check() const {
-        const bool prints = retries || options.halt || options.is_unordered;
+        const bool prints =
+            retries || options.halt || options.is_unordered || options.awaits_reader;
         if (!ticket && (prints || cancels || deletes))
             return fail(Code::invalid,
                         "TICKET is missing; to list them: cmq results " + shell_word(queue));

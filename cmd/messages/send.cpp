@@ -553,8 +553,9 @@ struct Send : Putting {
             .goes_with("--ticket");
         result_options.describe(arguments, "--results");
         arguments.heading("Delivery time", {"--delay", "--at", "--transaction"});
-        arguments.heading("Jobs and results", {"--results", "--attempts", "--redeliveries",
-                                               "--ticket", "--detach", "--halt", "--unordered"});
+        arguments.heading("Jobs and results",
+                          {"--results", "--attempts", "--redeliveries", "--ticket", "--detach",
+                           "--halt", "--unordered", "--await-reader"});
         arguments.show_defaults(
             {{"--attempts", std::to_string(broker::job_attempts.usual)},
              {"--redeliveries", std::to_string(broker::job_redeliveries.usual)}});

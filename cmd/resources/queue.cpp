@@ -420,6 +420,7 @@ protected:
             seen.is_reader_gone =
                 !printer.print(record_of(message, client.broker_time()), body) || !printer.flush();
             if (seen.is_reader_gone) return false;
+            if (printer.needs_newline_warning(body)) progress.say(newline_warning);
             ++seen.count;
             if (message.phase == "damaged") ++seen.damaged;
             if (message.origin) ++seen.dead_letters;

@@ -78,6 +78,14 @@ bool MessagePrinter::print(const Record& fields, const std::string& body) {
     return out_.good();
 }
 
+bool MessagePrinter::needs_newline_warning(const std::string& body) {
+    if (has_warned_ || form_.format != Format::plain || separator_ == Separator::nul ||
+        form_.reader == Reader::terminal)
+        return false;
+    has_warned_ = body.find('\0') != std::string::npos || !is_utf8(body);
+    return has_warned_;
+}
+
 bool MessagePrinter::end() {
     if (form_.format == Format::json)
         out_ << (is_begun_ ? "\n]}\n" : "{\"version\":1,\"messages\":[]}\n");

@@ -16,6 +16,10 @@ enum class Separator { line, nul };
 // Widths of columns: messages come one by one, so later ones cannot be measured.
 inline constexpr std::size_t id_width = 16, handle_width = 19, time_width = 20, phase_width = 9;
 
+inline constexpr auto newline_warning =
+    "warning: a newline was appended to a binary body; to print the bytes unchanged, use cmq "
+    "receive --exact, or -o raw";
+
 /// The attribute that marks a body which JSON carries as Base64.
 inline Pairs::value_type base64_mark() { return {"cmq.encoding", "base64"}; }
 
@@ -36,6 +40,8 @@ public:
     /// `fields` are all but the body. False: the output has failed. True does not mean that the
     /// message was written; see flush.
     bool print(const Record& fields, const std::string& body);
+    /// Returns true for the first binary body to which `print` appends a newline.
+    bool needs_newline_warning(const std::string& body);
     /// False: not all could be written.
     bool flush() { return out_.flush().good(); }
     /// Closes the list of JSON; without messages it prints an empty one.
@@ -50,7 +56,7 @@ private:
     std::ostream& out_;
     Form form_;
     Separator separator_;
-    bool is_begun_ = false;
+    bool is_begun_ = false, has_warned_ = false;
 };
 
 }  // namespace cmq::cmd

@@ -15,7 +15,7 @@
 namespace cmq::cmd {
 namespace {
 
-std::function<void()> while_waiting;  // of the WhileOutputWaits that exists
+std::function<bool()> while_waiting;  // of the WhileOutputWaits that exists
 
 std::uint64_t written_to_stdout = 0;
 const Output* standard_output = nullptr;
@@ -47,12 +47,15 @@ std::uint64_t unread_bytes() {
     if (S_ISFIFO(about.st_mode) && ::ioctl(STDOUT_FILENO, FIONREAD, &count) == 0)
         return static_cast<std::uint64_t>(count);
     if (!S_ISSOCK(about.st_mode) || ::ioctl(STDOUT_FILENO, SIOCOUTQ, &count) != 0) return 0;
-    // 0 means that all was read, unless the other end is closed; other values count buffers.
-    const bool has_all = count == 0 && !reader_goes_within(std::chrono::microseconds{0});
-    return has_all ? 0 : written_to_stdout;
+    // Other values than 0 count buffers. A peer that closes with unread bytes leaves an error.
+    pollfd watched{STDOUT_FILENO, 0, 0};
+    ::poll(&watched, 1, 0);
+    if (count > 0 || (watched.revents & POLLERR) != 0)
+        return std::max<std::uint64_t>(written_to_stdout, 1);
+    return watched.revents == 0 ? 0 : written_to_stdout;  // a write may have cleared that error
 }
 
-WhileOutputWaits::WhileOutputWaits(std::function<void()> call) { while_waiting = std::move(call); }
+WhileOutputWaits::WhileOutputWaits(std::function<bool()> call) { while_waiting = std::move(call); }
 WhileOutputWaits::~WhileOutputWaits() { while_waiting = {}; }
 
 Output::Output(int descriptor) : descriptor_(descriptor), may_block_(!is_file(descriptor)) {
@@ -106,7 +109,10 @@ bool Output::await_room() {
             return false;
         }
         const auto events = ::poll(watched.data(), end_ ? 1 : 2, static_cast<int>(left.count()));
-        if (events == 0 && !end_) while_waiting();
+        if (events == 0 && !end_ && !while_waiting()) {
+            errno = ETIMEDOUT;
+            return false;
+        }
         if (!end_ && watched[1].revents != 0) end_ = steady_clock::now() + moment;
         if (watched[0].revents != 0) return true;
     }

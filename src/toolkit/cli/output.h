@@ -21,10 +21,10 @@ std::uint64_t output_bytes();
 std::uint64_t unread_bytes();
 
 /// While this exists, `call` runs every 100 ms that a write waits for the reader, on the same
-/// thread. One at a time.
+/// thread. If it returns false, the write fails with ETIMEDOUT. One at a time.
 class WhileOutputWaits {
 public:
-    explicit WhileOutputWaits(std::function<void()> call);
+    explicit WhileOutputWaits(std::function<bool()> call);
     WhileOutputWaits(const WhileOutputWaits&) = delete;
     WhileOutputWaits& operator=(const WhileOutputWaits&) = delete;
     ~WhileOutputWaits();

@@ -43,7 +43,9 @@ public:
         std::function<void(client::Client&)> each_round = [](client::Client&) {};
         std::function<Result<client::Client>(client::Options)> connect = client::Client::open;
         JobRules rules{};
-        bool takes_one_batch = false;  // `count` is only the limit of that batch
+        bool takes_one_batch = false;         // `count` is only the limit of that batch
+        bool awaits_reader = false;           // even one that may be waiting for our exit
+        OutputMonitor* job_output = nullptr;  // as in Execution::Options
     };
 
     /// Asks the broker about the queue, if that is needed.

@@ -28,8 +28,6 @@ Record delivery_record(const client::Message& message, After after) {
     return record;
 }
 
-constexpr auto too_slow = "--timeout expired while waiting for the reader of standard output";
-
 std::string unwritable(int reason) {
     const std::string what = reason == 0 || reason == EPIPE
                                  ? "standard output is closed"
@@ -49,19 +47,23 @@ std::vector<std::string> message_keys() {
 Result<bool> Delivery::print(const client::Message& message) {
     const auto fields =
         printer_.shows_fields() ? delivery_record(message, options_.after) : Record{};
-    if (options_.coding == Coding::none) return printer_.print(fields, message.body);
+    const auto print_body = [&](const std::string& body) {
+        if (printer_.needs_newline_warning(body)) progress_.say(newline_warning);
+        return printer_.print(fields, body);
+    };
+    if (options_.coding == Coding::none) return print_body(message.body);
     const auto body = base64_decode(message.body);
     if (!body)
         return fail(Code::invalid,
                     "message " + message.id +
                         " is not base64; it was sent without --base64. It stays in the queue");
-    return printer_.print(fields, *body);
+    return print_body(*body);
 }
 
 std::size_t Delivery::step() const {
     constexpr auto most = static_cast<std::uint64_t>(broker::batch.most);
     constexpr std::uint64_t trust = 8;  // messages to print before one more goes ahead
-    if (!is_pipe_ || waits_for_end_) return most;
+    if (!is_pipe_ || reader_.awaits_exit()) return most;
     return static_cast<std::size_t>(std::clamp<std::uint64_t>(printed_ / trust, 1, most));
 }
 
@@ -96,28 +98,18 @@ void Delivery::give_back(std::span<const client::Message> messages) {
                                leases_.get());
 }
 
-/// Of our own output. Others may have written into the same pipe before.
-std::uint64_t Delivery::taken_bytes() const {
-    const auto all = before_us_ + output_.written_bytes();
-    return std::min(output_.written_bytes(), all - std::min(all, output_.unread_bytes()));
-}
-
-/// After a signal, or the deadline, a slow reader has only a moment left.
-bool Delivery::is_urged() const { return output_.is_interrupted() || is_late(); }
-
-bool Delivery::is_late() const {
-    return options_.deadline && clock_.steady() >= *options_.deadline;
-}
-
 Status Delivery::take(const std::vector<client::Message>& messages, const LastDelete& last) {
     received_at_ = clock_.steady();
     renews_left_ = false;
     left_ = messages;
     last_ = last;
-    if (printed_ == 0) before_us_ = output_.unread_bytes();
-    output_.while_write_waits([this] { keep_hidden(); });
+    output_.while_write_waits([this] {
+        keep_hidden();
+        while_waiting();
+        return options_.after == After::keep ? !reader_.is_late() : reader_.keeps_writing();
+    });
     Status delivered;
-    while (delivered && !left_.empty() && (!is_urged() || is_reader_gone())) {
+    while (delivered && !left_.empty() && (!reader_.is_urged() || is_reader_gone())) {
         if (deletes_.is_silent() && !options_.insists) {
             delivered = fail(Code::partial,
                              "the broker does not answer; printed messages may be delivered again");
@@ -134,7 +126,8 @@ Status Delivery::take(const std::vector<client::Message>& messages, const LastDe
     }
     output_.while_write_waits({});
     last_ = {};
-    if (delivered && !left_.empty() && is_late()) delivered = fail(Code::timed_out, too_slow);
+    if (delivered && !left_.empty() && reader_.is_late())
+        delivered = fail(Code::timed_out, reader_too_slow);
     give_back(std::exchange(left_, {}));
     return delivered;
 }
@@ -153,7 +146,8 @@ Status Delivery::deliver_step(std::span<const client::Message> messages) {
         if (is_pipe_ && !printer_.flush()) break;
     }
     if (!printer_.flush()) {
-        failed = fail(Code::io, unwritable(errno));
+        failed = errno == ETIMEDOUT && reader_.is_late() ? fail(Code::timed_out, reader_too_slow)
+                                                         : fail(Code::io, unwritable(errno));
         std::erase_if(ends, [this](auto end) { return end > output_.written_bytes(); });
     }
     printed_ += ends.size();
@@ -171,7 +165,7 @@ Status Delivery::deliver_step(std::span<const client::Message> messages) {
     // Messages that come ahead are there already, so nobody waits for the deletes.
     constexpr std::size_t in_pipe_most = 256;  // more could not be renewed in time
     const bool is_ahead = options_.ahead && step() == most() && in_pipe_.size() < in_pipe_most;
-    is_ahead || waits_for_end_ ? delete_taken(taken_bytes()) : await_reader();
+    is_ahead || reader_.awaits_exit() ? delete_taken(reader_.taken_bytes()) : await_reader();
     return failed;
 }
 
@@ -193,56 +187,29 @@ void Delivery::delete_taken(std::uint64_t up_to) {
     }
 }
 
-/// Nothing more is printed until the reader begins, which may be never. So other consumers get the
-/// messages that wait behind the printed one.
-void Delivery::note_absent_reader() {
-    progress_.say_news(
-        "nothing reads standard output; waiting, because a message is deleted only after it was "
-        "read");
-    give_back(std::exchange(left_, {}));
-}
-
-/// Waits until the reader has taken all that was printed, or has gone. One that takes nothing for
-/// long may be waiting for this command to end; with --follow there is no end to wait for.
 void Delivery::await_reader() {
-    using std::chrono::milliseconds;
-    constexpr milliseconds for_a_slow_one{30'000}, for_one_that_waits{1'000}, moment{500};
-    constexpr milliseconds for_an_absent_one{3'000};
-    constexpr std::chrono::microseconds pause_first{50}, pause_most{5'000};
-    auto pause = pause_first;
-    auto moved = clock_.steady();
-    for (auto taken = taken_bytes();; pause = std::min(2 * pause, pause_most)) {
-        delete_taken(taken);
-        if (in_pipe_.empty()) return;
+    reader_.until([this] {
+        delete_taken(reader_.taken_bytes());
+        if (in_pipe_.empty()) return true;
+        // The reader may never begin, so other consumers get the messages behind the printed one.
+        if (options_.insists && reader_.is_absent()) give_back(std::exchange(left_, {}));
         keep_hidden();
-        if (output_.reader_goes_within(pause)) return;
-        const auto now = clock_.steady();
-        if (const auto more = taken_bytes(); more > taken) {
-            taken = more;
-            moved = now;
-        }
-        const bool is_slow = taken > 0 && !waits_for_end_;
-        if (is_urged() && now >= moved + moment) return;
-        if (options_.insists && taken == 0 && now >= moved + for_an_absent_one)
-            note_absent_reader();
-        if (options_.insists || now < moved + (is_slow ? for_a_slow_one : for_one_that_waits))
-            continue;
-        waits_for_end_ = true;
-        return;
-    }
+        while_waiting();
+        return false;
+    });
 }
 
 /// A reader that waits for the end is not awaited again before each request: that would limit the
 /// command to one batch a second.
 void Delivery::settle() {
-    const bool reads_at_end = options_.ahead && waits_for_end_ && taken_bytes() == 0;
+    const bool reads_at_end = options_.ahead && reader_.awaits_exit() && reader_.taken_bytes() == 0;
     reads_at_end ? keep_hidden(std::chrono::milliseconds{0}) : await_reader();
     deletes_.settle_overdue();
 }
 
 Status Delivery::finish() {
     await_reader();
-    if (waits_for_end_ && !is_urged() && !is_reader_gone()) delete_taken(output_.written_bytes());
+    if (reader_.gives_up_on(in_pipe_.size())) delete_taken(output_.written_bytes());
     std::vector<client::Message> unread;  // its reader has gone, or is too slow
     for (auto& printed : std::exchange(in_pipe_, {})) unread.push_back(std::move(printed.message));
     give_back(unread);
@@ -250,7 +217,7 @@ Status Delivery::finish() {
     printer_.end();  // Context::flush, which every command ends with, reports a failure
     const bool is_one = unread.size() == 1;
     if (!unread.empty())
-        return fail(is_late() ? Code::timed_out : Code::io,
+        return fail(reader_.is_late() ? Code::timed_out : Code::io,
                     counted(unread.size(), "message") + (is_one ? " was" : " were") +
                         " printed but not read; " + (is_one ? "it" : "they") +
                         (releases_ ? " went back to the queue"

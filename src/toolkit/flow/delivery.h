@@ -10,8 +10,7 @@
 // keeps reading. With `| head -3` three messages are removed.
 //
 // While a slow reader keeps messages waiting, their leases are renewed; otherwise others would
-// receive them, too. A command that has an end prints on if its reader has not begun after a
-// second, because that reader may be waiting for the end. With --follow it waits, and says why.
+// receive them, too. ReaderWait decides how long to wait.
 #pragma once
 
 #include <chrono>
@@ -48,6 +47,7 @@ public:
         /// For messages that wait for a slow reader; nothing: they cannot be kept.
         std::function<std::unique_ptr<Leases>()> make_leases{};
         std::optional<std::chrono::steady_clock::time_point> deadline{};  // of the command
+        bool awaits_reader = false;  // even one that may be waiting for our exit
     };
 
     /// `output` watches what `printer` prints to. It and `client` outlive this.
@@ -59,7 +59,12 @@ public:
           printer_(std::move(printer)),
           progress_(environment.progress),
           options_(std::move(options)),
-          deletes_(client, environment, options_.queue, "printed") {}
+          deletes_(client, environment, options_.queue, "printed"),
+          reader_(output, clock_, progress_, "message",
+                  options_.insists || options_.awaits_reader
+                      ? ReaderWait::Exception::never
+                      : ReaderWait::Exception::until_first_read,
+                  options_.deadline.value_or(Steady::max())) {}
 
     std::uint32_t most() const override;
     /// errors  io: the output is closed; what was not printed is released.
@@ -82,12 +87,8 @@ private:
     Status deliver_step(std::span<const client::Message> messages);
     Result<bool> print(const client::Message& message);
     bool is_reader_gone() const { return is_pipe_ && output_.is_reader_gone(); }
-    std::uint64_t taken_bytes() const;
-    bool is_urged() const;
-    bool is_late() const;  // the command has no time left
     void delete_taken(std::uint64_t up_to);
     void await_reader();
-    void note_absent_reader();
     void keep_hidden(std::chrono::milliseconds moment = std::chrono::milliseconds{100});
     void give_back(std::span<const client::Message> messages);
 
@@ -99,10 +100,9 @@ private:
     Progress& progress_;
     Options options_;
     Deletes deletes_;
+    ReaderWait reader_;
     std::uint64_t printed_ = 0;
-    std::uint64_t before_us_ = 0;  // bytes that were in the pipe
-    bool waits_for_end_ = false;   // the reader seems to read only when this command has ended
-    bool releases_ = true;         // false: the broker did not answer to a release
+    bool releases_ = true;                   // false: the broker did not answer to a release
     std::span<const client::Message> left_;  // to be printed
     LastDelete last_;                        // during `take`
     Time received_at_;                       // those

@@ -171,6 +171,7 @@ Result<bool> Execution::run_together(std::vector<client::Message> messages,
                                      const LastDelete& last) {
     const auto started = environment_.scheduler.wall();
     auto run = run_job(options_.job, environment_, messages, warm_function());
+    if (run) await_reader(*run);
     for (auto& message : messages) message = account_.running.end(message);
     if (!run) {
         (void)give_back(client_, queue(), handles_of(messages), Returned::unseen, &leases_);
@@ -290,6 +291,24 @@ Status Execution::while_leased(const std::string& handle, const std::string& wha
                                            " yet; trying again: " + done.error().message);
         environment_.interrupt.wait_for(pause);
     }
+}
+
+/// Fails the run if its output is lost in a pipeline. For a caller that holds the pipe itself, the
+/// output may be a log that it never reads.
+void Execution::await_reader(JobRun& run) {
+    using enum ReaderWait::Exception;
+    if (!options_.output || !run.may_have_printed || run.failures.front()) return;
+    if (options_.output->unread_bytes() == foreign_bytes_) return;
+    foreign_bytes_ = 0;
+    if (!reader_)
+        reader_.emplace(*options_.output, environment_.scheduler, environment_.progress, "job",
+                        options_.awaits_reader ? never : always, options_.deadline);
+    if (reader_->awaits_exit() || reader_->until_read(while_waiting) || reader_->awaits_exit())
+        return;
+    run.failures.front() =
+        JobFailure{"output not read", "its output was not read", JobFailure::Kind::uncounted};
+    run.printed =
+        reader_->is_late() ? fail(Code::timed_out, reader_too_slow) : stream_closed("output");
 }
 
 /// Fails the run if its output is not stored. errors  the queue would refuse any other output, too.

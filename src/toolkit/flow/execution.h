@@ -33,6 +33,7 @@
 #include "flow/environment.h"
 #include "flow/job.h"
 #include "flow/leases.h"
+#include "flow/output_monitor.h"
 #include "flow/receiving.h"
 #include "flow/warm_function.h"
 
@@ -107,6 +108,8 @@ public:
         std::chrono::seconds pause_max{};  // after a failure, if the queue has no retry delay
         Steady deadline = Steady::max();   // from then on no request is repeated
         int log = -1;                      // the open JobRules::log
+        OutputMonitor* output = nullptr;   // of the pipe that jobs print to; null: there is none
+        bool awaits_reader = false;        // even one that may be waiting for our exit
     };
 
     /// All but the options outlive this.
@@ -143,6 +146,7 @@ private:
     WarmFunction* warm_function();
     Status while_leased(const std::string& handle, const std::string& what,
                         const std::function<Status()>& request);
+    void await_reader(JobRun& run);
     Status store_output(const client::Message& message, JobRun& run);
     Status log(const std::vector<client::Message>& messages, const JobRun& run,
                Stamp started) const;
@@ -174,6 +178,9 @@ private:
     ExecutionAccount& account_;
     Options options_;
     std::unique_ptr<WarmFunction> function_;
+    std::optional<ReaderWait> reader_;
+    /// What others have left in the pipe before the first job; 0 once that has changed.
+    std::uint64_t foreign_bytes_ = options_.output ? options_.output->unread_bytes() : 0;
     Steady attributes_read_ = now();
     std::vector<std::pair<std::string, client::Failure>> to_release_;  // with their handles
     std::set<std::string> spent_;  // ids: they have no attempt left

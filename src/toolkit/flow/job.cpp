@@ -68,10 +68,6 @@ JobRun not_run(const std::string& reason) {
     return {{.status = status_not_run}, {JobFailure{reason, reason}}};
 }
 
-tl::unexpected<Error> stream_closed(const std::string& name) {
-    return fail(Code::io, "standard " + name + " is closed; nothing more is received");
-}
-
 /// For one run.
 class JobRunner {
 public:
@@ -102,12 +98,13 @@ private:
     const Environment& environment_;
     WarmFunction* function_;
     OutputRelay output_, errors_;
+    const bool is_output_closed_ = is_broken_pipe(STDOUT_FILENO);
     JobRun run_;
 };
 
 Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
     const bool is_printed = options_.rules.output_to.empty() && message.output_bytes_max == 0;
-    if (is_printed && is_broken_pipe(STDOUT_FILENO)) return stream_closed("output");
+    run_.may_have_printed = is_printed && !is_output_closed_;
     auto body = options_.coding == Coding::base64 ? base64_decode(message.body)
                                                   : Result<std::string>(message.body);
     if (!body) return not_run(std::string(not_base64));
@@ -180,7 +177,7 @@ OutputReader JobRunner::output_reader(const client::Message& message) {
             report.is_cut = report.is_cut || bytes.size() > room;
             return true;
         };
-    if (is_shared()) return {};
+    if (is_shared() || is_output_closed_) return {};
     return [this](std::string_view bytes) {
         output_.add(bytes);
         return output_.status().has_value();
@@ -196,6 +193,12 @@ Status JobRunner::run(ChildOptions child, std::span<const client::Message> messa
             kept.erase(0, kept.size() - std::min(kept.size(), broker::stderr_bytes_max));
             return true;
         };
+    // Only a pipe of our own shows whether a job needs the output that is closed.
+    if (!child.on_output && is_output_closed_)
+        child.on_output = [this](std::string_view) {
+            run_.printed = stream_closed("output");
+            return false;
+        };
     child.adopts_orphans = options_.rules.timeout.has_value();
     const bool shares_output = !child.on_output, shares_errors = !child.on_errors;
     const auto begun = environment_.scheduler.steady();
@@ -208,21 +211,23 @@ Status JobRunner::run(ChildOptions child, std::span<const client::Message> messa
             errors_.finish();
         });
     auto failure = CMQ_TRY(ended);
-    // A program that ignores SIGPIPE may exit with any status after a write has failed.
-    if (failure && shares_output && is_broken_pipe(STDOUT_FILENO))
-        run_.printed = stream_closed("output");
+    // A program that ignores SIGPIPE may exit with any status after a write has failed. The next
+    // run shows whether that was the cause.
+    if (failure && shares_output && is_broken_pipe(STDOUT_FILENO)) {
+        failure->kind = JobFailure::Kind::uncounted;
+        if (run_.report.status == 128 + SIGPIPE) run_.printed = stream_closed("output");
+    }
     if (run_.report.status == 128 + SIGPIPE && shares_errors && is_broken_pipe(STDERR_FILENO))
         run_.printed = stream_closed("error");
-    if (failure && !run_.printed) failure->kind = JobFailure::Kind::uncounted;
     // Standard error and the output of a Lambda handler are logs: no job fails for their loss.
     if (const auto& logged = errors_.status(); !logged)
         environment_.progress.say_news("cannot print a job's standard error: " +
                                        logged.error().message);
-    if (const auto& printed = output_.status(); !printed && !options_.rules.lambda) {
+    if (const auto& printed = output_.status(); !printed && !options_.rules.lambda)
         run_.printed = fail(Code::io, "cannot print a job's output: " + printed.error().message);
+    if (!run_.printed)
         failure = JobFailure{"output not printed", "its output was not printed",
                              JobFailure::Kind::uncounted};
-    }
     run_.failures.assign(messages.size(), failure);
     return {};
 }

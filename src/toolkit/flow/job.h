@@ -67,10 +67,15 @@ struct JobRun {
     client::RunReport report{};  // has the output if a sender or JobRules::output_to wants it
     std::vector<std::optional<JobFailure>> failures{};  // one for each message
     Status printed{};                                   // an error: output was lost
+    bool may_have_printed = false;                      // its result, to our standard output
 };
 
+inline tl::unexpected<Error> stream_closed(const std::string& name) {
+    return fail(Code::io, "standard " + name + " is closed; nothing more is received");
+}
+
 /// Takes several `messages` only with LambdaRules. With a Runtime, `function` runs the job; else it
-/// is null. errors  io, internal: the program cannot be started, or nothing reads its output.
+/// is null. errors  io, internal: the program cannot be started.
 Result<JobRun> run_job(const JobOptions& options, const Environment& environment,
                        std::span<const client::Message> messages, WarmFunction* function);
 

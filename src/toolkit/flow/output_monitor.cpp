@@ -4,14 +4,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "cli/interrupt.h"
 #include "cli/output.h"
+#include "cli/print.h"
+#include "flow/process_tree.h"
 
 namespace cmq::cmd {
 namespace {
+
+constexpr std::chrono::milliseconds reader_grace{500};  // after a signal, or the deadline
 
 class StandardOutputMonitor final : public OutputMonitor {
 public:
@@ -22,7 +28,12 @@ public:
     }
     bool is_reader_gone() const override {
         pollfd watched{STDOUT_FILENO, 0, 0};
-        return ::poll(&watched, 1, 0) > 0 && (watched.revents & POLLERR) != 0;
+        return ::poll(&watched, 1, 0) > 0 && (watched.revents & (POLLERR | POLLHUP)) != 0;
+    }
+    bool may_reader_await_exit() const override {
+        struct stat about {};
+        return (::fstat(STDOUT_FILENO, &about) == 0 && S_ISSOCK(about.st_mode)) ||
+               !has_concurrent_reader(STDOUT_FILENO);
     }
     bool is_interrupted() const override { return Interrupt::is_noted(); }
     bool reader_goes_within(std::chrono::microseconds time) override {
@@ -31,7 +42,7 @@ public:
     std::uint64_t printed_bytes() const override { return cmd::printed_bytes(); }
     std::uint64_t written_bytes() const override { return cmd::output_bytes(); }
     std::uint64_t unread_bytes() const override { return cmd::unread_bytes(); }
-    void while_write_waits(std::function<void()> call) override {
+    void while_write_waits(std::function<bool()> call) override {
         waiting_.emplace(std::move(call));
     }
 
@@ -43,6 +54,74 @@ private:
 
 std::unique_ptr<OutputMonitor> monitor_standard_output() {
     return std::make_unique<StandardOutputMonitor>();
+}
+
+std::uint64_t ReaderWait::taken_bytes() {
+    const auto written = output_.written_bytes(), unread = output_.unread_bytes();
+    const auto without_reads = unread_ + written - written_;
+    if (unread < without_reads || unread_ == 0) moved_ = clock_.steady();
+    consumed_ += without_reads - std::min(without_reads, unread);
+    written_ = written;
+    unread_ = unread;
+    if (unread >= written) return 0;
+    has_read_ = true;
+    awaits_exit_ = false;
+    return written - unread;
+}
+
+bool ReaderWait::until(const std::function<bool()>& is_done) {
+    constexpr std::chrono::microseconds pause_first{50}, pause_most{5'000};
+    constexpr std::chrono::milliseconds between_scans{1'000};
+    auto next_scan = clock_.steady() + between_scans / (exception_ == Exception::always ? 10 : 1);
+    for (auto pause = pause_first; !is_done(); pause = std::min(2 * pause, pause_most)) {
+        if (output_.reader_goes_within(pause)) return is_done();
+        taken_bytes();
+        const auto now = clock_.steady();
+        if (is_urged() && now >= moved_ + reader_grace) return is_done();
+        if (exception_ != Exception::never && !has_read_ && now >= next_scan) {
+            awaits_exit_ = output_.may_reader_await_exit() && !output_.is_reader_gone();
+            taken_bytes();  // It may have begun during the scan.
+            if (awaits_exit_) return false;
+            next_scan = clock_.steady() + between_scans;
+        }
+        if (!awaits_exit_) say_why();
+    }
+    return true;
+}
+
+bool ReaderWait::until_read(const std::function<void()>& meanwhile) {
+    taken_bytes();
+    return until([&, end = consumed_ + unread_] {
+        meanwhile();
+        taken_bytes();
+        return consumed_ >= end;
+    });
+}
+
+bool ReaderWait::keeps_writing() {
+    taken_bytes();
+    pollfd errors{STDERR_FILENO, POLLOUT, 0};  // After 2>&1 it is the same full pipe.
+    if (output_.is_pipe() && ::poll(&errors, 1, 0) > 0) say_why();
+    return !is_late() || clock_.steady() < moved_ + reader_grace;
+}
+
+void ReaderWait::say_why() {
+    const bool has_begun = consumed_ > 0;
+    if (clock_.steady() < moved_ + std::chrono::seconds{has_begun ? 10 : 3} ||
+        std::exchange(has_said_why_, true))
+        return;
+    progress_.say_news(std::string(has_begun ? "the reader of standard output has stalled"
+                                             : "nothing reads standard output") +
+                       "; waiting, because a " + noun_ + " is deleted only after " +
+                       (written_ > 0 ? "it" : "its output") + " was read");
+}
+
+bool ReaderWait::gives_up_on(std::uint64_t count) {
+    if (count == 0 || !awaits_exit_ || is_urged() || output_.is_reader_gone()) return false;
+    progress_.say("warning: " + counted(count, noun_) + (count == 1 ? " was" : " were") +
+                  " deleted unread, because the caller may read standard output only after cmq "
+                  "exits; to wait for it, use --await-reader");
+    return true;
 }
 
 }  // namespace cmq::cmd

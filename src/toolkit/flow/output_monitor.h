@@ -1,10 +1,13 @@
-// flow/output_monitor.h: how far the reader of printed messages has got.
+// flow/output_monitor.h: how far the reader of printed messages has got, and the wait for it.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
+
+#include "base/clock.h"
+#include "cli/progress.h"
 
 namespace cmq::cmd {
 
@@ -15,6 +18,8 @@ public:
     /// A pipe or a socket holds bytes until they are read; a file or a terminal takes them at once.
     virtual bool is_pipe() const = 0;
     virtual bool is_reader_gone() const = 0;
+    /// False if the reader is known to be a stage of a pipeline. The call takes milliseconds.
+    virtual bool may_reader_await_exit() const = 0;
     /// Whether a signal came, or the reader has gone.
     virtual bool is_interrupted() const = 0;
     /// Waits for `time`. Returns true, and early, if the reader has gone.
@@ -26,11 +31,62 @@ public:
     virtual std::uint64_t unread_bytes() const = 0;
 
     /// From now on `call` runs every 100 ms that a write waits for the reader, on the same thread.
-    /// Empty: nothing runs.
-    virtual void while_write_waits(std::function<void()> call) = 0;
+    /// If it returns false, the write fails. Empty: nothing runs.
+    virtual void while_write_waits(std::function<bool()> call) = 0;
 };
 
 /// Watches the standard output (cli/output.h). One at a time.
 std::unique_ptr<OutputMonitor> monitor_standard_output();
+
+inline constexpr auto reader_too_slow =
+    "--timeout expired while waiting for the reader of standard output";
+
+/// Waits for the reader on behalf of a command that deletes what it prints, and says why. No delay
+/// counts as a read. The exception is a caller that may read only after our exit, and would hang.
+class ReaderWait {
+public:
+    /// For how long the reader may be taken for such a caller.
+    enum class Exception : std::uint8_t { never, until_first_read, always };
+
+    /// The references outlive this. `noun` names what is printed.
+    ReaderWait(OutputMonitor& output, const Clock& clock, Progress& progress, const char* noun,
+               Exception exception, Steady deadline)
+        : output_(output),
+          clock_(clock),
+          progress_(progress),
+          noun_(noun),
+          exception_(exception),
+          deadline_(deadline) {}
+
+    /// Returns how many of the bytes that this process wrote have certainly been read.
+    std::uint64_t taken_bytes();
+    /// Returns false if the reader has gone, if it `awaits_exit`, or if it pauses while `is_urged`.
+    bool until(const std::function<bool()>& is_done);
+    /// The same, until the bytes that are in the pipe now have been read, whoever wrote them.
+    bool until_read(const std::function<void()>& meanwhile);
+    /// For OutputMonitor::while_write_waits.
+    bool keeps_writing();
+
+    bool awaits_exit() const { return awaits_exit_; }
+    bool is_absent() const { return has_said_why_ && !has_read_; }
+    bool is_late() const { return clock_.steady() >= deadline_; }
+    bool is_urged() const { return output_.is_interrupted() || is_late(); }
+    /// Returns whether `count` unread items may be deleted now, and if so warns about them.
+    bool gives_up_on(std::uint64_t count);
+
+private:
+    void say_why();
+
+    OutputMonitor& output_;
+    const Clock& clock_;
+    Progress& progress_;
+    const char* noun_;
+    Exception exception_;
+    Steady deadline_;
+    Steady moved_{};                          // when the reader last read, or had nothing to read
+    std::uint64_t written_ = 0, unread_ = 0;  // at the last look
+    std::uint64_t consumed_ = 0;  // a lower bound, as others may write between two looks
+    bool has_read_ = false, awaits_exit_ = false, has_said_why_ = false;
+};
 
 }  // namespace cmq::cmd

@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <fstream>
 #include <optional>
+#include <set>
 #include <sstream>
 #include <string>
 #include <utility>
@@ -60,7 +61,40 @@ bool has_mark(pid_t id, std::string_view mark) {
     return false;
 }
 
+/// After `curl -T - < <(cmq ...)` or `curl -T <(cmq ...)`, the reader can be our parent.
+bool is_input_of(const std::filesystem::path& process, const std::string& descriptor) {
+    const auto text = [&](const char* name) {
+        return config::read_text(process / name).value_or("");
+    };
+    return text("wchan") != "do_wait" &&
+           (descriptor == "0" ||
+            text("cmdline").find("/fd/" + descriptor + '\0') != std::string::npos);
+}
+
 }  // namespace
+
+/// Compares the links, because stat(2) on the files of others can hang on a network file system.
+bool has_concurrent_reader(int pipe) {
+    namespace fs = std::filesystem;
+    std::error_code hidden;  // The process is another user's, or has ended.
+    const auto ours = fs::read_symlink("/proc/self/fd/" + std::to_string(pipe), hidden);
+    if (hidden || !ProcessTree::check_available()) return false;
+    std::set<pid_t> ancestors;
+    for (auto one = read_process(::getpid()); one && ancestors.insert(one->id).second;)
+        one = read_process(one->parent);
+    for (const auto& process : list_processes()) {
+        const fs::path folder = "/proc/" + std::to_string(process.id);
+        for (fs::directory_iterator at(folder / "fd", hidden), end; !hidden && at != end;
+             at.increment(hidden)) {
+            if (fs::read_symlink(*at, hidden) != ours) continue;
+            const auto mode = fs::symlink_status(*at, hidden).permissions();  // as it was opened
+            if (hidden || (mode & fs::perms::owner_read) == fs::perms::none) continue;
+            if (!ancestors.contains(process.id) || is_input_of(folder, at->path().filename()))
+                return true;
+        }
+    }
+    return false;
+}
 
 Status ProcessTree::check_available() {
     std::error_code failed;  // then the result is empty

@@ -17,6 +17,10 @@
 
 namespace cmq::cmd {
 
+/// Whether /proc shows a process that is meant to read our `pipe` while we run. An ancestor may be
+/// waiting for our exit instead, so it counts only if the pipe was given to it as its input.
+bool has_concurrent_reader(int pipe);
+
 class ProcessTree {
 public:
     /// errors  invalid: /proc is not mounted, or belongs to another PID namespace.

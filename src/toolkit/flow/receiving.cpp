@@ -154,6 +154,7 @@ void Deletes::settle_oldest() {
 
 void Deletes::note_failure(std::uint64_t count, const Error& why) {
     failed_ += count;
+    if (is_queue_missing(why)) return progress_.say_news("the queue was deleted");
     const auto* outcome = why.code == Code::unknown_outcome
                               ? " but may not have been deleted, so they may be delivered again: "
                               : " but not deleted, so they will be delivered again: ";
@@ -196,6 +197,7 @@ bool Quota::claim_check() {
 Status Receiving::run(Sink& sink) {
     const auto most = batch_for(sink);
     starts_ahead_ = options_.target > most;
+    sink.while_waiting = options_.each_round;
     while (!is_over()) {
         if (check_time(sink) && sink.backs_off()) {
             interrupt_.wait_for(pause_first);
@@ -245,6 +247,15 @@ Status Receiving::run_ahead(Sink& sink, std::uint32_t most) {
     bool asks = true;
     bool has_gap = false;  // later answers have overtaken messages that are back in the queue
     Status taken;
+    // Nobody renews the leases in these answers, and one that expires uses up an attempt.
+    sink.while_waiting = [&] {
+        if (asked.empty() || clock_.steady() < asked.front().at + *options_.ahead / 2) return;
+        for (const auto& one : std::exchange(asked, {})) {
+            const auto messages = next_of(*polls, one.wanted);
+            give_back(messages);
+            options_.quota->give_back(static_cast<std::uint32_t>(messages.size()));
+        }
+    };
     while (true) {
         const bool takes = taken && !interrupt_.happened() && !options_.is_reader_gone();
         asks = asks && takes && check_time(sink);
@@ -254,7 +265,7 @@ Status Receiving::run_ahead(Sink& sink, std::uint32_t most) {
             polls->ask(client::receiving(options_.queue, wanted));
             asked.push_back({wanted, clock_.steady()});
         }
-        if (asked.empty()) return taken;
+        if (asked.empty()) break;
         const auto [wanted, at] = asked.front();
         asked.pop_front();
         auto messages = next_of(*polls, wanted);
@@ -275,6 +286,8 @@ Status Receiving::run_ahead(Sink& sink, std::uint32_t most) {
         has_gap = has_gap || is_cut;
         asks = asks && !has_gap;
     }
+    sink.while_waiting = options_.each_round;
+    return taken;
 }
 
 /// Returns the messages of the next answer; none if there is no answer. After a signal it waits

@@ -52,6 +52,9 @@ public:
     virtual void close() {}
     /// errors  partial, internal: some or all messages failed.
     virtual Status finish() = 0;
+
+    /// The sink calls this often while it waits for its reader. Receiving sets it.
+    std::function<void()> while_waiting = [] {};
 };
 
 enum class Until {

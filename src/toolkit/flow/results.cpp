@@ -8,6 +8,7 @@
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "flow/environment.h"
 
 namespace cmq::cmd {
 namespace {
@@ -99,6 +100,11 @@ std::string cause_of_stall(client::Client& client, const std::string& name) {
     return "no worker is receiving from " + in_quotes(name);
 }
 
+Steady reader_deadline(const Context& context) {
+    const auto timeout = context.timeout().value_or(std::nullopt);  // The command has checked it.
+    return timeout ? system_scheduler().steady() + *timeout : Steady::max();
+}
+
 bool lacks_room(const Error& error) {
     return api::is(error, broker::Reason::queue_full) || error.cause == Error::Cause::other_quota ||
            error.cause == Error::Cause::delayed_quota;
@@ -147,12 +153,16 @@ void ResultOptions::describe(Arguments& arguments, const std::string& partner) {
         .partner = partner;
     arguments.flag("--unordered", is_unordered, "print each result as soon as its job has ended")
         .partner = partner;
+    arguments
+        .flag("--await-reader", awaits_reader, "wait until all results were read from the pipe")
+        .partner = partner;
 }
 
 Status ResultOptions::check(const Form& form, const std::string& ticket) const {
-    if (is_detached && (halt || is_unordered))
+    if (is_detached && (halt || is_unordered || awaits_reader))
         return fail(Code::invalid,
-                    "--detach does not wait for results; give --halt and --unordered to the "
+                    "--detach does not wait for results; give --await-reader, --halt and "
+                    "--unordered to the "
                     "command that collects the results");
     CMQ_TRY(check_template_keys(form.pattern, result_keys(), "is not a key of a result"));
     if (!broker::is_ticket(ticket)) return {};
@@ -172,11 +182,18 @@ ResultCollector::ResultCollector(Context& context, Form form, client::Client& cl
       is_named_(!broker::is_ticket(ticket)),
       queue_(queue),
       resume_command_("cmq results " + queue + ' ' + ticket + broker_options_of(context)),
-      progress_(context.err, context.progress(), "done") {
+      progress_(context.err, context.progress(), "done"),
+      reader_(*output_, system_scheduler(), progress_, "result",
+              options.awaits_reader ? ReaderWait::Exception::never
+                                    : ReaderWait::Exception::until_first_read,
+              reader_deadline(context)) {
+    output_->while_write_waits(
+        [this] { return is_named_ ? !reader_.is_late() : reader_.keeps_writing(); });
     if (const auto settings = context.settings(); settings && context.has_given("output"))
         resume_command_ += " -o " + shell_word(settings->value("output"));
     if (options.halt) resume_command_ += " --halt " + std::to_string(*options.halt);
     if (options.is_unordered) resume_command_ += " --unordered";
+    if (options.awaits_reader) resume_command_ += " --await-reader";
 }
 
 /// Ids rise, so one that does not was deduplicated, and has no result of its own.
@@ -224,6 +241,13 @@ void ResultCollector::explain_stall() {
 }
 
 Result<client::ResultPage> ResultCollector::read_page() {
+    if (window_.empty() && !is_named_ && !unread_.empty()) {
+        auto page = ticket_.results_after(through_);
+        if (page || !(is_unknown_action(page.error()) || is_format_too_old(page.error())))
+            return page;
+        CMQ_TRY(await_reader());  // An older broker has the next page only after the delete.
+        CMQ_TRY(acknowledge());
+    }
     if (window_.empty()) return is_named_ ? ticket_.results_after(through_) : ticket_.results();
     std::vector<std::uint64_t> jobs;
     for (page_end_ = page_after_; jobs.size() < broker::result_page_max;) {
@@ -248,6 +272,7 @@ bool ResultCollector::look_further(bool has_printed) {
 Result<bool> ResultCollector::take_page() {
     CMQ_TRY(acknowledge());
     const auto page = CMQ_TRY(read_page());
+    const bool is_from_start = !is_named_ && window_.empty() && unread_.empty();
     counts_ = page.counts;
     CMQ_TRY(halt_if_due());
     const auto before = printed_;
@@ -255,13 +280,15 @@ Result<bool> ResultCollector::take_page() {
         if (result.job > printable_) break;
         CMQ_TRY(print_result(result));
         if (window_.erase(result.job) > 0) window_.insert(++window_end_);
-        unacknowledged_ = through_ = window_.empty() ? result.job : *window_.begin() - 1;
+        through_ = window_.empty() ? result.job : *window_.begin() - 1;
+        if (!is_named_ || options_.awaits_reader)
+            unread_.push_back({output_->written_bytes(), through_});
     }
-    if (!is_named_ && window_.empty()) {
+    if (is_from_start) {
         if (const auto lost = page.through - counts_.collected - page.results.size(); lost > 0) {
             progress_.say("a repair of the broker has lost " + counted(lost, "result"));
             bad_ += lost;
-            unacknowledged_ = page.through;
+            (unread_.empty() ? unacknowledged_ : unread_.back().through) = page.through;
         }
         through_ = page.through;
     }
@@ -287,7 +314,25 @@ Status ResultCollector::halt_if_due() {
     return {};
 }
 
+void ResultCollector::note_read(std::uint64_t bytes) {
+    for (; !unread_.empty() && unread_.front().end <= bytes; unread_.pop_front())
+        unacknowledged_ = unread_.front().through;
+}
+
+Status ResultCollector::await_reader() {
+    reader_.until([this] {
+        note_read(reader_.taken_bytes());
+        return unread_.empty();
+    });
+    if (reader_.gives_up_on(unread_.size())) note_read(UINT64_MAX);
+    if (unread_.empty()) return {};
+    if (reader_.is_late()) return fail(Code::timed_out, reader_too_slow);
+    return fail(Code::io,
+                "standard output is closed, with " + counted(unread_.size(), "result") + " unread");
+}
+
 Status ResultCollector::acknowledge() {
+    note_read(reader_.taken_bytes());
     if (unacknowledged_ > 0 && !is_named_) CMQ_TRY(ticket_.delete_results(unacknowledged_));
     unacknowledged_ = 0;
     return {};
@@ -313,7 +358,8 @@ Status ResultCollector::print_result(const client::JobResult& result) {
         else
             print(out, record, form_);
     }
-    CMQ_TRY(context_.flush());
+    if (auto flushed = context_.flush(); !flushed)
+        return reader_.is_late() ? fail(Code::timed_out, reader_too_slow) : flushed;
     ++printed_;
     const auto name =
         "job " + std::to_string(result.job) + " (" + printable(result.body_start) + ')';
@@ -361,11 +407,14 @@ Status ResultCollector::finish() {
         progress_.say(collected.error().message);
         return verdict();
     }
-    if (!is_waiting_) {
-        if (!is_named_) (void)ticket_.close();  // It is empty, and otherwise expires.
+    if (auto read = await_reader(); collected) collected = std::move(read);
+    if (!is_waiting_ && unread_.empty()) {
+        if (!is_named_ && acknowledge())
+            (void)ticket_.close();  // It is empty, and otherwise expires.
         return verdict();
     }
-    const bool is_ahead = !is_named_ && window_end_ > through_ + window_.size();
+    const bool is_ahead = !is_named_ && (window_end_ > through_ + window_.size() ||
+                                         (!unread_.empty() && !output_->is_reader_gone()));
     if (!acknowledge() || is_ahead) progress_.say("the last results may be printed again");
     say_how_to_resume();
     if (!stop_.happened()) return collected;

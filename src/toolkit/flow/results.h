@@ -1,13 +1,15 @@
 // flow/results.h: waits for the jobs of a ticket, and prints their results.
 //
 // The broker keeps the results in the order of the sends, so this holds one page of them at most.
-// The result of an unnamed ticket is deleted there after it was written to the output. A named
+// The result of an unnamed ticket is deleted there after it was read from the output. A named
 // ticket keeps its results.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <span>
@@ -22,6 +24,7 @@
 #include "cli/progress.h"
 #include "client/client.h"
 #include "flow/outgoing.h"
+#include "flow/output_monitor.h"
 
 namespace cmq::cmd {
 
@@ -39,9 +42,9 @@ Error with_quota_advice(const Context& context, client::Client& client, const st
 
 struct ResultOptions {
     std::optional<std::int64_t> halt{};  // the number of failures that cancels the other jobs
-    bool is_unordered = false, is_detached = false;
+    bool is_unordered = false, is_detached = false, awaits_reader = false;
 
-    /// Declares --halt and --unordered, which need the option `partner`, if there is one.
+    /// Declares the options of a collector, which need the option `partner`, if there is one.
     void describe(Arguments& arguments, const std::string& partner = {});
     Status check(const Form& form, const std::string& ticket) const;
 };
@@ -72,6 +75,8 @@ private:
     Result<bool> take_page();
     bool look_further(bool has_printed);
     Status when_room(const std::function<Status()>& request);
+    void note_read(std::uint64_t bytes);
+    Status await_reader();
     Status acknowledge();
     Status halt_if_due();
     void explain_stall();
@@ -88,6 +93,12 @@ private:
     bool is_named_;
     std::string queue_, resume_command_;
     Progress progress_;
+    std::unique_ptr<OutputMonitor> output_ = monitor_standard_output();
+    ReaderWait reader_;
+    struct Unread {
+        std::uint64_t end, through;  // `written_bytes` and `through_` after a result
+    };
+    std::deque<Unread> unread_{};
     broker::TicketCounts counts_{};  // of the latest page
     std::uint64_t sent_ = 0, last_id_ = 0;
     std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, without_program_ = 0;
@@ -98,7 +109,7 @@ private:
     std::uint64_t window_end_ = 0;          // the last job that entered it
     std::uint64_t page_after_ = 0, page_end_ = 0;  // the part of it that a page asks for
     std::uint64_t finished_before_ = 0;            // counts_.finished at its first page
-    std::uint64_t unacknowledged_ = 0;  // the last job that was printed; 0: the broker knows
+    std::uint64_t unacknowledged_ = 0;  // the last job that was read; 0: the broker knows
     bool is_waiting_ = false;           // for any result
     bool is_halted_ = false, has_lacked_room_ = false;
     Clock::time_point next_look_{};  // while there is other work

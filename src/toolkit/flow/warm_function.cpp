@@ -19,9 +19,10 @@ WarmFunction::~WarmFunction() {
 }
 
 Status WarmFunction::invoke(ChildOptions options) {
+    const bool needs_pipe = options.on_output && !invocation_.on_output;
     invocation_ = std::move(options);
     // If the process has ended since its last event, that is no fault of this one.
-    if (process_ && !is_signalled_ && deliver()) return {};
+    if (process_ && !is_signalled_ && !needs_pipe && deliver()) return {};
     stop();
     CMQ_TRY(start());
     return deliver();

@@ -36,6 +36,7 @@ public:
 
     bool is_pipe() const override { return is_pipe_; }
     bool is_reader_gone() const override { return is_gone_; }
+    bool may_reader_await_exit() const override { return is_read_by_caller; }
     bool is_interrupted() const override { return is_gone_ || stop_.is_raised(); }
     bool reader_goes_within(std::chrono::microseconds time) override {
         return time_.await([this] { return is_gone_; }, time_.steady() + time);
@@ -43,9 +44,10 @@ public:
     std::uint64_t printed_bytes() const override { return written_ + buffer_.size(); }
     std::uint64_t written_bytes() const override { return written_; }
     std::uint64_t unread_bytes() const override { return unread_.size(); }
-    void while_write_waits(std::function<void()>) override {}  // no write waits
+    void while_write_waits(std::function<bool()>) override {}  // no write waits
 
     Bodies lines;  // that the file or the reader has taken
+    bool is_read_by_caller = false;
 
 private:
     int overflow(int letter) override {
@@ -462,6 +464,15 @@ TEST_SUITE("unit/flow") {
         CHECK(it.broker.deleted == numbered_bodies(16));
     }
 
+    SCENARIO("no delay of a reader counts as a read, or uses up an attempt") {
+        ConsumerRun it({.messages = 200, .max_receives = 1});
+        it.options.until = Until::drained;
+        it.output.pipe_to_reader(40s, 2);
+        CHECK(it.run() == Code::io);
+        CHECK(it.broker.view().ready == 198);
+        CHECK(it.broker.deleted == numbered_bodies(2));
+    }
+
     SCENARIO("a reader that goes after three lines removes three messages") {
         ConsumerRun it({100});
         it.options.until = Until::drained;
@@ -652,6 +663,7 @@ TEST_SUITE("unit/flow") {
         ConsumerRun it({5});
         it.options.until = Until::empty;
         it.output.pipe_to_reader(1h);
+        it.output.is_read_by_caller = true;
         it.broker.on_delete = [](const std::string&) {};
         CHECK(!it.run());
         CHECK(it.broker.deleted == numbered_bodies(5));
