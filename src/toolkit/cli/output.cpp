@@ -103,14 +103,12 @@ bool Output::await_room() {
     while (true) {
         const auto usual = while_waiting ? slice : milliseconds{-1};
         const auto left =
-            end_ ? std::chrono::ceil<milliseconds>(*end_ - steady_clock::now()) : usual;
-        if (end_ && left.count() <= 0) {
-            errno = EINTR;
-            return false;
-        }
+            end_ ? std::max(milliseconds{0},
+                            std::chrono::ceil<milliseconds>(*end_ - steady_clock::now()))
+                 : usual;
         const auto events = ::poll(watched.data(), end_ ? 1 : 2, static_cast<int>(left.count()));
-        if (events == 0 && !end_ && !while_waiting()) {
-            errno = ETIMEDOUT;
+        if (events == 0 && (end_ || !while_waiting())) {
+            errno = end_ ? EINTR : ETIMEDOUT;
             return false;
         }
         if (!end_ && watched[1].revents != 0) end_ = steady_clock::now() + moment;
