@@ -644,7 +644,7 @@ struct Serve final : Command {
         constexpr std::chrono::seconds patience{1};
         const auto end = std::chrono::steady_clock::now() + patience;
         while (true) {
-            const auto lock = cluster::DirectoryLock::try_take(*files, directory);
+            const auto lock = cluster::DirectoryLock::check_free(*files, directory);
             if (lock) return {};
             if (lock.error().code != Code::busy) return tl::unexpected(lock.error());
             if (std::chrono::steady_clock::now() >= end) {

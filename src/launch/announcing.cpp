@@ -27,7 +27,7 @@ bool is_gone(store::Files& files, const fs::path& data) {
     if (!files.exists(data / "lock").value_or(true)) return true;
     if (const auto known = node::read_nodes(files, data); known && known->nodes.size() > 1)
         return false;
-    return cluster::DirectoryLock::try_take(files, data).has_value();
+    return cluster::DirectoryLock::check_free(files, data).has_value();
 }
 
 /// Returns the entry of $TMPDIR or /tmp that contains `path`; empty if there is none.

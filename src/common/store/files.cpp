@@ -1,4 +1,5 @@
 #include <fcntl.h>
+#include <poll.h>
 #include <pwd.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -150,13 +151,32 @@ public:
         return {};
     }
 
+    /// Owners lock exclusively, so only probes are in the way if a probe succeeds. The attempts are
+    /// limited for a process that is suspended in its probe.
     Status lock() override {
-        if (uninterrupted([&] { return ::flock(descriptor_.get(), LOCK_EX | LOCK_NB); }) < 0)
+        constexpr int attempts_max = 10'000;  // a millisecond apart
+        for (int attempt = 1;; ++attempt) {
+            auto locked = try_flock(LOCK_EX);
+            if (locked || locked.error().code != Code::busy || attempt == attempts_max)
+                return locked;
+            CMQ_TRY(probe_lock());
+            ::poll(nullptr, 0, 1);
+        }
+    }
+
+    /// flock has no query, and /proc/locks omits the owners in other containers.
+    Status probe_lock() override {
+        CMQ_TRY(try_flock(LOCK_SH));
+        return try_flock(LOCK_UN);
+    }
+
+private:
+    Status try_flock(int operation) {
+        if (uninterrupted([&] { return ::flock(descriptor_.get(), operation | LOCK_NB); }) < 0)
             return failure(path_, "another process holds the lock");
         return {};
     }
 
-private:
     Status use_cache() {
         if (is_direct_ && ::fcntl(descriptor_.get(), F_SETFL, 0) < 0)
             return failure(path_, "fcntl");

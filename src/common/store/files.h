@@ -34,6 +34,9 @@ public:
     virtual Result<std::uint64_t> size() = 0;
     virtual Status truncate(std::uint64_t size) = 0;
     virtual Status lock() = 0;  // exclusive, released on close; errors  busy
+    /// Fails with busy if another has the lock. On the real disk a probe never makes `lock` or
+    /// another probe fail. Close the file afterwards.
+    virtual Status probe_lock() { return lock(); }
 
     // These two bypass the page cache where the file system allows it. They do not sync.
     /// As write. The offset, the size and the address of `blocks` are multiples of block_bytes.

@@ -78,6 +78,14 @@ Result<DirectoryLock::Holder> read_holder(store::File& file, const fs::path& dat
     return holder;
 }
 
+Status naming_holder(Status locked, store::File& file, const fs::path& data) {
+    if (locked || locked.error().code != Code::busy) return locked;
+    const auto holder = CMQ_TRY(read_holder(file, data));
+    return fail(Code::busy, data.string() + ": in use by " + holder.text() +
+                                "; stop it (cmq stop --data " + shell_word(data.string()) +
+                                "), or choose another directory");
+}
+
 }  // namespace
 
 Result<Identity> open_identity(store::Files& files, const fs::path& data) {
@@ -201,26 +209,23 @@ bool DirectoryLock::is_held_by(int process, const fs::path& data) {
 
 Result<DirectoryLock> DirectoryLock::try_take(store::Files& files, const fs::path& data) {
     auto file = CMQ_TRY(files.open(data / "lock", store::Open::create));
-    const auto locked = file->lock();
-    if (locked) return DirectoryLock(std::move(file));
-    if (locked.error().code != Code::busy) return tl::unexpected(locked.error());
-    const auto holder = CMQ_TRY(read_holder(*file, data));
-    return fail(Code::busy, data.string() + ": in use by " + holder.text() +
-                                "; stop it (cmq stop --data " + shell_word(data.string()) +
-                                "), or choose another directory");
+    CMQ_TRY(naming_holder(file->lock(), *file, data));
+    return DirectoryLock(std::move(file));
+}
+
+Status DirectoryLock::check_free(store::Files& files, const fs::path& data) {
+    const auto file = CMQ_TRY(files.open(data / "lock", store::Open::create));
+    return naming_holder(file->probe_lock(), *file, data);
 }
 
 Result<std::optional<DirectoryLock::Holder>> DirectoryLock::holder(store::Files& files,
                                                                    const fs::path& data) {
     if (!CMQ_TRY(files.exists(data / "lock"))) return std::nullopt;
     auto file = CMQ_TRY(files.open(data / "lock", store::Open::create));
-    auto holder = CMQ_TRY(read_holder(*file, data));
-    if (holder.is_certain) return holder;
-    // Tried last: a broker that starts while we hold the lock would find the directory in use.
-    const auto locked = file->lock();
-    if (locked) return std::nullopt;
-    if (locked.error().code != Code::busy) return tl::unexpected(locked.error());
-    return holder;
+    const auto probed = file->probe_lock();
+    if (probed) return std::nullopt;
+    if (probed.error().code != Code::busy) return tl::unexpected(probed.error());
+    return CMQ_TRY(read_holder(*file, data));
 }
 
 }  // namespace cmq::cluster

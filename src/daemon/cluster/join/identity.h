@@ -66,6 +66,8 @@ public:
     /// Returns nothing if nobody holds the lock, or there is no such directory.
     static Result<std::optional<Holder>> holder(store::Files& files,
                                                 const std::filesystem::path& data);
+    /// Fails as `take` would. Like `holder`, it keeps nobody from taking the lock.
+    static Status check_free(store::Files& files, const std::filesystem::path& data);
     /// Whether `process`, which held the lock, is still running.
     static bool is_held_by(int process, const std::filesystem::path& data);
 
