@@ -119,8 +119,9 @@ Result<std::vector<ShardId>> ask_lineage(store::Files& files, const std::filesys
     // The request needs ports, which are recorded in a directory.
     joining.data =
         std::filesystem::temp_directory_path() / ("cmq-restore-" + std::to_string(random_number()));
+    const auto key = CMQ_TRY(net::make_key());
     CMQ_TRY(files.make_directory(joining.data));
-    const auto answer = ask_to_restore(files, copy, joining, secrets, net::make_key());
+    const auto answer = ask_to_restore(files, copy, joining, secrets, key);
     std::error_code ignored;  // What is left lies in the temporary directory.
     std::filesystem::remove_all(joining.data, ignored);
     if (!answer && answer.error().code != Code::not_found)
@@ -268,7 +269,7 @@ Result<ShardId> restore_into_cluster(store::Files& files, const Joining& joining
     }
     if (end.directory.head.format < broker::shard_format)
         return fail(Code::invalid, "the backup is from before shards; restore it without --shard");
-    const auto key = net::make_key();
+    const auto key = CMQ_TRY(net::make_key());
     const auto answer = ask_to_restore(files, joining.data, joining, secrets, key);
     if (!answer && answer.error().code == Code::unknown_outcome)
         return fail(Code::unknown_outcome,

@@ -193,7 +193,7 @@ std::unique_ptr<cmq::node::Node> open_copier(const Broker& broker, const fs::pat
     options.dev = options.only_copies = true;
     options.peer_port = cmq::node::choose_ports(*files, data, options.listen, 0)->peer;
     const auto token = join_token(broker);
-    const auto key = cmq::net::make_key();
+    const auto key = cmq::net::make_key().value();
     const cmq::cluster::JoinRequest request{token,
                                             *cmq::net::make_request(key),
                                             "127.0.0.1:" + std::to_string(*options.peer_port),
@@ -557,7 +557,7 @@ TEST_SUITE("cli") {
                          data.string(), "--port=0"}));
         SUBCASE("its own is lost") { fs::remove(identity / "node.pem"); }
         SUBCASE("its key is another") {
-            std::ofstream(identity / "node_key.pem") << cmq::net::make_key();
+            std::ofstream(identity / "node_key.pem") << cmq::net::make_key().value();
         }
         SUBCASE("all are lost") {
             for (const auto* name : {"ca.pem", "ca_key.pem", "certificate.pem", "node.pem"})

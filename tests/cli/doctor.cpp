@@ -615,7 +615,7 @@ TEST_SUITE("cli") {
         const auto obstacles = {own.data() / "identity/key.pem.new",
                                 own.data() / "identity/certificate.pem.new"};
         for (const auto& one : obstacles) std::filesystem::create_directory(one);
-        clock.move(std::chrono::days{820});
+        clock.move(std::chrono::days{813});
         person.await_finding("certificate-ends");
         own.stop();
         for (const auto& one : obstacles) std::filesystem::remove(one);

@@ -47,7 +47,7 @@ struct Cluster {
 TEST_SUITE("cli") {
     SCENARIO("a node that asks again with its token and its key is the node that it was") {
         const Cluster cluster;
-        const auto key = cmq::net::make_key();
+        const auto key = cmq::net::make_key().value();
         const auto first = cluster.ask(key);
         REQUIRE_MESSAGE(first, first.error().message);
         const auto again = cluster.ask(key);
@@ -55,7 +55,7 @@ TEST_SUITE("cli") {
         CHECK(again->node == first->node);
         CHECK(cluster.nodes() == 2);
 
-        const auto other = cluster.ask(cmq::net::make_key());
+        const auto other = cluster.ask(cmq::net::make_key().value());
         REQUIRE_FALSE(other);
         CHECK(other.error().code == cmq::Code::exists);
         CHECK(other.error().message.find("cmq cluster remove") != std::string::npos);

@@ -1,6 +1,7 @@
 // How a broker starts: where it listens, what it says, what it leaves alone.
 #include <doctest/doctest.h>
 #include <fcntl.h>
+#include <openssl/pem.h>
 #include <signal.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -12,9 +13,12 @@
 
 #include "base/clock.h"
 #include "client/connection.h"
+#include "cluster/join/identity.h"
 #include "net/addresses.h"
 #include "net/tls/certificates.h"
+#include "net/tls/openssl.h"
 #include "tests/support/await.h"
+#include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/raw_server.h"
@@ -91,6 +95,21 @@ cmq::net::Identity put_own_certificate(const std::filesystem::path& data, std::c
     return *own;
 }
 
+/// Makes the generated certificate end `more` later, and returns the new chain.
+std::string prolong_certificate(const std::filesystem::path& identity, std::chrono::seconds more) {
+    const auto file = identity / "certificate.pem";
+    const auto chain = cmq::net::read_certificates(read_file(file)).value();
+    const auto key = cmq::net::read_key(read_file(identity / "ca_key.pem")).value();
+    auto* leaf = chain.front().get();
+    const auto until = cmq::milliseconds_of(cmq::net::end_of(leaf) + more) / 1'000;
+    REQUIRE(ASN1_TIME_set(X509_getm_notAfter(leaf), until) != nullptr);
+    REQUIRE(X509_sign(leaf, key.get(), EVP_sha256()) > 0);
+    auto* out = BIO_new_file(file.c_str(), "w");
+    for (const auto& one : chain) CHECK(PEM_write_bio_X509(out, one.get()) == 1);
+    BIO_free(out);
+    return read_file(file);
+}
+
 /// A broker had two ports here, and another program has taken the second since.
 struct HalfTaken {
     TemporaryDirectory home;
@@ -137,6 +156,26 @@ TEST_SUITE("cli") {
             ::close(lock);
         });
         home.serve("data");
+    }
+
+    SCENARIO("probes of the data directory's lock are not taken for its owner") {
+        using Lock = cmq::cluster::DirectoryLock;
+        const Home home;
+        const int probe = ::open(home.directory.write("data/lock", "").c_str(), O_RDWR | O_CLOEXEC);
+        REQUIRE(::flock(probe, LOCK_SH) == 0);
+        CHECK(home.cmq({"stop", "--data", "data"}).status == 3);
+        ::close(probe);
+
+        const auto files = cmq::store::system_files();
+        const auto data = home.place("data");
+        const std::jthread probing([&](const std::stop_token& stop) {
+            while (!stop.stop_requested())
+                (void)Lock::holder(*files, data);  // either answer is right
+        });
+        for (int round = 0; round < 2'000; ++round) REQUIRE(Lock::try_take(*files, data));
+        const auto broker = home.serve("data");
+        CHECK_FALSE(Lock::check_free(*files, data));
+        end(*broker);
     }
 
     SCENARIO("in the background a broker is there when the command returns, or it failed") {
@@ -339,7 +378,7 @@ TEST_SUITE("cli") {
         const Home home;
         end(*home.serve("data"));
         const std::filesystem::path data = home.place("data");
-        const auto own = put_own_certificate(data, std::chrono::days{800});  // 25 days are left
+        const auto own = put_own_certificate(data, std::chrono::days{800});  // 18 days are left
         const auto broker = home.serve("data", {"--verbose"});
         broker->signal(SIGHUP);
         home.await_log("data", "certificate_reloaded certificate=listener");
@@ -353,6 +392,29 @@ TEST_SUITE("cli") {
         CHECK(refused.status == 2);
         CHECK_MESSAGE(has(refused.err, "certificate.pem expired on 20"), refused.err);
         CHECK(read_file(data / "identity/certificate.pem") == expired.certificate);
+    }
+
+    SCENARIO("a certificate of more than 825 days is renewed, and serves on if that fails") {
+        const Home home;
+        end(*home.serve("data", {"--name", "cmq.example"}));
+        const std::filesystem::path identity = home.place("data/identity");
+        const auto too_long = prolong_certificate(identity, 1s);
+        const auto after_start = [&] {
+            const auto broker = home.serve("data");
+            good(home.cmq({"queue", "list"}));
+            end(*broker);
+            return read_file(identity / "certificate.pem");
+        };
+        std::filesystem::create_directory(identity / "certificate.pem.new");
+        CHECK(after_start() == too_long);
+        CHECK(has(home.log("data"), "warning renewal_failed certificate=listener"));
+
+        std::filesystem::remove(identity / "certificate.pem.new");
+        const auto renewed = after_start();
+        const auto validity = cmq::net::validity(renewed).value();
+        CHECK(validity.until - validity.from + 1s == std::chrono::days{825});
+        CHECK(cmq::net::names_in(renewed) == cmq::net::names_in(too_long));
+        CHECK(after_start() == renewed);
     }
 
     SCENARIO("SIGHUP says which changes wait for a restart") {

@@ -203,23 +203,23 @@ TEST_SUITE("cluster") {
 
     SCENARIO("a node renews its certificate before it ends, at a start and on SIGHUP") {
         Nodes nodes(cmq::chaos::steady_places(2));
-        CHECK(days_left(nodes, 0, "node") >= days{820});  // the founder's
-        CHECK(days_left(nodes, 0, "listener") >= days{820});
+        CHECK(days_left(nodes, 0, "node") >= days{813});  // the founder's
+        CHECK(days_left(nodes, 0, "listener") >= days{813});
 
         nodes.stop(1);
         age_certificate(nodes, 1, days{800});
         nodes.start(1);
         nodes.await_in_sync();
-        CHECK(days_left(nodes, 1, "node") >= days{820});
+        CHECK(days_left(nodes, 1, "node") >= days{813});
 
         age_certificate(nodes, 1, days{100});
         nodes.hang_up(1);
-        await_days_left(nodes, 1, days{720}, days{726});  // long enough: taken as it is
+        await_days_left(nodes, 1, days{713}, days{718});  // long enough: taken as it is
         age_certificate(nodes, 1, days{800});
         nodes.hang_up(1);
-        await_days_left(nodes, 1, days{820}, days{826});
+        await_days_left(nodes, 1, days{813}, days{818});
         const auto file = read_file(nodes.data(1) / "identity/node.pem");
-        CHECK(cmq::net::validity(file)->until > now() + days{820});
+        CHECK(cmq::net::validity(file)->until > now() + days{813});
 
         nodes.stop(0);  // connections are made anew
         nodes.start(0);

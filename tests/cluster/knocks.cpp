@@ -38,8 +38,13 @@ int knock(cmq::client::Connection& at, const std::string& body) {
 }
 
 std::string request_with(const std::string& token) {
-    return cmq::cluster::encode(cmq::cluster::JoinRequest{
-        token, *cmq::net::make_request(cmq::net::make_key()), "b:3", "https://b:0", "", {}});
+    return cmq::cluster::encode(
+        cmq::cluster::JoinRequest{token,
+                                  *cmq::net::make_request(cmq::net::make_key().value()),
+                                  "b:3",
+                                  "https://b:0",
+                                  "",
+                                  {}});
 }
 
 /// Until each node knows the others by their keys, and not by their names alone.

@@ -1,5 +1,6 @@
 #include "base/hash.h"
 
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/provider.h>
 #include <xxhash.h>
@@ -159,8 +160,12 @@ HashValue sha256_of(std::string_view bytes) {
     if (!has_custom_provider()) return Hasher(Hasher::Kind::sha256).add(bytes).finish();
     static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "SHA256", nullptr);
     std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-    CMQ_CHECK(EVP_Digest(bytes.data(), bytes.size(), digest.data(), nullptr, kind, nullptr) == 1);
-    return {digest.data(), digest.size()};
+    if (kind && EVP_Digest(bytes.data(), bytes.size(), digest.data(), nullptr, kind, nullptr) == 1)
+        return {digest.data(), digest.size()};
+    // Without SHA-256 the provider refuses every signing key, and that is reported. What remains
+    // are digests that serve as names.
+    ERR_clear_error();
+    return Hasher(Hasher::Kind::sha256).add(bytes).finish();
 }
 
 std::string hex_sha256(std::string_view bytes) { return hex_encode(sha256_of(bytes)); }

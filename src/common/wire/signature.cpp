@@ -10,6 +10,7 @@
 #include <tuple>
 
 #include "base/hash.h"
+#include "base/openssl_error.h"
 #include "base/result.h"
 #include "base/text.h"
 
@@ -35,17 +36,20 @@ const unsigned char* unsigned_bytes(std::string_view text) {
     return reinterpret_cast<const unsigned char*>(text.empty() ? "" : text.data());
 }
 
-MacContext provided_key(std::string_view key, Digest digest) {
+Result<MacContext> provided_key(std::string_view key, Digest digest) {
     EVP_MAC* const hmac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
-    CMQ_CHECK(hmac != nullptr);
+    if (!hmac) return openssl_refuses("HMAC");
     MacContext keyed(EVP_MAC_CTX_new(hmac), EVP_MAC_CTX_free);
     EVP_MAC_free(hmac);  // the context keeps a reference
-    CMQ_CHECK(keyed != nullptr);
     std::string name = digest == Digest::sha1 ? "SHA1" : "SHA256";
     const std::array parameters{
         OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, name.data(), name.size()),
         OSSL_PARAM_construct_end()};
-    CMQ_CHECK(EVP_MAC_init(keyed.get(), unsigned_bytes(key), key.size(), parameters.data()) == 1);
+    // Each HMAC needs a copy of the context, which a provider need not support.
+    if (!keyed ||
+        EVP_MAC_init(keyed.get(), unsigned_bytes(key), key.size(), parameters.data()) != 1 ||
+        !MacContext(EVP_MAC_CTX_dup(keyed.get()), EVP_MAC_CTX_free))
+        return openssl_refuses("the secret for HMAC-" + name);
     return keyed;
 }
 
@@ -148,10 +152,22 @@ bool equal_in_constant_time(std::string_view a, std::string_view b) {
 }
 
 HmacKey::HmacKey(std::string_view secret_key, Digest digest)
-    : provided_(has_custom_provider() ? provided_key(secret_key, digest) : decltype(provided_)()),
-      inner_(keyed_hasher(provided_ ? "" : secret_key, digest, 0x36)),
-      outer_(keyed_hasher(provided_ ? "" : secret_key, digest, 0x5c)),
-      number_(++hmac_keys_made) {}
+    : inner_(keyed_hasher(secret_key, digest, 0x36)),
+      outer_(keyed_hasher(secret_key, digest, 0x5c)),
+      number_(++hmac_keys_made) {
+    if (!has_custom_provider()) return;
+    if (auto keyed = provided_key(secret_key, digest)) {
+        provided_ = *std::move(keyed);
+        inner_ = outer_ = keyed_hasher("", digest, 0);  // Only the provider keeps the key.
+    } else {
+        accepted_ = tl::unexpected(std::move(keyed).error());
+    }
+}
+
+Status check_signing_key(std::string_view secret_key) {
+    if (has_custom_provider()) CMQ_TRY(provided_key(secret_key, Digest::sha256));
+    return {};
+}
 
 HmacKey::~HmacKey() {
     for (auto* hasher : {&inner_, &outer_}) OPENSSL_cleanse(hasher, sizeof(Hasher));

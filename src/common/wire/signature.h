@@ -27,6 +27,7 @@
 #include <vector>
 
 #include "base/hash.h"
+#include "base/result.h"
 #include "base/small_vector.h"
 
 namespace cmq::auth {
@@ -47,6 +48,10 @@ public:
     HmacKey& operator=(const HmacKey&) = default;
     ~HmacKey();  // wipes the hashed key
 
+    /// Fails if OpenSSL's provider refuses the key or the digest. Such a key must not sign or
+    /// authenticate a request. Built-in code still computes its HMACs, which also identify secrets.
+    const Status& accepted() const { return accepted_; }
+
     /// The HMAC of the concatenated `pieces`: raw bytes, or base64.
     HashValue mac(std::initializer_list<std::string_view> pieces) const;
     HashValue mac(std::initializer_list<std::string_view> head, const QueryToSign& query) const;
@@ -61,10 +66,14 @@ private:
     HashValue mac_of(std::initializer_list<std::string_view> head,
                      std::span<const std::string_view> rest) const;
 
+    Status accepted_;
     std::shared_ptr<const EVP_MAC_CTX> provided_;  // replaces the hashers if has_custom_provider()
     Hasher inner_, outer_;  // each has hashed its padded key, and is only ever copied
     std::uint64_t number_;  // unique in the process, unlike the address
 };
+
+/// Returns HmacKey::accepted for SHA-256. Costs nothing unless has_custom_provider().
+Status check_signing_key(std::string_view secret_key);
 
 using Parameters = std::vector<std::pair<std::string, std::string>>;  // decoded; names untrimmed
 
@@ -123,8 +132,9 @@ enum class Denial {
     failed,  // wrong signature or token
     stale,   // timestamp outside the window
     unknown_id,
-    malformed_id,  // unknown, and not of the form AKID...
-    disabled,      // or expired
+    malformed_id,    // unknown, and not of the form AKID...
+    disabled,        // or expired
+    refused_secret,  // by OpenSSL's provider
 };
 
 }  // namespace cmq::auth

@@ -233,10 +233,13 @@ Checked<auth::Caller> verify(Claim claim, const Request& request, const auth::Pa
     const auto names = CMQ_TRY(signed_names_of(claim, request, room));
     const auto digest = sha256_of(canonical_request(claim, names, request, query)).hex();
     const auto signs = [&](const auto& one) { return is_signed(claim, digest, one.aws4()); };
-    if (!known->secret->signer(signs))
+    const auto* signer = known->secret->signer(signs);
+    if (!signer)
         return refuse(errors::wrong_signature,
                       "The request signature we calculated does not match the signature you "
                       "provided. Check the secret key.");
+    if (const auto& accepted = signer->aws4().accepted(); !accepted)
+        return refuse(errors::wrong_signature, accepted.error().message);
     if (!known->enabled && known->expires && *known->expires <= now)
         return refuse(errors::unknown_key,
                       "The security token included in the request is expired. Use a new key.");

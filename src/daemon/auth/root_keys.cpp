@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "base/bytes.h"
+#include "base/openssl_error.h"
 #include "base/text.h"
 #include "broker/sealed.h"
 #include "wire/signature.h"
@@ -26,16 +27,15 @@ const unsigned char* octets_of(std::string_view bytes) {
     return reinterpret_cast<const unsigned char*>(bytes.data());
 }
 
-/// One encryption or decryption.
+/// One encryption or decryption. After OpenSSL has refused a step, the others do nothing.
 class Gcm {
 public:
     enum Direction : std::uint8_t { decrypt = 0, encrypt = 1 };
 
     Gcm(Direction direction, std::string_view key, std::string_view nonce,
         std::string_view purpose) {
-        CMQ_CHECK(context_ != nullptr);
-        CMQ_CHECK(EVP_CipherInit_ex(context_.get(), EVP_aes_256_gcm(), nullptr, octets_of(key),
-                                    octets_of(nonce), direction) == 1);
+        works_ = context_ && EVP_CipherInit_ex(context_.get(), EVP_aes_256_gcm(), nullptr,
+                                               octets_of(key), octets_of(nonce), direction) == 1;
         update(nullptr, purpose);
     }
 
@@ -45,10 +45,12 @@ public:
         return out;
     }
 
-    std::string make_tag() {
+    Status status() const { return works_ ? Status{} : openssl_refuses("AES-256-GCM"); }
+
+    Result<std::string> make_tag() {
         std::string tag(broker::sealed_tag_bytes, '\0');
-        CMQ_CHECK(finish());
-        CMQ_CHECK(control(EVP_CTRL_GCM_GET_TAG, tag));
+        works_ = works_ && finish() && control(EVP_CTRL_GCM_GET_TAG, tag);
+        CMQ_TRY(status());
         return tag;
     }
 
@@ -56,10 +58,10 @@ public:
 
 private:
     void update(unsigned char* out, std::string_view in) {
-        if (in.empty()) return;
+        if (in.empty() || !works_) return;
         int written = 0;
         const auto size = static_cast<int>(in.size());
-        CMQ_CHECK(EVP_CipherUpdate(context_.get(), out, &written, octets_of(in), size) == 1);
+        works_ = EVP_CipherUpdate(context_.get(), out, &written, octets_of(in), size) == 1;
     }
     bool control(int what, std::string& tag) {
         return EVP_CIPHER_CTX_ctrl(context_.get(), what, gcm_tag_size, tag.data()) == 1;
@@ -72,9 +74,19 @@ private:
 
     std::unique_ptr<EVP_CIPHER_CTX, void (*)(EVP_CIPHER_CTX*)> context_{EVP_CIPHER_CTX_new(),
                                                                         EVP_CIPHER_CTX_free};
+    bool works_ = false;
 };
 
 }  // namespace
+
+Status check_can_seal() {
+    const std::string key(root_key_bytes, 'k'), nonce(broker::sealed_nonce_bytes, 'n');
+    CMQ_TRY(check_signing_key(key));
+    Gcm cipher(Gcm::encrypt, key, nonce, "trial");
+    cipher.transform("secret");
+    CMQ_TRY(cipher.make_tag());
+    return {};
+}
 
 std::string derive_key(std::string_view key, std::string_view purpose) {
     return keyed_digest(key, purpose, "cmq");
@@ -101,7 +113,9 @@ std::string RootKeys::seal(std::string_view secret, std::string_view purpose) co
         keyed_digest(key.nonce_key, purpose, secret).substr(0, broker::sealed_nonce_bytes);
     Gcm cipher(Gcm::encrypt, key.cipher_key, nonce, purpose);
     auto sealed = std::string(broker::sealed_marker) + key.id + nonce + cipher.transform(secret);
-    return sealed + cipher.make_tag();
+    const auto tag = cipher.make_tag();
+    CMQ_CHECK(tag);  // See check_can_seal.
+    return sealed + *tag;
 }
 
 Result<std::string> RootKeys::open(std::string_view sealed, std::string_view purpose) const {
@@ -114,6 +128,7 @@ Result<std::string> RootKeys::open(std::string_view sealed, std::string_view pur
     Decoder in(sealed.substr(broker::sealed_marker.size() + id.size()));
     Gcm cipher(Gcm::decrypt, key->cipher_key, in.raw(broker::sealed_nonce_bytes), purpose);
     auto secret = cipher.transform(in.raw(in.left() - broker::sealed_tag_bytes));
+    CMQ_TRY(cipher.status());
     if (cipher.has_tag(std::string(in.raw(broker::sealed_tag_bytes)))) return secret;
     return fail(Code::corrupt, "the encrypted secret was altered");
 }

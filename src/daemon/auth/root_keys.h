@@ -18,6 +18,11 @@ inline constexpr std::size_t root_key_bytes = 32;
 
 /// Returns a key of 32 bytes that is used only for `purpose`, and tells nothing about `key`.
 std::string derive_key(std::string_view key, std::string_view purpose);
+
+/// Fails if OpenSSL refuses an algorithm that sealing needs. Call it before RootKeys::seal: keys
+/// and nonces have fixed sizes, so one trial answers for all secrets.
+Status check_can_seal();
+
 /// Returns the 8 bytes by which sealed values name `root_key`. They are no secret.
 std::string root_key_id(std::string_view root_key);
 

@@ -9,6 +9,7 @@
 #include "api/webhook.h"
 #include "base/text.h"
 #include "broker/sealed.h"
+#include "wire/signature.h"
 
 namespace cmq::auth {
 namespace {
@@ -65,6 +66,9 @@ std::optional<broker::Refusal> check_plain(std::string_view secret,
     using broker::Reason;
     if (secret.size() > broker::secret_bytes_max)
         return broker::Refusal{Reason::out_of_range, "secret"};
+    if (const auto key = broker::webhook_key(secret); key && !key->empty())
+        if (const auto accepted = check_signing_key(*key); !accepted)
+            return broker::Refusal{Reason::out_of_range, "secret: " + accepted.error().message};
     broker::SubscriptionChanges secrets;
     secrets.headers = changes.headers;
     secrets.basic_auth = changes.basic_auth;

@@ -60,11 +60,8 @@ const HmacKey* key_for(std::string_view signature, const Known& known, const Sec
     return signature.size() == sha1_text_bytes && known.allow_sha1 ? &secret.sha1() : nullptr;
 }
 
-bool signature_matches(const Claim& claim, const Known& known, const Secret& secret) {
-    std::string_view given = claim.signature;
-    while (given.ends_with('\n') || given.ends_with('\r')) given.remove_suffix(1);
-    const auto* key = key_for(given, known, secret);
-    if (!key) return false;
+bool signature_matches(const Claim& claim, std::string_view given, const Known& known,
+                       const HmacKey& key) {
     const auto hosts = hosts_of(claim.host);
     const auto paths = paths_of(claim.path);
     std::size_t hashed = 0;
@@ -74,7 +71,7 @@ bool signature_matches(const Claim& claim, const Known& known, const Secret& sec
             for (const auto& [host, port] : hosts) {
                 hashed += host.size() + port.size() + path.size() + query.size();
                 if (hashed > hashed_bytes_max) return false;
-                const auto mac = key->mac({claim.method, host, port, path}, query);
+                const auto mac = key.mac({claim.method, host, port, path}, query);
                 if (equal_in_constant_time(mac.base64(), given)) return true;
             }
         return false;
@@ -131,11 +128,16 @@ tl::expected<Key, Denial> find(std::string_view id, const Credentials& credentia
 tl::expected<Caller, Denial> verify(const Claim& claim, const Credentials& credentials, Stamp now,
                                     std::chrono::seconds window) {
     auto known = CMQ_TRY(find(claim.secret_id, credentials));
+    std::string_view given = claim.signature;
+    while (given.ends_with('\n') || given.ends_with('\r')) given.remove_suffix(1);
+    const HmacKey* key = nullptr;
     const auto signs = [&](const Secret& one) {
-        return claim.tc3 ? auth::matches(*claim.tc3, one.tc3())
-                         : signature_matches(claim, *known, one);
+        key = claim.tc3 ? &one.tc3() : key_for(given, *known, one);
+        return key && (claim.tc3 ? auth::matches(*claim.tc3, *key)
+                                 : signature_matches(claim, given, *known, *key));
     };
     if (!known->secret->signer(signs)) return tl::unexpected(Denial::failed);
+    if (!key->accepted()) return tl::unexpected(Denial::refused_secret);
     if (!known->enabled) return tl::unexpected(Denial::disabled);
     if (!known->secret->accepts_token(claim.token)) return tl::unexpected(Denial::failed);
     if (is_stale(claim, now, window)) return tl::unexpected(Denial::stale);
@@ -145,11 +147,13 @@ tl::expected<Caller, Denial> verify(const Claim& claim, const Credentials& crede
 tl::expected<Caller, Denial> verify(std::string_view secret_id, std::string_view name,
                                     std::string_view signature, const Credentials& credentials) {
     auto known = CMQ_TRY(find(secret_id, credentials));
+    const HmacKey* key = nullptr;
     const auto signs = [&](const Secret& one) {
-        const auto* key = key_for(signature, *known, one);
+        key = key_for(signature, *known, one);
         return key && equal_in_constant_time(key->sign({name, secret_id}), signature);
     };
     if (!known->secret->signer(signs)) return tl::unexpected(Denial::failed);
+    if (!key->accepted()) return tl::unexpected(Denial::refused_secret);
     if (!known->enabled) return tl::unexpected(Denial::disabled);
     if (known->secret->needs_token())
         return tl::unexpected(Denial::failed);  // TCP cannot carry one

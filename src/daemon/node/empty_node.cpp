@@ -242,7 +242,7 @@ Status EmptyNode::begin_join(const Bootstrap::Join& join) {
         token_ = CMQ_TRY(
             make_join_token(secrets_.generations.back(), clock_.wall() + own_token_lifetime));
         token_made_at_ = attempt_at_;
-        key_ = net::make_key();
+        key_ = CMQ_TRY(net::make_key());
     }
     member_ = join.members[attempts_++ % join.members.size()];
     is_formed_ = join.is_formed;

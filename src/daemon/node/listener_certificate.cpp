@@ -24,8 +24,8 @@ Status keep_listener_certificate(store::Files& files, const Options& options,
     present.certificate = CMQ_TRY(read_if_there(files, options.certificate)).value_or("");
     present.key = CMQ_TRY(read_if_there(files, options.key)).value_or("");
     const auto validity = net::validity(present.certificate);
-    if (validity && validity->from <= now && validity->until > now + renew_before &&
-        net::has_issued(issuer.certificate, present) && net::is_for(present.certificate, names))
+    if (validity && validity->includes(now) && net::has_issued(issuer.certificate, present) &&
+        net::is_for(present.certificate, names))
         return {};
     const auto issued = CMQ_TRY(net::issue_certificate(issuer, names, now));
     CMQ_TRY(write_whole(files, options.key, issued.key));

@@ -9,8 +9,9 @@
 
 namespace cmq::node {
 
-/// Does nothing unless `options.issues_certificate` is set. Replaces a certificate that ends soon,
-/// lacks a name or is not of the CA in use. errors  invalid: a name; io.
+/// Does nothing unless `options.issues_certificate` is set. Replaces a certificate that is not
+/// valid at `now`, lacks a name or is not of the CA in use; Secrets::renew_listener renews a valid
+/// one. errors  invalid: a name; io.
 Status keep_listener_certificate(store::Files& files, const Options& options,
                                  const HeldSecrets& secrets, Stamp now);
 

@@ -163,6 +163,7 @@ Result<std::unique_ptr<Node>> Node::open(Options options) {
 }
 
 Status Node::Parts::start_neighbours() {
+    CMQ_TRY(auth::check_can_seal());
     CMQ_TRY(files->make_directory(options.data));
     CMQ_TRY(check_disk(*files, options.data));
     lock = CMQ_TRY(cluster::DirectoryLock::take(*files, options.data, getpid()));
@@ -216,7 +217,8 @@ Status Node::Parts::start_neighbours() {
 Status Node::Parts::prepare_listeners() {
     CMQ_TRY(keep_listener_certificate(*files, options, *secrets.held(), clock.wall()));
     if (const auto renewed = secrets.renew_listener(); !renewed)  // it may still be valid
-        log::error("renewal_failed", {{"detail", renewed.error().message}});
+        log::warn("renewal_failed",
+                  {{"certificate", "listener"}, {"detail", renewed.error().message}});
     if (options.https_port || options.tcps_port)
         tls = CMQ_TRY(net::Tls::load(options.certificate, options.key,
                                      neighbours ? neighbours->links().tls() : nullptr));

@@ -339,7 +339,7 @@ Status issue_own_certificate(store::Files& files, const fs::path& folder,
     if (is_founder(identity)) return {};
     auto key = CMQ_TRY(read_if_there(files, folder / "node_key.pem")).value_or("");
     if (!net::make_request(key)) {
-        key = net::make_key();
+        key = CMQ_TRY(net::make_key());
         CMQ_TRY(write_whole(files, folder / "node_key.pem", key));
     }
     const auto request = CMQ_TRY(net::make_request(key));

@@ -122,7 +122,7 @@ Status Secrets::renew_listener() const {
     const auto now = clock_.wall();
     const auto validity = net::validity(read_whole(files_, options_.certificate).value_or(""));
     // Loading the certificate reports a file that is missing or damaged.
-    if (!validity || (validity->from <= now && validity->until > now + renew_before)) return {};
+    if (!validity || !needs_renewal(*validity, now)) return {};
     // `cmq certificate reissue` and a rotation take the same lock.
     return config::with_lock(options_.data / "identity", [&]() -> Status {
         const auto issuer = listener_authority(*held());
@@ -130,6 +130,8 @@ Status Secrets::renew_listener() const {
         present.certificate = CMQ_TRY(read_whole(files_, options_.certificate));
         present.key = CMQ_TRY(read_whole(files_, options_.key));
         if (!issuer || !net::has_issued(issuer->certificate, present)) return {};
+        if (begins_with_authority_of(present.certificate, {{*issuer, {}}}))
+            return {};  // The listener shows the CA itself, which must not be overwritten.
         if (now < CMQ_TRY(net::validity(issuer->certificate)).from)
             return {};  // the clock is wrong
         const auto chain = CMQ_TRY(net::reissue_certificate(*issuer, present.certificate, now));

@@ -43,8 +43,8 @@ public:
     Result<net::Identity> authority() const { return node::authority(files_, issuing()); }
     /// Returns nothing if this node has no CA.
     std::optional<Stamp> authority_expires() const;
-    /// Renews `tls.certificate` for the same key and names, if it is from that CA and expires soon,
-    /// has expired or is not valid yet. Any thread. errors  io, forbidden.
+    /// Renews `tls.certificate` for the same key and names, if it is from that CA and
+    /// `needs_renewal`. Any thread. errors  io, forbidden.
     Status renew_listener() const;
 
     /// The generations whose root keys give access, the newest first. Once a rotation has started

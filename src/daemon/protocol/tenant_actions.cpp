@@ -87,6 +87,8 @@ Decoded<std::string> key_secret_in(const Fields& fields) {
     std::string secret = CMQ_TRY(required_word(fields, "keySecret"));
     if (has_control_characters(secret))
         return refuse_because("keySecret", "one line without control characters");
+    if (const auto accepted = auth::check_signing_key(secret); !accepted)
+        return refuse_because("keySecret", accepted.error().message);
     return secret;
 }
 

@@ -146,7 +146,7 @@ Letter stream_letter(const broker::PushTarget& target, const Url& url,
     protocol::add_content(form, protocol::BodyNames::numbered, bodies, properties.attributes);
     constexpr std::string_view path = "/v2/index.php";
     const auto text = auth::text_to_sign("POST", letter.endpoint.authority(), path, form);
-    const auto key = target.secret.substr(std::min(colon + 1, target.secret.size()));
+    const auto key = signing_key(target.protocol, target.secret);
     form.emplace_back("Signature", auth::sign(key, auth::Digest::sha256, text));
     letter.request.method = "POST";
     letter.request.target = path;
@@ -198,6 +198,14 @@ Status check_secrets_are_open(const broker::PushTarget& target) {
     return {};
 }
 
+Status check_can_sign(const broker::PushTarget& target, Stamp now) {
+    if (target.secret.empty() || !has_custom_provider()) return {};
+    CMQ_TRY(auth::check_signing_key(signing_key(target.protocol, target.secret)));
+    if (now >= target.old_secret.expires) return {};
+    const auto old = auth::check_signing_key(signing_key(target.protocol, target.old_secret.value));
+    return old ? old : fail_in("old secret", old.error());
+}
+
 Result<Letter> letter_for(const broker::PushTarget& target, std::span<const Parcel> parcels,
                           Stamp now) {
     CMQ_TRY(check_secrets_are_open(target));
@@ -237,6 +245,7 @@ Result<Letter> letter_for(const broker::PushTarget& target, std::span<const Parc
 }
 
 Result<Letter> test_letter(const broker::PushTarget& target, Stamp now) {
+    CMQ_TRY(check_can_sign(target, now));
     Parcel parcel;
     const auto text = make_blob("a test of cmq subscription test");
     parcel.body = {text, *text};

@@ -59,4 +59,7 @@ Verdict verdict_on(const broker::PushTarget& target,
 /// errors  corrupt: one is still sealed, as this node lacks its root key.
 Status check_secrets_are_open(const broker::PushTarget& target);
 
+/// errors  invalid: OpenSSL refuses a secret that signs the target's requests at `now`.
+Status check_can_sign(const broker::PushTarget& target, Stamp now);
+
 }  // namespace cmq::push

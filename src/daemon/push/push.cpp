@@ -21,6 +21,9 @@ constexpr std::chrono::seconds breath{1};  // after a request that the engine re
 /// messages are delivered twice if the node fails.
 constexpr std::chrono::seconds unsettled_max{1};
 
+/// With this as its failed handle, a Settle records only the failure of the subscription.
+constexpr std::uint64_t handle_of_no_message = UINT64_MAX;
+
 /// The subscription is gone, and its messages with it.
 bool is_gone(const broker::Answer& answer) {
     if (answer.outcome) return false;
@@ -113,7 +116,20 @@ void Push::go_on(const LanePointer& lane) {
     if (lane->stage == Stage::over) return;
     if (has_outcome(lane->outcome)) return settle(lane);
     if (!lane->parcels.empty()) return send_next(lane);
-    if (lane->stage == Stage::works) receive(lane);
+    if (lane->stage != Stage::works) return;
+    const auto can_sign = check_can_sign(lane->target, ports_.wall());
+    can_sign ? receive(lane) : hold(lane, can_sign.error());
+}
+
+/// Records the failure once, and receives nothing, so that no message uses up its attempts. The
+/// lane looks again later, because an old secret expires without a change of the subscription.
+void Push::hold(const LanePointer& lane, const Error& cause) {
+    if (subscriptions_.at(lane->target.id).fails) return go_on_later(lane);
+    lane->failure = verdict_on(lane->target, tl::unexpected(cause)).failure;
+    lane->outcome.failed = handle_of_no_message;
+    ++figures_.failed;
+    say(lane->target, lane->failure);
+    settle(lane);
 }
 
 void Push::receive(const LanePointer& lane) {

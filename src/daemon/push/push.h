@@ -84,6 +84,7 @@ private:
     void end(broker::QueueId subscription, Stage stage);
     void ask_to_confirm(const LanePointer& lane, unsigned attempt);
     void go_on(const LanePointer& lane);
+    void hold(const LanePointer& lane, const Error& cause);
     void receive(const LanePointer& lane);
     void received(const LanePointer& lane, broker::Answer answer);
     void send_next(const LanePointer& lane);

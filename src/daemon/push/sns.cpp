@@ -45,6 +45,7 @@ Result<Letter> notification_letter(const broker::PushTarget& target, const Parce
 
 Result<Letter> confirmation_letter(const broker::PushTarget& target, Stamp now) {
     CMQ_TRY(check_secrets_are_open(target));
+    CMQ_TRY(check_can_sign(target, now));
     return letter_with(amazon::confirmation_for(target, now), target, {}, now);
 }
 

@@ -8,6 +8,16 @@
 
 namespace cmq::push {
 
+std::string signing_key(broker::Protocol protocol, const std::string& secret) {
+    if (protocol == broker::Protocol::function) return secret;
+    if (protocol == broker::Protocol::stream) {
+        const auto colon = secret.find(':');
+        return colon == secret.npos ? "" : secret.substr(colon + 1);
+    }
+    // A secret that was stored before format 12 may be malformed. Its pushes must not stop.
+    return broker::webhook_key(secret).value_or(secret);
+}
+
 void sign_webhook(Letter& letter, const broker::PushTarget& target, const broker::Delivery& message,
                   Stamp now) {
     if (target.secret.empty()) return;
@@ -16,8 +26,7 @@ void sign_webhook(Letter& letter, const broker::PushTarget& target, const broker
         "msg_" + std::to_string(xxh3(target.source, 0)) + '_' + std::to_string(message.id.value);
     const auto timestamp = std::to_string(milliseconds_of(now) / 1'000);
     const auto signature = [&](const std::string& secret) {
-        // A secret that was stored before format 12 may be malformed. Its pushes must not stop.
-        const auth::HmacKey key(broker::webhook_key(secret).value_or(secret), auth::Digest::sha256);
+        const auth::HmacKey key(signing_key(target.protocol, secret), auth::Digest::sha256);
         return "v1," + key.sign({id, ".", timestamp, ".", letter.request.body});
     };
     auto signatures = signature(target.secret);

@@ -9,6 +9,9 @@
 
 namespace cmq::push {
 
+/// Returns the HMAC key in a subscription's secret.
+std::string signing_key(broker::Protocol protocol, const std::string& secret);
+
 /// Adds webhook-id, webhook-timestamp and webhook-signature, if the target has a secret. The body
 /// must be complete. The id is the same for all attempts with one message and subscription.
 void sign_webhook(Letter& letter, const broker::PushTarget& target, const broker::Delivery& message,

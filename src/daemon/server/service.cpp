@@ -46,6 +46,8 @@ std::string_view reason_of(auth::Denial denial) {
             return "unknown secret id";
         case auth::Denial::disabled:
             return "the secret id is disabled or has expired";
+        case auth::Denial::refused_secret:
+            return "OpenSSL refuses the secret or the digest: use a longer secret, and SHA-256";
     }
     return {};
 }

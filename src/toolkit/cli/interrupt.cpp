@@ -8,8 +8,10 @@
 
 #include <array>
 
+#include <cerrno>
 #include <cstdint>
 #include <cstdlib>
+#include <system_error>
 
 #include "base/result.h"
 #include "cli/errors.h"
@@ -51,7 +53,9 @@ Interrupt::Interrupt(std::function<void()> on_signal, int output, std::function<
     signals_ = signalfd(-1, &set, SFD_CLOEXEC);
     noted_ = eventfd(0, EFD_CLOEXEC);
     ended_ = eventfd(0, EFD_CLOEXEC);
-    CMQ_CHECK(signals_ >= 0 && noted_ >= 0 && ended_ >= 0);
+    // The limit on open files ends the command as the limit on threads does below: main reports it.
+    if (signals_ < 0 || noted_ < 0 || ended_ < 0)
+        throw std::system_error(errno, std::generic_category(), "cannot watch for signals");
     current_noted = noted_;
     watcher_ = std::thread([this] { watch(); });
 }

@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/openssl_error.h"
 #include "base/signals.h"
 #include "base/text.h"
 #include "client/packet_connection.h"
@@ -273,7 +274,8 @@ Status Connection::Parts::secure() {
     if (!ca_file.empty() && !std::filesystem::exists(ca_file, ignored))
         return fail(Code::invalid, "CA file " + ca_file.string() + " does not exist");
     auto client = std::make_unique<httplib::SSLClient>(endpoint.host, endpoint.port);
-    if (!client->is_valid()) return fail(Code::internal, "cannot set up TLS");
+    if (!client->is_valid())
+        return fail(Code::internal, openssl_refuses("to set up TLS").value().message);
     SSL_CTX_set_min_proto_version(tls_context_of(*client), TLS1_2_VERSION);
     client->enable_server_certificate_verification(false);  // ServerTrust does that
     trust.emplace(endpoint.host, ca_file, options.ca_fingerprint).guard(tls_context_of(*client));

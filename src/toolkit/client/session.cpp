@@ -159,6 +159,8 @@ NetworkSession::NetworkSession(Options options, std::vector<Connection> connecti
 }
 
 Result<std::unique_ptr<Session>> Session::open(Options options) {
+    if (!options.signer.secret_key.empty())
+        CMQ_TRY(auth::check_signing_key(options.signer.secret_key));
     std::vector<Connection> connections;
     auto endpoints = CMQ_TRY(parse_endpoints(options.endpoints));
     for (auto& endpoint : endpoints)

@@ -37,7 +37,7 @@ std::string token(Stamp expires, const std::string& secret = std::string(32, 's'
 
 /// A new node: its key, and what it asks.
 struct Newcomer {
-    std::string key = net::make_key();
+    std::string key = net::make_key().value();
     JoinRequest request{token(now() + 1h),
                         *net::make_request(key),
                         "10.0.0.2:7803",
@@ -107,7 +107,7 @@ TEST_SUITE("unit/cluster") {
         CHECK(admitted->token.id == "0123456789abcdef");
         CHECK(admitted->key == net::key_digest(*net::make_request(newcomer.key)));
         CHECK(admitted->key.size() == broker::node_key_bytes);
-        CHECK(admitted->key != net::key_digest(*net::make_request(net::make_key())));
+        CHECK(admitted->key != net::key_digest(*net::make_request(net::make_key().value())));
         const auto answer = decode_join_answer(encode(answer_to(*asked)));
         REQUIRE(answer);
         CHECK(answer->node == broker::node_id(2, 1));
@@ -168,7 +168,7 @@ TEST_SUITE("unit/cluster") {
         const auto other = check(answer, newcomer.key, std::string(64, 'a'));
         REQUIRE_FALSE(other);
         CHECK(other.error().code == Code::unauthenticated);
-        CHECK_FALSE(check(answer, net::make_key(), newcomer.fingerprint));
+        CHECK_FALSE(check(answer, net::make_key().value(), newcomer.fingerprint));
         auto odd = answer;
         odd.node = broker::node_id(3, 1);
         CHECK_FALSE(check(odd, newcomer.key, newcomer.fingerprint));
@@ -176,7 +176,7 @@ TEST_SUITE("unit/cluster") {
         odd.cluster = std::string(32, 'd');
         CHECK_FALSE(check(odd, newcomer.key, newcomer.fingerprint));
         odd = answer;
-        odd.authority.key = net::make_key();
+        odd.authority.key = net::make_key().value();
         CHECK_FALSE(check(odd, newcomer.key, newcomer.fingerprint));
         odd = answer;
         odd.certificate = "no certificate";

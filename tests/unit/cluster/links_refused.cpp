@@ -132,7 +132,7 @@ TEST_SUITE("unit/cluster") {
                               certificates.name(1), net::now() + std::chrono::days{9});
         fresh.certificate = *later;
         CHECK((*links)->renew(fresh));
-        CHECK((*links)->certificate_expires() > net::now() + std::chrono::days{830});
+        CHECK((*links)->certificate_expires() > net::now() + std::chrono::days{823});
         const auto other = (*links)->renew(certificates.credentials(certificates.name(1)));
         REQUIRE_FALSE(other);
         CHECK(other.error().message.find("put the old one back") != std::string::npos);

@@ -76,7 +76,7 @@ TEST_SUITE("unit/net") {
         const auto tls = use(authority().certificate, issued->certificate, issued->key);
         REQUIRE(tls);
         CHECK((*tls)->name() == name);
-        CHECK((*tls)->expires() - now() > std::chrono::days{824});
+        CHECK((*tls)->expires() - now() > std::chrono::days{817});
         const auto certificate = parsed(issued->certificate);
         CHECK(X509_check_ca(certificate.get()) == 0);
         CHECK(X509_get_extended_key_usage(certificate.get()) == (XKU_SSL_SERVER | XKU_SSL_CLIENT));
@@ -85,7 +85,7 @@ TEST_SUITE("unit/net") {
 
     SCENARIO("a node gets its certificate without giving its key away") {
         const PeerName name{cluster, 7};
-        const auto key = make_key();
+        const auto key = make_key().value();
         const auto request = make_request(key);
         REQUIRE(request);
         CHECK(request->find("PRIVATE") == std::string::npos);
@@ -95,12 +95,13 @@ TEST_SUITE("unit/net") {
         const auto tls = use(authority().certificate, *chain, key);
         REQUIRE(tls);
         CHECK((*tls)->name() == name);
-        CHECK(use(authority().certificate, *chain, make_key()).error().code == Code::invalid);
+        CHECK(use(authority().certificate, *chain, make_key().value()).error().code ==
+              Code::invalid);
     }
 
     SCENARIO("what is not a sound request is not signed") {
         const PeerName name{cluster, 7};
-        const auto good = make_request(make_key());
+        const auto good = make_request(make_key().value());
         REQUIRE(good);
         auto damaged = *good;
         const auto middle = damaged.size() * 3 / 4;  // of the signature, about
@@ -113,7 +114,7 @@ TEST_SUITE("unit/net") {
     }
 
     SCENARIO("invalid names and invalid CAs are refused") {
-        const auto request = make_request(make_key());
+        const auto request = make_request(make_key().value());
         REQUIRE(request);
         for (const auto& name :
              {PeerName{cluster, 0}, PeerName{"", 1}, PeerName{cluster + ",DNS:a", 1},
@@ -122,7 +123,7 @@ TEST_SUITE("unit/net") {
             CHECK(sign_request(authority(), *request, name, now()).error().code == Code::invalid);
         }
         const PeerName name{cluster, 7};
-        const Identity mixed{authority().certificate, make_key()};
+        const Identity mixed{authority().certificate, make_key().value()};
         CHECK(issue_node_certificate(mixed, name, now()).error().code == Code::invalid);
         CHECK(sign_request(mixed, *request, name, now()).error().code == Code::invalid);
     }
@@ -140,7 +141,7 @@ TEST_SUITE("unit/net") {
               Code::invalid);
         CHECK(use(ca, server->certificate, server->key).error().message ==
               "a certificate that names no node");
-        CHECK(use(ca, issued->certificate, make_key()).error().code == Code::invalid);
+        CHECK(use(ca, issued->certificate, make_key().value()).error().code == Code::invalid);
         CHECK(use("", issued->certificate, issued->key).error().code == Code::invalid);
         CHECK(use(ca, issued->certificate, "").error().code == Code::invalid);
         CHECK(use(ca, "", issued->key).error().code == Code::invalid);

@@ -328,8 +328,9 @@ TEST_SUITE("unit/net") {
         CHECK(X509_check_ip_asc(certificate.get(), "10.0.0.2", 0) == 0);
         const Files files;
         const auto left = files.load()->expires() - now();
-        CHECK(left > std::chrono::days{824});
-        CHECK(left <= std::chrono::days{825});
+        CHECK(left > std::chrono::days{817});
+        const auto valid = validity(one.certificate).value();
+        CHECK(valid.until - valid.from + std::chrono::seconds{1} == std::chrono::days{825});
         CHECK(ASN1_INTEGER_cmp(X509_get0_serialNumber(certificate.get()),
                                X509_get0_serialNumber(parsed(issued().certificate).get())) != 0);
     }

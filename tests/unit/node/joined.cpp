@@ -23,7 +23,7 @@ struct Newcomer {
     support::TemporaryDirectory directory;
     std::unique_ptr<store::Files> files = store::system_files();
     fs::path data = directory.path() / "data";
-    std::string key = net::make_key();
+    std::string key = net::make_key().value();
     cluster::JoinAnswer answer;
 
     Newcomer() {

@@ -20,7 +20,7 @@ struct Member {
     support::TemporaryDirectory directory;
     std::unique_ptr<store::Files> files = store::system_files();
     net::Identity authority;
-    std::string key = net::make_key();
+    std::string key = net::make_key().value();
     node::Issuing issuing{{std::string(32, 'c'), 131'073}, directory.path(), {}, {}};
 
     explicit Member(std::chrono::milliseconds ago) {
@@ -44,7 +44,7 @@ struct Member {
     }
 };
 
-constexpr days life{825};
+constexpr days life{818};  // from the day of issue
 
 }  // namespace
 
@@ -79,6 +79,16 @@ TEST_SUITE("unit/node") {
             const auto again = member.credentials();
             REQUIRE(again);
             CHECK(again->certificate == credentials->certificate);
+        }
+    }
+
+    SCENARIO("one that cannot be renewed stays in use for as long as it is valid") {
+        for (const auto ago : {life - days{1}, life + days{1}}) {
+            Member member(ago);
+            std::filesystem::create_directory(member.file().string() + ".new");
+            const auto credentials = member.credentials();
+            REQUIRE(credentials.has_value() == (ago < life));
+            if (credentials) CHECK(credentials->certificate == support::read_file(member.file()));
         }
     }
 

@@ -84,7 +84,7 @@ std::shared_ptr<net::Tls> tls_of(const net::Identity& by, const std::string& nam
 }
 
 struct Newcomer {
-    std::string key = net::make_key();
+    std::string key = net::make_key().value();
     cluster::JoinRequest request{"", *net::make_request(key), "b:3", "https://b:0", "", {}};
 
     Result<std::string> ask(const std::string& addresses, const std::string& token,

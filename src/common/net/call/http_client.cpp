@@ -7,12 +7,16 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/read_until.hpp>
-#include <boost/asio/ssl.hpp>
+#include <boost/asio/ssl/context.hpp>
+#include <boost/asio/ssl/error.hpp>
+#include <boost/asio/ssl/host_name_verification.hpp>
+#include <boost/asio/ssl/stream.hpp>  // not ssl.hpp, which fails with OpenSSL 4 in older Boost
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/write.hpp>
 #include <deque>
 
 #include "base/bytes.h"
+#include "base/openssl_error.h"
 #include "base/system_ca.h"
 #include "base/text.h"
 #include "net/call/status_reader.h"
@@ -136,7 +140,8 @@ std::string bytes_of(const HttpClient::Request& request, const Endpoint& endpoin
 
 /// Loaded once for many clients: it has a few hundred certificates.
 struct HttpClient::Trust {
-    boost::asio::ssl::context context{boost::asio::ssl::context::tls_client};
+    explicit Trust(SSL_CTX* owned) : context(owned) {}
+    boost::asio::ssl::context context;
 };
 
 /// All members run on the client's loop, except for those that HttpClient calls directly.
@@ -215,7 +220,10 @@ struct HttpClient::Parts : std::enable_shared_from_this<Parts> {
 };
 
 Result<std::shared_ptr<HttpClient::Trust>> HttpClient::trust(const std::filesystem::path& ca_file) {
-    auto trust = std::make_shared<Trust>();
+    auto* context = SSL_CTX_new(TLS_client_method());  // Asio would throw if this fails.
+    if (!context) return openssl_refuses("to set up TLS");
+    SSL_CTX_set_options(context, SSL_OP_NO_COMPRESSION);
+    auto trust = std::make_shared<Trust>(context);
     auto& tls = trust->context;
     boost::system::error_code failed;
     const auto trusted = ca_file.empty() ? system_ca_file() : ca_file;

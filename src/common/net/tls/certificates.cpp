@@ -32,11 +32,11 @@ bool is_cluster(std::string_view text) {
 }
 
 using CertificateRequest = std::unique_ptr<X509_REQ, Free<X509_REQ_free>>;
+using SubjectName = std::unique_ptr<X509_NAME, Free<X509_NAME_free>>;
 using MemoryBio = std::unique_ptr<BIO, Free<BIO_free_all>>;
 using Extension = std::unique_ptr<X509_EXTENSION, Free<X509_EXTENSION_free>>;
 using AlternativeNames = std::unique_ptr<GENERAL_NAMES, Free<GENERAL_NAMES_free>>;
 
-constexpr auto certificate_life = std::chrono::days{825};
 constexpr auto clock_slack = std::chrono::days{7};  // for clocks that differ
 
 /// OpenSSL's default prompts on the terminal.
@@ -46,7 +46,7 @@ int no_passphrase(char*, int, int, void*) { return -1; }
 bool is_pair(EVP_PKEY* key) {
     const std::unique_ptr<EVP_PKEY_CTX, Free<EVP_PKEY_CTX_free>> context(
         EVP_PKEY_CTX_new(key, nullptr));
-    return EVP_PKEY_pairwise_check(context.get()) == 1;
+    return context && EVP_PKEY_pairwise_check(context.get()) == 1;
 }
 
 Stamp stamp_of(const ASN1_TIME* moment) {
@@ -88,9 +88,9 @@ AlternativeNames alternative_names_in(const X509* certificate) {
 }
 
 /// ECDSA P-256.
-Key draw_key() {
+Result<Key> draw_key() {
     Key key(EVP_EC_gen("P-256"));
-    CMQ_CHECK(key != nullptr);
+    if (!key) return openssl_refuses("to generate an ECDSA P-256 key");
     return key;
 }
 
@@ -104,25 +104,25 @@ bool is_p256(const EVP_PKEY* key) {
 }
 
 /// Not encrypted.
-std::string pem_of(const Key& key) {
+Result<std::string> pem_of(const Key& key) {
     const auto text = memory();
-    CMQ_CHECK(PEM_write_bio_PKCS8PrivateKey(text.get(), key.get(), nullptr, nullptr, 0, nullptr,
-                                            nullptr) == 1);
+    if (PEM_write_bio_PKCS8PrivateKey(text.get(), key.get(), nullptr, nullptr, 0, nullptr,
+                                      nullptr) != 1)
+        return openssl_refuses("to export a private key");
     return text_of(text);
 }
 
 /// SHA-256 of the public key, in DER.
-std::string digest_of(const EVP_PKEY* key) {
+Result<std::string> digest_of(const EVP_PKEY* key) {
     std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
     unsigned size = 0;
     unsigned char* der = nullptr;
     const auto bytes = i2d_PUBKEY(key, &der);
-    CMQ_CHECK(bytes > 0);
-    const bool digested = EVP_Digest(der, static_cast<std::size_t>(bytes), digest.data(), &size,
-                                     EVP_sha256(), nullptr) == 1;
+    const bool digested = bytes > 0 && EVP_Digest(der, static_cast<std::size_t>(bytes),
+                                                  digest.data(), &size, EVP_sha256(), nullptr) == 1;
     OPENSSL_free(der);
-    CMQ_CHECK(digested);
-    return {reinterpret_cast<const char*>(digest.data()), size};
+    if (!digested) return openssl_refuses("to hash a public key");
+    return std::string(reinterpret_cast<const char*>(digest.data()), size);
 }
 
 std::string pem_of(const X509* certificate) {
@@ -162,23 +162,55 @@ Result<Issuer> read_issuer(const Identity& authority) {
     return Issuer{std::move(certificates->front()), *std::move(key)};
 }
 
-/// A certificate without issuer, extensions and signature. `name` is for people only.
-Certificate blank(const EVP_PKEY* key, const std::string& name, Stamp now, std::chrono::days life) {
+/// Returns a certificate without extensions and signature that is valid from `clock_slack` before
+/// `now` until `life` after it.
+Result<Certificate> blank(const EVP_PKEY* key, const X509_NAME* subject, const X509_NAME* issuer,
+                          Stamp now, std::chrono::seconds life) {
     Certificate certificate(X509_new());
-    CMQ_CHECK(certificate != nullptr);
-    X509_set_version(certificate.get(), 2);
+    auto* made = certificate.get();
     const auto serial = random_number() >> 1;
-    ASN1_INTEGER_set_uint64(X509_get_serialNumber(certificate.get()), serial | 1);
     const auto time = [](Stamp stamp) { return milliseconds_of(stamp) / 1'000; };
-    ASN1_TIME_set(X509_getm_notBefore(certificate.get()), time(now - clock_slack));
-    ASN1_TIME_set(X509_getm_notAfter(certificate.get()), time(now + life));
-    X509_set_pubkey(certificate.get(),
-                    const_cast<EVP_PKEY*>(key));  // only increments its reference count
-    // Programs read the alternative names. This name is for people; X.520 limits it to 64 bytes.
-    const auto size = static_cast<int>(std::min<std::size_t>(name.size(), 64));
-    X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate.get()), "CN", MBSTRING_UTF8,
-                               reinterpret_cast<const unsigned char*>(name.data()), size, -1, 0);
+    const bool is_made =
+        made && key && X509_set_version(made, 2) == 1 &&
+        ASN1_INTEGER_set_uint64(X509_get_serialNumber(made), serial | 1) == 1 &&
+        ASN1_TIME_set(X509_getm_notBefore(made), time(now - clock_slack)) &&
+        ASN1_TIME_set(X509_getm_notAfter(made), time(now + life)) &&
+        X509_set_pubkey(made, const_cast<EVP_PKEY*>(key)) == 1 &&  // only takes a reference
+        X509_set_subject_name(made, subject) == 1 && X509_set_issuer_name(made, issuer) == 1;
+    if (!is_made) return openssl_refuses("to make a certificate");
     return certificate;
+}
+
+/// Programs read the alternative names. This name is for people; X.520 limits it to 64 bytes.
+Result<SubjectName> subject_named(const std::string& name) {
+    SubjectName subject(X509_NAME_new());
+    const auto size = static_cast<int>(std::min<std::size_t>(name.size(), 64));
+    const auto* bytes = reinterpret_cast<const unsigned char*>(name.data());
+    if (X509_NAME_add_entry_by_txt(subject.get(), "CN", MBSTRING_UTF8, bytes, size, -1, 0) != 1)
+        return openssl_refuses("the name " + name);
+    return subject;
+}
+
+Status sign_certificate(const Certificate& certificate, const Key& key) {
+    if (X509_sign(certificate.get(), key.get(), EVP_sha256()) > 0) return {};
+    return openssl_refuses("to sign with the CA's key and SHA-256");
+}
+
+Result<Identity> with_key(std::string chain, const Key& key) {
+    auto text = CMQ_TRY(pem_of(key));
+    return Identity{std::move(chain), std::move(text)};
+}
+
+/// OpenSSL 4 deprecates get0, and get1 came with 3.3.
+bool is_empty_store(X509_STORE* store) {
+#if OPENSSL_VERSION_MAJOR >= 4
+    auto* objects = X509_STORE_get1_objects(store);
+    const bool is_empty = sk_X509_OBJECT_num(objects) == 0;
+    sk_X509_OBJECT_pop_free(objects, X509_OBJECT_free);
+    return is_empty;
+#else
+    return sk_X509_OBJECT_num(X509_STORE_get0_objects(store)) <= 0;
+#endif
 }
 
 /// errors  invalid: OpenSSL rejects `value` (its own notation) for an extension of this `kind`.
@@ -188,7 +220,8 @@ Status extend(const Certificate& certificate, X509* issuer, int kind, const std:
     X509V3_set_ctx(&context, issuer, certificate.get(), nullptr, nullptr, 0);
     const Extension extension(X509V3_EXT_conf_nid(nullptr, &context, kind, value.c_str()));
     if (!extension || X509_add_ext(certificate.get(), extension.get(), -1) != 1)
-        return fail(Code::invalid, "certificate: cannot be issued for " + value);
+        return fail(Code::invalid,
+                    "certificate: cannot be issued for " + value + " (" + tls_failure() + ')');
     return {};
 }
 
@@ -196,15 +229,17 @@ Status extend(const Certificate& certificate, X509* issuer, int kind, const std:
 /// notation.
 Result<Certificate> sign_leaf(const Issuer& issuer, const EVP_PKEY* key, const std::string& name,
                               const std::string& names, Stamp now) {
-    auto certificate = blank(key, name, now, certificate_life);
+    // The validity includes its last second (RFC 5280, 4.1.2.5).
+    constexpr auto life = certificate_life - clock_slack - std::chrono::seconds{1};
     auto* above = issuer.certificate.get();
-    X509_set_issuer_name(certificate.get(), X509_get_subject_name(above));
+    const auto subject = CMQ_TRY(subject_named(name));
+    auto certificate = CMQ_TRY(blank(key, subject.get(), X509_get_subject_name(above), now, life));
     CMQ_TRY(extend(certificate, above, NID_basic_constraints, "critical,CA:FALSE"));
     CMQ_TRY(extend(certificate, above, NID_key_usage, "critical,digitalSignature"));
     CMQ_TRY(extend(certificate, above, NID_ext_key_usage, "serverAuth,clientAuth"));
     CMQ_TRY(extend(certificate, above, NID_authority_key_identifier, "keyid"));
     CMQ_TRY(extend(certificate, above, NID_subject_alt_name, names));
-    CMQ_CHECK(X509_sign(certificate.get(), issuer.key.get(), EVP_sha256()) > 0);
+    CMQ_TRY(sign_certificate(certificate, issuer.key));
     return certificate;
 }
 
@@ -309,7 +344,8 @@ Result<Peer> peer_of(const X509* certificate) {
         found = text;
     }
     if (found.empty()) return fail(Code::invalid, "a certificate that names no node");
-    return Peer{CMQ_TRY(PeerName::parse(found)), digest_of(X509_get0_pubkey(certificate))};
+    auto key = CMQ_TRY(digest_of(X509_get0_pubkey(certificate)));
+    return Peer{CMQ_TRY(PeerName::parse(found)), std::move(key)};
 }
 
 Stamp end_of(const X509* certificate) { return stamp_of(X509_get0_notAfter(certificate)); }
@@ -333,42 +369,44 @@ Stamp end_of_chain(X509* certificate, std::vector<X509*> others) {
 Status check_time(const X509* certificate) {
     const auto* from = X509_get0_notBefore(certificate);
     const auto* until = X509_get0_notAfter(certificate);
-    if (X509_cmp_current_time(from) > 0)
+    const Stamp now{std::chrono::seconds{std::time(nullptr)}};
+    if (now < stamp_of(from))
         return fail(Code::invalid, "is not valid before " + to_rfc3339(stamp_of(from)) +
                                        "; is the clock of this machine right?");
-    if (X509_cmp_current_time(until) < 0)
+    if (stamp_of(until) <= now)
         return fail(Code::invalid,
                     "expired on " + to_rfc3339(stamp_of(until)) + "; put a new certificate there");
     return {};
 }
 
 Result<Identity> make_authority(const std::string& name, Stamp now) {
-    const auto key = draw_key();
-    const auto certificate = blank(key.get(), name, now, authority_life);
-    X509_set_issuer_name(certificate.get(), X509_get_subject_name(certificate.get()));
+    const auto key = CMQ_TRY(draw_key());
+    const auto subject = CMQ_TRY(subject_named(name));
+    const auto certificate =
+        CMQ_TRY(blank(key.get(), subject.get(), subject.get(), now, authority_life));
     auto* self = certificate.get();
     CMQ_TRY(extend(certificate, self, NID_basic_constraints, "critical,CA:TRUE,pathlen:0"));
     CMQ_TRY(extend(certificate, self, NID_key_usage, "critical,keyCertSign,cRLSign"));
     CMQ_TRY(extend(certificate, self, NID_subject_key_identifier, "hash"));
-    CMQ_CHECK(X509_sign(certificate.get(), key.get(), EVP_sha256()) > 0);
-    return Identity{pem_of(certificate), pem_of(key)};
+    CMQ_TRY(sign_certificate(certificate, key));
+    return with_key(pem_of(certificate), key);
 }
 
 Result<std::string> extend_authority(const Identity& authority, Stamp now) {
     const auto issuer = CMQ_TRY(read_issuer(authority));
     auto* old = issuer.certificate.get();
-    const auto copy = blank(issuer.key.get(), "CA", now, certificate_life);
-    X509_set_subject_name(copy.get(), X509_get_subject_name(old));
-    X509_set_issuer_name(copy.get(), X509_get_subject_name(old));
-    for (int at = 0; at < X509_get_ext_count(old); ++at)
-        if (at !=
-            X509_get_ext_by_NID(old, NID_authority_key_identifier, -1))  // may name the serial
-            X509_add_ext(copy.get(), X509_get_ext(old, at), -1);
-    const bool is_signed = X509_verify(old, issuer.key.get()) == 1 &&
-                           X509_sign(copy.get(), issuer.key.get(), EVP_sha256()) > 0;
+    const bool is_self_signed = X509_verify(old, issuer.key.get()) == 1;
     ERR_clear_error();
-    if (!is_signed)
+    if (!is_self_signed)
         return fail(Code::invalid, "the CA is not self-signed; ask its issuer to renew it");
+    const auto* name = X509_get_subject_name(old);
+    const auto copy = CMQ_TRY(blank(issuer.key.get(), name, name, now, certificate_life));
+    // This extension may name the old serial number.
+    const int left_out = X509_get_ext_by_NID(old, NID_authority_key_identifier, -1);
+    for (int at = 0; at < X509_get_ext_count(old); ++at)
+        if (at != left_out && X509_add_ext(copy.get(), X509_get_ext(old, at), -1) != 1)
+            return openssl_refuses("an extension of the CA's certificate");
+    CMQ_TRY(sign_certificate(copy, issuer.key));
     return pem_of(copy);
 }
 
@@ -439,10 +477,10 @@ Result<Identity> issue_certificate(const Identity& authority, const std::vector<
     if (names.empty()) return fail(Code::invalid, "certificate: no name to issue it for");
     CMQ_TRY(check_names(names));
     const auto issuer = CMQ_TRY(read_issuer(authority));
-    const auto key = draw_key();
+    const auto key = CMQ_TRY(draw_key());
     const auto leaf =
         CMQ_TRY(sign_leaf(issuer, key.get(), names.front(), alternative_names(names), now));
-    return Identity{pem_of(leaf) + authority.certificate, pem_of(key)};
+    return with_key(pem_of(leaf) + authority.certificate, key);
 }
 
 Result<std::string> reissue_certificate(const Identity& authority, const std::string& chain,
@@ -458,22 +496,19 @@ Result<std::string> reissue_certificate(const Identity& authority, const std::st
 
 Result<Identity> issue_node_certificate(const Identity& authority, const PeerName& name,
                                         Stamp now) {
-    const auto key = draw_key();
+    const auto key = CMQ_TRY(draw_key());
     auto chain = CMQ_TRY(sign_node(authority, key.get(), name, now));
-    return Identity{std::move(chain), pem_of(key)};
+    return with_key(std::move(chain), key);
 }
 
-std::string make_key() { return pem_of(draw_key()); }
+Result<std::string> make_key() { return pem_of(CMQ_TRY(draw_key())); }
 
 Result<std::string> make_request(const std::string& key) {
     const auto own = CMQ_TRY(read_key(key));
     const CertificateRequest request(X509_REQ_new());
-    CMQ_CHECK(request != nullptr);
-    X509_REQ_set_pubkey(request.get(), own.get());
-    if (X509_REQ_sign(request.get(), own.get(), EVP_sha256()) <= 0) {
-        ERR_clear_error();
-        return fail(Code::invalid, "not a key that can sign");
-    }
+    if (!request || X509_REQ_set_pubkey(request.get(), own.get()) != 1 ||
+        X509_REQ_sign(request.get(), own.get(), EVP_sha256()) <= 0)
+        return fail(Code::invalid, "not a key that can sign (" + tls_failure() + ')');
     const auto text = memory();
     CMQ_CHECK(PEM_write_bio_X509_REQ(text.get(), request.get()) == 1);
     return text_of(text);
@@ -506,14 +541,14 @@ Result<std::string> fingerprint(const std::string& certificate) {
     const auto parsed = CMQ_TRY(read_certificates(certificate));
     std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
     unsigned size = 0;
-    CMQ_CHECK(X509_digest(parsed.front().get(), EVP_sha256(), digest.data(), &size) == 1);
+    if (X509_digest(parsed.front().get(), EVP_sha256(), digest.data(), &size) != 1)
+        return openssl_refuses("SHA-256");
     return hex_encode({reinterpret_cast<const char*>(digest.data()), size});
 }
 
 bool leads_to_indexed_ca(X509_STORE_CTX* handshake) {
     // OpenSSL's configuration may have added CAs or distrusted them.
-    if (sk_X509_OBJECT_num(X509_STORE_get0_objects(X509_STORE_CTX_get0_store(handshake))) > 0)
-        return false;
+    if (!is_empty_store(X509_STORE_CTX_get0_store(handshake))) return false;
     const std::unique_ptr<X509_STORE, Free<X509_STORE_free>> store(X509_STORE_new());
     const std::unique_ptr<X509_STORE_CTX, Free<X509_STORE_CTX_free>> check(X509_STORE_CTX_new());
     auto* index = store ? X509_STORE_add_lookup(store.get(), X509_LOOKUP_hash_dir()) : nullptr;

@@ -1,11 +1,12 @@
 // net/tls/certificates.h: a private CA, the certificates that it issues, and the names of nodes in
 // them.
 //
-// ECDSA P-256, version 3, PEM.
+// ECDSA P-256, version 3, PEM. Each function also fails with `invalid` if OpenSSL refuses a step.
 #pragma once
 
 #include <openssl/types.h>
 
+#include <chrono>
 #include <compare>
 #include <cstdint>
 #include <string>
@@ -39,6 +40,10 @@ struct Peer {
     std::string key;  // SHA-256 of its public key, in DER (key_digest)
     friend auto operator<=>(const Peer&, const Peer&) = default;
 };
+
+/// The whole validity of an issued certificate, including the week by which it is backdated.
+/// Apple's systems refuse a server certificate with a longer one.
+inline constexpr std::chrono::days certificate_life{825};
 
 /// A certificate, or a chain, and its key. PEM.
 struct Identity {
@@ -81,7 +86,7 @@ Result<Identity> issue_node_certificate(const Identity& authority, const PeerNam
 // The request proves only that its sender has the key; the member must know who the sender is.
 // Subject and extensions of the request are ignored.
 
-std::string make_key();  // ECDSA P-256
+Result<std::string> make_key();  // ECDSA P-256
 /// errors  invalid: not a key, or one that cannot sign.
 Result<std::string> make_request(const std::string& key);
 /// SHA-256 of the key in `request`, in DER: 32 bytes. errors  invalid: as sign_request.
@@ -93,6 +98,7 @@ Result<std::string> sign_request(const Identity& authority, const std::string& r
 
 struct Validity {
     Stamp from, until;
+    bool includes(Stamp now) const { return from <= now && now < until; }
 };
 /// Of the first certificate in `chain`. errors  invalid: not a certificate.
 Result<Validity> validity(const std::string& chain);

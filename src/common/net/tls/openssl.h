@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/openssl_error.h"
 #include "base/result.h"
 #include "net/tls/certificates.h"
 #include "net/tls/tls.h"
@@ -43,9 +44,6 @@ Status check_time(const X509* certificate);
 /// Like SSL_read, but fails if the client tries to renegotiate, or sends dozens of records at
 /// once that bring no data.
 int read_from_client(SSL* session, std::span<char> room);
-
-/// Why OpenSSL's last call failed, for people.
-std::string tls_failure();
 
 struct Tls::Parts {
     std::unique_ptr<SSL_CTX, Free<SSL_CTX_free>> context{SSL_CTX_new(TLS_server_method())};

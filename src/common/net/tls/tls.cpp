@@ -4,7 +4,6 @@
 #include <openssl/ssl.h>
 
 #include <algorithm>
-#include <array>
 #include <mutex>
 
 #include "base/result.h"
@@ -25,16 +24,22 @@ tl::unexpected<Error> wrong(const std::filesystem::path& file, std::string_view 
 }
 
 /// For both ends of every connection.
-void set_up_any(SSL_CTX* context) {
-    SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
-    SSL_CTX_set_cipher_list(context, suites_1_2);
-    SSL_CTX_set1_groups_list(context, key_exchanges);
+Status set_up_any(SSL_CTX* context) {
+    if (!context || SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) != 1 ||
+        SSL_CTX_set_cipher_list(context, suites_1_2) != 1)
+        return openssl_refuses("to set up TLS");
+    // One missing group fails the whole list, and the provider for FIPS may lack X25519.
+    if (SSL_CTX_set1_groups_list(context, key_exchanges) != 1 &&
+        SSL_CTX_set1_groups_list(context, "P-256") != 1)
+        return openssl_refuses("the key exchange P-256");
+    ERR_clear_error();
     SSL_CTX_set_options(
         context, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE);
     SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_read_ahead(context, 1);  // one system call a record instead of two
     // A key with a passphrase is refused. The default would prompt for it on the terminal.
     SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return -1; });
+    return {};
 }
 
 int choose_http_1_1(SSL*, const unsigned char** chosen, unsigned char* size,
@@ -123,7 +128,6 @@ void watch_records(int is_ours, int, int kind, const void* bytes, std::size_t si
 }
 
 void set_up_server(SSL_CTX* context, PeerTls* node) {
-    set_up_any(context);
     SSL_CTX_set_client_hello_cb(context, on_client_hello, node);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // idle connections need less memory
     // No resumption: the key of a ticket would outlive its sessions, and a client that waits for
@@ -168,7 +172,6 @@ int accept_expired_authority(int is_valid, X509_STORE_CTX* check) {
 }
 
 void set_up_peer(SSL_CTX* context) {
-    set_up_any(context);
     SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
     SSL_CTX_set_num_tickets(context, 0);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
@@ -188,7 +191,9 @@ Status trust(SSL_CTX* context, const std::string& authority) {
 /// Peers would refuse a certificate that our CA did not sign. Checked here, the cause is clear.
 Status check_own(SSL_CTX* context, X509* own) {
     const Verification verification(X509_STORE_CTX_new());
-    X509_STORE_CTX_init(verification.get(), SSL_CTX_get_cert_store(context), own, nullptr);
+    if (!verification ||
+        X509_STORE_CTX_init(verification.get(), SSL_CTX_get_cert_store(context), own, nullptr) != 1)
+        return openssl_refuses("to verify the node's certificate");
     X509_STORE_CTX_set_flags(verification.get(), X509_V_FLAG_NO_CHECK_TIME);
     if (X509_verify_cert(verification.get()) == 1) return {};
     const auto verdict = X509_STORE_CTX_get_error(verification.get());
@@ -210,7 +215,7 @@ Status show(SSL_CTX* context, const PeerCredentials& credentials) {
 Result<std::shared_ptr<PeerTls::Parts>> prepare(const PeerCredentials& credentials) {
     auto fresh = std::make_shared<PeerTls::Parts>();
     auto* context = fresh->context.get();
-    CMQ_CHECK(context != nullptr);
+    CMQ_TRY(set_up_any(context));
     set_up_peer(context);
     CMQ_TRY(trust(context, credentials.authority));
     CMQ_TRY(show(context, credentials));
@@ -250,16 +255,6 @@ int read_from_client(SSL* session, std::span<char> room) {
     return count;
 }
 
-std::string tls_failure() {
-    const auto code = ERR_get_error();
-    ERR_clear_error();
-    const auto* reason = ERR_reason_error_string(code);
-    if (reason) return reason;
-    std::array<char, 256> text{};
-    ERR_error_string_n(code, text.data(), text.size());
-    return text.data();
-}
-
 struct Tls::Shared {
     std::filesystem::path chain, key;
     std::shared_ptr<PeerTls> node;
@@ -269,7 +264,7 @@ struct Tls::Shared {
     Result<std::shared_ptr<Parts>> read() const {
         auto fresh = std::make_shared<Parts>();
         auto* context = fresh->context.get();
-        CMQ_CHECK(context != nullptr);
+        CMQ_TRY(set_up_any(context));
         set_up_server(context, node.get());
         if (SSL_CTX_use_certificate_chain_file(context, chain.c_str()) != 1)
             return wrong(chain, "not a PEM certificate chain");

@@ -40,6 +40,7 @@ Status install_secrets(store::Files& files, const fs::path& data, const HeldSecr
 }  // namespace
 
 Status remove_secrets(store::Files& files, const fs::path& data) {
+    CMQ_TRY(auth::check_can_seal());
     const auto folder = data / "identity";
     auto held = CMQ_TRY(read_held_secrets(files, data, {}));
     const auth::RootKeys keys({held.active().root_key});

@@ -104,7 +104,7 @@ Result<std::string> joining_key(store::Files& files, const fs::path& data,
         const auto text = CMQ_TRY(read_whole(files, file));
         if (text.starts_with(token + '\n')) return text.substr(token.size() + 1);
     }
-    auto key = net::make_key();
+    auto key = CMQ_TRY(net::make_key());
     CMQ_TRY(write_whole(files, file, token + '\n' + key));
     CMQ_TRY(files.sync_directory(folder));
     return key;

@@ -20,12 +20,6 @@ Result<net::Identity> identity_in(store::Files& files, const fs::path& certifica
     return found;
 }
 
-/// A certificate that is not valid yet was issued while the clock was wrong, and other nodes refuse
-/// it.
-bool is_good(const net::Validity& validity, Stamp now) {
-    return validity.from <= now && validity.until > now + renew_before;
-}
-
 /// Whether the CA was rotated; or the cluster got another name from a repair, which has no CA if
 /// that is in `cluster.secrets`.
 bool is_outdated(const Issuing& issuing, const net::Identity& own) {
@@ -42,7 +36,7 @@ Result<std::string> issue(const net::Identity& issuer, const Issuing& issuing,
 
 Result<std::string> founders_key(store::Files& files, const Issuing& issuing) {
     if (CMQ_TRY(files.exists(key_file(issuing)))) return read_whole(files, key_file(issuing));
-    auto key = net::make_key();
+    auto key = CMQ_TRY(net::make_key());
     CMQ_TRY(files.make_directory(folder_of(issuing)));
     CMQ_TRY(write_whole(files, key_file(issuing), key));
     CMQ_TRY(files.sync_directory(folder_of(issuing)));
@@ -82,8 +76,15 @@ Result<net::PeerCredentials> peer_credentials(store::Files& files, const Issuing
     }
     auto own = CMQ_TRY(identity_in(files, file, key_file(issuing)));
     const auto validity = CMQ_TRY(net::validity(own.certificate));
-    if (!is_good(validity, now) || is_outdated(issuing, own))
-        own.certificate = CMQ_TRY(issue_again(files, issuing, issuer, own.key, now));
+    const bool is_usable = validity.includes(now) && !is_outdated(issuing, own);
+    if (!is_usable || needs_renewal(validity, now)) {
+        auto fresh = issue_again(files, issuing, issuer, own.key, now);
+        if (!fresh && is_usable)
+            log::warn("renewal_failed",
+                      {{"certificate", "node"}, {"detail", fresh.error().message}});
+        else
+            own.certificate = CMQ_TRY(std::move(fresh));
+    }
     return net::PeerCredentials{trusted, std::move(own.certificate), std::move(own.key)};
 }
 

@@ -30,10 +30,10 @@ struct Issuing {
 /// corrupt, io.
 Result<net::Identity> authority(store::Files& files, const Issuing& issuing);
 
-/// Returns a certificate that is valid for at least `renew_before` (node/identity/setup.h) from
-/// `now` on. If the one on disk is not, a new one replaces it, for the same key: so a single rename
-/// is enough. A founder without a key gets one. errors  as `authority`; invalid: what is on disk is
-/// no certificate, or no key.
+/// Returns a certificate that is valid at `now`. If the one on disk `needs_renewal`, a new one
+/// replaces it, for the same key: so a single rename is enough. If that fails, one that is still
+/// valid stays in use, with a warning. A founder without a key gets one.
+/// errors  as `authority`; invalid: what is on disk is no certificate, or no key.
 Result<net::PeerCredentials> peer_credentials(store::Files& files, const Issuing& issuing,
                                               Stamp now);
 

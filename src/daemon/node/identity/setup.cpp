@@ -6,6 +6,7 @@
 #include <iomanip>
 #include <sstream>
 
+#include "auth/root_keys.h"
 #include "base/text.h"
 #include "base/text_input.h"
 #include "net/addresses.h"
@@ -98,8 +99,7 @@ Result<bool> certificate_stays(store::Files& files, const Setup& setup, const fs
     if (!net::has_issued(authority.certificate, own)) return false;
     const auto validity = CMQ_TRY(net::validity(own.certificate));
     const bool is_whole = own.certificate.find(authority.certificate) != std::string::npos;
-    const bool is_good = is_whole && validity.from <= now && validity.until > now + renew_before &&
-                         net::is_for(own.certificate, names);
+    const bool is_good = is_whole && validity.includes(now) && net::is_for(own.certificate, names);
     // Without the key of its CA, no other can be issued.
     return is_good || !net::check_authority(authority);
 }
@@ -119,6 +119,12 @@ Result<std::vector<std::uint16_t>> read_port_numbers(store::Files& files, const 
 }
 
 }  // namespace
+
+bool needs_renewal(const net::Validity& validity, Stamp now) {
+    const auto span = validity.until - validity.from + std::chrono::seconds{1};
+    return now < validity.from || validity.until <= now + renew_before ||
+           span > net::certificate_life;
+}
 
 std::string new_key_id() { return "AKID" + random_word(32); }
 std::string new_secret_key() { return random_word(32); }
@@ -144,6 +150,8 @@ std::vector<std::string> certificate_names(const std::string& listen,
 
 Result<Setup> set_up(store::Files& files, const fs::path& directory,
                      const std::vector<std::string>& names, Stamp now) {
+    CMQ_TRY(
+        auth::check_can_seal());  // An OpenSSL without algorithms makes good files look damaged.
     const auto folder = directory / "identity";
     CMQ_TRY(files.make_directory(folder));
     Setup setup{folder / "ca.pem",     folder / "certificate.pem",

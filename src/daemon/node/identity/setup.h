@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "broker/directory_view.h"
+#include "net/tls/certificates.h"
 #include "store/files.h"
 
 namespace cmq::node {
@@ -29,15 +30,19 @@ inline constexpr auto authority_name = "cmq private CA";
 /// A certificate is replaced this long before it expires.
 inline constexpr std::chrono::days renew_before{30};
 
+/// Returns whether a certificate of the private CA ends within `renew_before`, spans more than
+/// net::certificate_life, or is not valid yet because the clock was wrong when it was issued.
+bool needs_renewal(const net::Validity& validity, Stamp now);
+
 /// The names by which clients may know a listener: localhost, this machine's name, the address
 /// where it listens, and `more`.
 std::vector<std::string> certificate_names(const std::string& listen,
                                            const std::vector<std::string>& more);
 
-/// Makes what is missing under `directory`/identity, with a certificate for `names`. One that ends
-/// within `renew_before`, is not valid yet or lacks a name is issued again by the same CA. A
-/// certificate of another CA is the user's own, and stays.
-/// errors  corrupt: a node that joined has lost the key of its CA; io.
+/// Makes what is missing under `directory`/identity, with a certificate for `names`. One that is
+/// not valid at `now` or lacks a name is issued again by the same CA; Secrets::renew_listener
+/// renews a valid one. A certificate of another CA is the user's own, and stays. errors  corrupt: a
+/// node that joined has lost the key of its CA; io.
 Result<Setup> set_up(store::Files& files, const std::filesystem::path& directory,
                      const std::vector<std::string>& names, Stamp now);
 

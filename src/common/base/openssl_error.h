@@ -1,0 +1,17 @@
+// base/openssl_error.h: OpenSSL's failures as values. Its configuration can make it refuse any
+// algorithm or key, as the provider for FIPS does.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+
+namespace cmq {
+
+/// Returns why OpenSSL's last call on this thread failed, and clears its errors.
+std::string tls_failure();
+
+/// Returns the error "OpenSSL refuses `what` (reason)", with the code invalid.
+tl::unexpected<Error> openssl_refuses(const std::string& what);
+
+}  // namespace cmq
