@@ -25,6 +25,13 @@ TEST_SUITE("api") {
         CHECK(outcome.out.find("ok    a header signed") != std::string::npos);
     }
 
+    SCENARIO("a million messages and 10,000 queues reach the limits of the error table") {
+        const Broker broker;
+        const auto outcome = run_python(broker, "tests/api/errors.py");
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+        CHECK(outcome.out.find("ok    each row") != std::string::npos);
+    }
+
     SCENARIO("2,000 polls wait on one queue, and one on each of 2,000 queues") {
         const Broker broker;
         const auto outcome =

@@ -75,9 +75,9 @@ TEST_SUITE("api") {
     SCENARIO(
         "each error that a queue or a topic can cause has the code and the words of the table") {
         const Broker broker;
-        const auto outcome = run_python(broker, "tests/api/errors.py");
+        const auto outcome = run_python(broker, "tests/api/errors.py", {"small"});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
-        CHECK(outcome.out.find("ok    each row") != std::string::npos);
+        CHECK(outcome.out.find("exceed maximum message size, published") != std::string::npos);
     }
 
     SCENARIO("requests keep the ranges of the CMQ API, unless they ask for ours") {
