@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <fstream>
 #include <regex>
+#include <utility>
 
 #include "tests/cli/listed.h"
 #include "tests/support/needs.h"
@@ -124,11 +125,14 @@ std::vector<std::string> examples_for(const std::vector<std::string>& command) {
 /// URLs of other hosts are moved to loopback, so that no fault can make the test contact them.
 std::vector<std::string> examples_of(Kind kind) {
     const std::regex remote(R"(://[\w.]*example\.(com|org)(:\d+)?)");
+    static std::vector<std::string> all;
+    if (all.empty())
+        for (const auto& command : listed_commands())
+            for (const auto& line : examples_for(command)) all.push_back(line);
     std::vector<std::string> found;
-    for (const auto& command : listed_commands())
-        for (const auto& line : examples_for(command))
-            if (kind_of(line) == kind)
-                found.push_back(std::regex_replace(line, remote, "://127.0.0.1:1"));
+    for (const auto& line : all)
+        if (kind_of(line) == kind)
+            found.push_back(std::regex_replace(line, remote, "://127.0.0.1:1"));
     REQUIRE_FALSE(found.empty());
     return found;
 }
@@ -168,6 +172,9 @@ void check_endless(const Home& home, std::string line) {
 TEST_SUITE("cli") {
     TEST_CASE("each example of --help does what it says") {
         Home home;
+        // What an example names is prepared before it, and again for the next one.
+        const std::regex queue("orders|failed|cmq (context|clock)"), topic("news|cmq topic");
+        std::string previous = "orders news";
         for (const auto& line : examples_of(Kind::plain)) {
             if (line.starts_with("cmq doctor")) {  // in time, it objects to what others have left
                 const Home fresh;
@@ -175,8 +182,9 @@ TEST_SUITE("cli") {
                 check_good(fresh, line);
                 continue;
             }
-            home.prepare();
-            home.prepare_topic(line);
+            const auto both = std::exchange(previous, line) + '\n' + line;
+            if (std::regex_search(both, queue)) home.prepare();
+            if (std::regex_search(both, topic)) home.prepare_topic(line);
             home.prepare_tenants(line);
             if (line.starts_with("cmq results")) home.prepare_ticket();
             check_good(home, line);
