@@ -76,7 +76,10 @@ std::vector<Disk::Path> Disk::scars() const {
     return paths;
 }
 
-std::uint64_t Disk::size_of(const Path& path) { return content_of(path).size(); }
+std::uint64_t Disk::size_of(const Path& path) {
+    const std::lock_guard lock(mutex_);
+    return links_.at(path.lexically_normal().string())->content.size();
+}
 
 std::string Disk::content_of(const Path& path) {
     const std::lock_guard lock(mutex_);
