@@ -40,17 +40,16 @@ std::size_t RaftGroup::target(const What& what) const {
 
 void RaftGroup::run(Steady until) {
     const auto elections = counts.elections;
-    while (!judge.problem() && !events_.empty() && events_.top().at <= until) {
+    while (!judge.problem() && !events_.empty() && events_.begin()->first <= until) {
         if (stop_at_elections && counts.elections != elections) return;
-        auto event = events_.top();
-        events_.pop();
-        now = event.at;
-        const auto paused_until = nodes[target(event.what)].paused_until;
+        auto event = events_.extract(events_.begin());
+        now = event.key();
+        const auto paused_until = nodes[target(event.mapped())].paused_until;
         if (paused_until > now) {
-            events_.push({paused_until, ++events_made_, std::move(event.what)});
+            events_.emplace(paused_until, std::move(event.mapped()));
             continue;
         }
-        std::visit([this](const auto& what) { on(what); }, event.what);
+        std::visit([this](const auto& what) { on(what); }, event.mapped());
     }
     if (!judge.problem()) now = until;
 }
@@ -202,7 +201,7 @@ void RaftGroup::plan_wake(RaftNode& node) {
     const auto wake = raft::next_wake(*node.core);
     if (!wake || (node.wake && *node.wake <= *wake)) return;
     node.wake = std::max(*wake, now);
-    events_.push({*node.wake, ++events_made_, Wake{place(node), node.life, *node.wake}});
+    events_.emplace(*node.wake, Wake{place(node), node.life, *node.wake});
 }
 
 void RaftGroup::heal() {

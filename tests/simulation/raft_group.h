@@ -3,7 +3,7 @@
 #pragma once
 
 #include <cstdint>
-#include <queue>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -91,17 +91,9 @@ private:
         std::uint64_t life;
     };
     using What = std::variant<Deliver, Synced, Wake, Answer, Snapshot, Asked, Fetched>;
-    struct Event {
-        Steady at;
-        std::uint64_t number;
-        What what;
-        friend bool operator<(const Event& a, const Event& b) {
-            return std::pair(b.at, b.number) < std::pair(a.at, a.number);
-        }
-    };
 
     void after(std::chrono::microseconds delay, What what) {
-        events_.push({now + delay, ++events_made_, std::move(what)});
+        events_.emplace(now + delay, std::move(what));
     }
     RaftNode& node_of(raft::NodeId id) { return nodes[id.value - 1]; }
     std::size_t place(const RaftNode& node) const { return node.id.value - 1; }
@@ -129,8 +121,7 @@ private:
     }
 
     raft::Options options_;
-    std::priority_queue<Event> events_;
-    std::uint64_t events_made_ = 0;
+    std::multimap<Steady, What> events_;  // those of one time keep their order
 };
 
 }  // namespace cmq::simulation
