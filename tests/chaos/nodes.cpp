@@ -111,7 +111,7 @@ void Nodes::read_port_file(Number node) {
     while (options_.signer.secret_key.ends_with('\n')) options_.signer.secret_key.pop_back();
 }
 
-/// A member needs its old ports to restart, and a new node of the same test could draw one meanwhile.
+/// A member needs its old ports to restart, and a new node of this test could draw one meanwhile.
 /// A socket that does not listen prevents that, but refuses connections and lets the node bind.
 void Nodes::reserve_ports(Number node) {
     for (const auto port : nodes_[node].ports) {
@@ -277,7 +277,7 @@ void Nodes::await(const std::string& what, const std::function<bool()>& look) co
         }
         return text;
     };
-    support::await(what, look, {.seen = logs, .pause_max = 20ms});
+    support::await(what, look, {.seen = logs});
 }
 
 Number Nodes::await_leader() const {

@@ -20,7 +20,7 @@ struct AwaitOptions {
     std::function<std::string()> seen = nullptr;
     std::chrono::seconds timeout = wait_timeout;
     /// Lower it to catch a state that passes quickly, or if each call does a part of the work.
-    std::chrono::milliseconds pause_max{50};
+    std::chrono::milliseconds pause_max{250};
 };
 
 /// Calls `holds` until it returns true, with pauses that grow with the time waited. Throws if a
@@ -29,7 +29,7 @@ struct AwaitOptions {
 inline void await(const std::string& what, const std::function<bool()>& holds,
                   const AwaitOptions& options = {}) {
     constexpr std::chrono::microseconds pause_min{200};
-    constexpr int waited_per_pause = 8;
+    constexpr int waited_per_pause = 4;
     const auto begin = std::chrono::steady_clock::now();
     std::chrono::nanoseconds waited{0};
     while (!holds()) {
