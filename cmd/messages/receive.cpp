@@ -39,7 +39,7 @@ struct Taking : Command {
     std::optional<milliseconds> wait;
     std::optional<std::chrono::seconds> hides_for;
     bool drains = false, follows = false, keeps = false, is_base64 = false, has_nuls = false;
-    bool empties = false, awaits_reader = false;
+    bool empties = false;
     JobRules rules;
     std::optional<std::string> program, together, runtime;
     std::uint32_t parallel = 1;
@@ -178,7 +178,6 @@ private:
         options.wait = wait;
         options.hides_for = hides_for;
         options.keeps = keeps;
-        options.awaits_reader = awaits_reader;
         options.coding = is_base64 ? Coding::base64 : Coding::none;
         options.program = program_words();
         options.parallel = parallel;
@@ -212,7 +211,7 @@ private:
         if (drains && wait) return fail(Code::invalid, "--drain does not wait; leave out --wait");
         if (rules.is_output_exact && program && rules.output_to.empty())
             return fail(Code::invalid, "with a program, --exact needs --output-to");
-        if (awaits_reader && (keeps || rules.lambda || !rules.output_to.empty()))
+        if (rules.awaits_reader && (keeps || rules.lambda || !rules.output_to.empty()))
             return fail(Code::invalid,
                         "--await-reader cannot be used with --no-ack, --output-to or a function");
         if (program) return check_program(context);
@@ -315,8 +314,8 @@ struct Receive final : Taking {
         arguments.flag("--exact", rules.is_output_exact,
                        "print bodies byte for byte, without a newline; with --output-to, keep the "
                        "final newline of text");
-        arguments.flag("--await-reader", awaits_reader,
-                       "never delete a message before its output was read from the pipe");
+        arguments.flag("--await-reader", rules.awaits_reader,
+                       "also wait for a caller that has not read the output yet");
     }
 
     static void describe_rules(Arguments& arguments) {
@@ -355,7 +354,8 @@ struct Receive final : Taking {
             "cmq waits for a reader that is late or has stalled, and says so. The exception is a "
             "caller that holds the pipe itself and has read nothing, as it may be waiting for cmq "
             "to exit. Without --follow or --await-reader, cmq then deletes the printed messages "
-            "when it finishes, and warns. See cmq-scripting-reference(7).");
+            "when it finishes, and warns. For the output of a program, see "
+            "cmq-scripting-reference(7).");
     }
 
     static void describe_headings(Arguments& arguments) {

@@ -118,7 +118,8 @@ def caller_stalls_after_its_first_read(run, mode):
     run.leaves(4)
 
 
-@case('exec "$CMQ" receive $Q --drain', 'exec 3< <("$CMQ" receive $Q --drain); wait $!; cat <&3')
+@case('exec "$CMQ" receive $Q --drain', 'exec 3< <("$CMQ" receive $Q --drain); wait $!; cat <&3',
+      'exec 3< <("$CMQ" receive $Q --drain); id=$!; read -r < gate & wait $id; kill $!; cat <&3')
 def caller_reads_after_the_exit(run, script):
     run.fill(200)
     run.start(script)
@@ -146,6 +147,40 @@ def reading_the_output_of_others_deletes_nothing(run, header):
     run.process.send_signal(signal.SIGINT)
     run.ends(130)
     run.leaves(1)
+
+
+@case("a trailer")
+def later_output_of_others_need_not_be_read(run, trailer):
+    run.fill(1)
+    run.start(f'"$CMQ" receive $Q --await-reader & read -r < gate; echo {trailer}; echo $! wrote >&2; wait $!')
+    run.says(ABSENT)
+    run.open_gate()
+    run.says("wrote")
+    # A write between two looks at the pipe would hide the read. Each pause of the wait is a context switch.
+    child = run.errors().split()[-2]
+
+    def pauses():
+        return int(re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", Path(f"/proc/{child}/status").read_text())[1])
+    before = pauses()
+    wait_until("another look", lambda: pauses() > before + 50)
+    assert run.process.stdout.readline() == b"1\n"
+    run.ends(0)
+    run.leaves(0)
+
+
+@case(("--await-reader", "cat; true", "not printed", 3), ("", "cat; true", "may be lost", 2),
+      ("", "exit 3", "3 of 3 messages failed", 0))
+def output_closes_during_a_job(run, variant):
+    option, rest, said, left = variant
+    run.fill(3)
+    run.start(f'exec "$CMQ" receive $Q --drain {option} -- sh -c "echo begun >&2; read x < gate; {rest}"')
+    run.says("begun")
+    run.process.stdout.close()
+    for _ in range(4):
+        run.open_gate()
+    assert run.process.wait(TIMEOUT) == 1
+    run.says(said)
+    run.leaves(left)
 
 
 @case(1, 200_000)
@@ -183,7 +218,8 @@ def caller_reads_results_late(run, options):
 def worker_does_not_wait_for_its_caller(run, program):
     run.fill(3)
     run.start(f'exec "$CMQ" receive $Q --drain -- {program}')
-    assert run.ends(0) == b"123" and not run.errors()
+    assert run.ends(0) == b"123"
+    run.says("3 jobs deleted with unread output")
     run.leaves(0)
 
 

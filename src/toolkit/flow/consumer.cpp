@@ -114,7 +114,7 @@ Status Consumer::print(const Environment& environment, OutputMonitor& output,
     delivery.insists = options_.until == Until::interrupted;
     if (!options_.keeps)
         delivery.make_leases = [&] { return leases_for_waiting(environment.scheduler); };
-    delivery.awaits_reader = options_.awaits_reader;
+    delivery.awaits_reader = options_.rules.awaits_reader;
     delivery.deadline = options_.broker.deadline;
     Sinks sinks;
     sinks.push_back(std::make_unique<Delivery>(clients_.front(), environment, output,
@@ -140,8 +140,7 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
         .pause_max = lease(details_),
         .deadline = options_.broker.deadline.value_or(Steady::max()),
         .log = log.get(),
-        .output = options_.job_output,
-        .awaits_reader = options_.awaits_reader};
+        .output = options_.job_output};
     auto renewer = CMQ_TRY(options_.connect(renewing(options_.broker)));
     const auto& lambda = options_.rules.lambda;
     const bool is_lambda = lambda && lambda->runtime != Runtime::scf;

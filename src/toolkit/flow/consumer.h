@@ -44,7 +44,6 @@ public:
         std::function<Result<client::Client>(client::Options)> connect = client::Client::open;
         JobRules rules{};
         bool takes_one_batch = false;         // `count` is only the limit of that batch
-        bool awaits_reader = false;           // even one that may be waiting for our exit
         OutputMonitor* job_output = nullptr;  // as in Execution::Options
     };
 

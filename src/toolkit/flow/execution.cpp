@@ -298,11 +298,13 @@ Status Execution::while_leased(const std::string& handle, const std::string& wha
 void Execution::await_reader(JobRun& run) {
     using enum ReaderWait::Exception;
     if (!options_.output || !run.may_have_printed || run.failures.front()) return;
-    if (options_.output->unread_bytes() == foreign_bytes_) return;
+    const bool insists = options_.job.rules.awaits_reader;
+    if (!insists && options_.output->unread_bytes() == foreign_bytes_) return;
     foreign_bytes_ = 0;
     if (!reader_)
         reader_.emplace(*options_.output, environment_.scheduler, environment_.progress, "job",
-                        options_.awaits_reader ? never : always, options_.deadline);
+                        insists ? never : always, options_.deadline);
+    if (account_.taken > 0) reader_->assume_begun();
     if (reader_->awaits_exit() || reader_->until_read(while_waiting) || reader_->awaits_exit())
         return;
     run.failures.front() =
@@ -572,6 +574,10 @@ std::optional<std::string> Execution::dead_letter_obstacle() const {
 }
 
 Status Execution::finish() {
+    if (reader_ && reader_->awaits_exit() && options_.output->unread_bytes() > 0)
+        environment_.progress.say_news(
+            "warning: up to " + counted(account_.taken - account_.failed, "job") +
+            " deleted with unread output; to wait for the caller, use --await-reader");
     std::vector<std::string> handles, reasons;
     bool answers = true;
     for (const auto& [handle, failure] : std::exchange(to_release_, {})) {

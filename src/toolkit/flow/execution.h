@@ -109,7 +109,6 @@ public:
         Steady deadline = Steady::max();   // from then on no request is repeated
         int log = -1;                      // the open JobRules::log
         OutputMonitor* output = nullptr;   // of the pipe that jobs print to; null: there is none
-        bool awaits_reader = false;        // even one that may be waiting for our exit
     };
 
     /// All but the options outlive this.

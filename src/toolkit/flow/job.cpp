@@ -83,6 +83,8 @@ public:
 
     Result<JobRun> run_for_body(const client::Message& message);
     Result<JobRun> run_for_batch(std::span<const client::Message> messages);
+    /// Whether the job failed while the output closed. Another run shows if that was the cause.
+    bool is_in_doubt() const { return is_in_doubt_; }
 
 private:
     bool is_shared() const { return options_.rules.together == Together::none; }
@@ -99,6 +101,7 @@ private:
     WarmFunction* function_;
     OutputRelay output_, errors_;
     const bool is_output_closed_ = is_broken_pipe(STDOUT_FILENO);
+    bool is_in_doubt_ = false;
     JobRun run_;
 };
 
@@ -177,7 +180,7 @@ OutputReader JobRunner::output_reader(const client::Message& message) {
             report.is_cut = report.is_cut || bytes.size() > room;
             return true;
         };
-    if (is_shared() || is_output_closed_) return {};
+    if ((is_shared() && !options_.rules.awaits_reader) || is_output_closed_) return {};
     return [this](std::string_view bytes) {
         output_.add(bytes);
         return output_.status().has_value();
@@ -211,11 +214,15 @@ Status JobRunner::run(ChildOptions child, std::span<const client::Message> messa
             errors_.finish();
         });
     auto failure = CMQ_TRY(ended);
-    // A program that ignores SIGPIPE may exit with any status after a write has failed. The next
-    // run shows whether that was the cause.
-    if (failure && shares_output && is_broken_pipe(STDOUT_FILENO)) {
-        failure->kind = JobFailure::Kind::uncounted;
+    // A program that ignores SIGPIPE may exit with any status after a write has failed.
+    if (shares_output && is_broken_pipe(STDOUT_FILENO)) {
+        is_in_doubt_ = failure.has_value();
+        if (failure) failure->kind = JobFailure::Kind::uncounted;
         if (run_.report.status == 128 + SIGPIPE) run_.printed = stream_closed("output");
+        if (!failure && !options_.rules.lambda)
+            environment_.progress.say("warning: standard output closed during job " +
+                                      job_name(messages.front()) +
+                                      ", so its output may be lost; --await-reader prevents that");
     }
     if (run_.report.status == 128 + SIGPIPE && shares_errors && is_broken_pipe(STDERR_FILENO))
         run_.printed = stream_closed("error");
@@ -301,8 +308,13 @@ JobFailure JobRunner::stop(Child& child) const {
 Result<JobRun> run_job(const JobOptions& options, const Environment& environment,
                        std::span<const client::Message> messages, WarmFunction* function) {
     JobRunner runner(options, environment, function);
-    return options.rules.lambda ? runner.run_for_batch(messages)
-                                : runner.run_for_body(messages.front());
+    auto run = options.rules.lambda ? runner.run_for_batch(messages)
+                                    : runner.run_for_body(messages.front());
+    if (!run || !run->printed || !runner.is_in_doubt() || environment.interrupt.wait_for({}))
+        return run;
+    environment.progress.say("job " + job_name(messages.front()) +
+                             " failed while standard output closed; running it again");
+    return run_job(options, environment, messages, function);
 }
 
 std::string job_name(const client::Message& message) {

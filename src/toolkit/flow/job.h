@@ -40,6 +40,7 @@ struct JobRules {
     std::filesystem::path log{};   // empty: none
     Placeholders placeholders{};   // for `body_as_argument`
     bool is_output_exact = false;  // text for `output_to` keeps its final line end
+    bool awaits_reader = false;    // even one that may be waiting for our exit
 };
 
 struct JobOptions {

@@ -61,12 +61,16 @@ std::uint64_t ReaderWait::taken_bytes() {
     const auto without_reads = unread_ + written - written_;
     if (unread < without_reads || unread_ == 0) moved_ = clock_.steady();
     consumed_ += without_reads - std::min(without_reads, unread);
+    if (written > written_) marks_.push_back({written, consumed_ + unread});
     written_ = written;
     unread_ = unread;
-    if (unread >= written) return 0;
-    has_read_ = true;
-    awaits_exit_ = false;
-    return written - unread;
+    taken_ = std::max(taken_, written - std::min(written, unread));
+    // The unread bytes may also be what others wrote after ours, as with 2>&1.
+    for (; !marks_.empty() && (marks_[0].consumed <= consumed_ || marks_[0].written <= taken_);
+         marks_.pop_front())
+        taken_ = std::max(taken_, marks_[0].written);
+    if (taken_ > 0) awaits_exit_ = false;
+    return taken_;
 }
 
 bool ReaderWait::until(const std::function<bool()>& is_done) {
@@ -78,7 +82,7 @@ bool ReaderWait::until(const std::function<bool()>& is_done) {
         taken_bytes();
         const auto now = clock_.steady();
         if (is_urged() && now >= moved_ + reader_grace) return is_done();
-        if (exception_ != Exception::never && !has_read_ && now >= next_scan) {
+        if (exception_ != Exception::never && taken_ == 0 && now >= next_scan) {
             awaits_exit_ = output_.may_reader_await_exit() && !output_.is_reader_gone();
             taken_bytes();  // It may have begun during the scan.
             if (awaits_exit_) return false;
@@ -106,7 +110,7 @@ bool ReaderWait::keeps_writing() {
 }
 
 void ReaderWait::say_why() {
-    const bool has_begun = consumed_ > 0;
+    const bool has_begun = has_begun_ || consumed_ > 0;
     if (clock_.steady() < moved_ + std::chrono::seconds{has_begun ? 10 : 3} ||
         std::exchange(has_said_why_, true))
         return;

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 
@@ -67,8 +68,9 @@ public:
     /// For OutputMonitor::while_write_waits.
     bool keeps_writing();
 
+    void assume_begun() { has_begun_ = true; }  // for the wording and the time of the notice
     bool awaits_exit() const { return awaits_exit_; }
-    bool is_absent() const { return has_said_why_ && !has_read_; }
+    bool is_absent() const { return has_said_why_ && taken_ == 0; }
     bool is_late() const { return clock_.steady() >= deadline_; }
     bool is_urged() const { return output_.is_interrupted() || is_late(); }
     /// Returns whether `count` unread items may be deleted now, and if so warns about them.
@@ -86,7 +88,12 @@ private:
     Steady moved_{};                          // when the reader last read, or had nothing to read
     std::uint64_t written_ = 0, unread_ = 0;  // at the last look
     std::uint64_t consumed_ = 0;  // a lower bound, as others may write between two looks
-    bool has_read_ = false, awaits_exit_ = false, has_said_why_ = false;
+    struct Mark {
+        std::uint64_t written, consumed;  // These bytes are taken once so many are consumed.
+    };
+    std::deque<Mark> marks_;
+    std::uint64_t taken_ = 0;
+    bool has_begun_ = false, awaits_exit_ = false, has_said_why_ = false;
 };
 
 }  // namespace cmq::cmd

@@ -63,12 +63,8 @@ bool has_mark(pid_t id, std::string_view mark) {
 
 /// After `curl -T - < <(cmq ...)` or `curl -T <(cmq ...)`, the reader can be our parent.
 bool is_input_of(const std::filesystem::path& process, const std::string& descriptor) {
-    const auto text = [&](const char* name) {
-        return config::read_text(process / name).value_or("");
-    };
-    return text("wchan") != "do_wait" &&
-           (descriptor == "0" ||
-            text("cmdline").find("/fd/" + descriptor + '\0') != std::string::npos);
+    const auto words = config::read_text(process / "cmdline").value_or("");
+    return descriptor == "0" || words.find("/fd/" + descriptor + '\0') != std::string::npos;
 }
 
 }  // namespace
@@ -79,6 +75,7 @@ bool has_concurrent_reader(int pipe) {
     std::error_code hidden;  // The process is another user's, or has ended.
     const auto ours = fs::read_symlink("/proc/self/fd/" + std::to_string(pipe), hidden);
     if (hidden || !ProcessTree::check_available()) return false;
+    std::set<std::string> of_ancestors, of_others;  // Equal descriptors were merely inherited.
     std::set<pid_t> ancestors;
     for (auto one = read_process(::getpid()); one && ancestors.insert(one->id).second;)
         one = read_process(one->parent);
@@ -89,11 +86,15 @@ bool has_concurrent_reader(int pipe) {
             if (fs::read_symlink(*at, hidden) != ours) continue;
             const auto mode = fs::symlink_status(*at, hidden).permissions();  // as it was opened
             if (hidden || (mode & fs::perms::owner_read) == fs::perms::none) continue;
-            if (!ancestors.contains(process.id) || is_input_of(folder, at->path().filename()))
-                return true;
+            const auto descriptor = at->path().filename().string();
+            const bool is_ancestor = ancestors.contains(process.id);
+            (is_ancestor ? of_ancestors : of_others).insert(descriptor);
+            if (is_ancestor && config::read_text(folder / "wchan").value_or("") == "do_wait")
+                continue;
+            if (is_input_of(folder, descriptor)) return true;
         }
     }
-    return false;
+    return !std::ranges::includes(of_ancestors, of_others);
 }
 
 Status ProcessTree::check_available() {

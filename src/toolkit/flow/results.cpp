@@ -462,9 +462,10 @@ Status ResultCollector::when_room(const std::function<Status()>& request) {
 }
 
 void ResultCollector::say_how_to_resume() {
-    progress_.say((is_named_ ? "the jobs keep running; print all results with: "
-                             : "the jobs keep running; collect the remaining results with: ") +
-                  resume_command_);
+    progress_.say(
+        std::string(is_waiting_ || unread_.empty() ? "the jobs keep running; " : "") +
+        (is_named_ ? "print all results with: " : "collect the remaining results with: ") +
+        resume_command_);
 }
 
 /// The ticket also counts what an earlier command has printed, but not results that were lost.
