@@ -5,6 +5,7 @@ client would have kept; `show`, `resume` and `use` return the broker's answers b
 """
 
 import base64
+import hashlib
 import hmac
 import json
 import re
@@ -16,7 +17,7 @@ from brokers import PATIENCE, Endpoint, wait_until
 TCP_PORT, HOOK_PORT, UNUSED_PORT, PUSH_PORT = 7802, 7898, 7899, 8000
 HOUR = 3600
 TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, JOBS_FORMAT, TENANT_FORMAT, SHARD_FORMAT = 3, 7, 9, 12, 14, 15
-LEDGER_FORMAT = 16
+LEDGER_FORMAT, SUCCESSOR_FORMAT = 16, 17
 FOREVER = 2 ** 31 - 1
 TICKET, SECOND_TICKET, CLOSED_TICKET = "0123456789abcdef" * 2, "2" * 32, "c" * 32
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
@@ -412,6 +413,86 @@ def fill_ended_keys(admin):
     return keys
 
 
+def fill_named_tickets(api, name):
+    """Leaves a complete ticket with a job in each state, and a cancelled one whose first job still runs."""
+    queue = f"{name}-batch"
+    nightly, cancelled, deleted = ({"queueName": queue, "ticket": one} for one in ("nightly", "cancelled", "deleted"))
+    api("CreateQueue", queueName=queue, results="true", visibilityTimeout=12 * HOUR)
+    api("SendMessage", firstJob=1, msgBody="deleted", **deleted)
+    api("ChangeTicket", operation="delete", **deleted)
+    api("BatchSendMessage", firstJob=1, msgBody=["running", "cancelled"], **cancelled)
+    running = receive(api, queue)["receiptHandle"]
+    api("ChangeTicket", operation="cancel", **cancelled)
+    api("BatchSendMessage", firstJob=1, jobLine=[2, 3, 5, 8], maxAttempts=1, maxRedeliveries=2,
+        msgBody=["left open", "retried", "failed " * 100, "redelivered"], **nightly)
+    api("ChangeTicket", operation="endInput", afterJob=4, **nightly)
+    left_open, retried, failed = (receive(api, queue)["receiptHandle"] for _ in range(3))
+    fail_next(api, queue)
+    api("DeleteMessage", queueName=queue, receiptHandle=left_open, exitStatus=0, output="so far", outputOpen="true")
+    api("DeleteMessage", queueName=queue, receiptHandle=retried, exitStatus=3)
+    api("ChangeTicket", operation="retry", **nightly)
+    api("ChangeMessageVisibility", queueName=queue, receiptHandle=failed, visibilityTimeout=0, exitStatus=4,
+        outputOpen="true")
+    return {"cancelled job": running}
+
+
+def fill_team(api, name):
+    """Leaves a ticket that exceeds its quota and whose owner was rotated. An operator reads one of its jobs."""
+    team = f"{name}-team"
+    api("CreateNamespace", namespaceName=team, maxBytes=1000)
+    api("namespace:CreateQueue", namespace=team, queueName="jobs", results="true")
+    keys = {kind: create_key(api, namespace=team, allow=["send:jobs", "receive:jobs"]) for kind in ("owner", "other")}
+    owner = api.with_key(keys["owner"])
+    owner("BatchSendMessage", queueName="jobs", ticket="owned", firstJob=1, msgBody=["kept", "cut", "waiting"])
+    for _ in ("kept", "cut"):
+        owner("DeleteMessage", queueName="jobs", receiptHandle=receive(owner, "jobs")["receiptHandle"], exitStatus=0,
+              output="x" * 3000)
+    successor = api("RotateKey", keyId=keys["owner"][0], graceSeconds=0)
+    keys["successor"] = successor["key"]["keyId"], successor["secretKey"]
+    api("DeleteKey", keyId=keys["owner"][0])
+    api("namespace:PeekMessage", namespace=team, queueName="jobs")
+    wait_until("the read is audited", lambda: api("ListAudit", namespace=team, actionName="ReadMessages")["recordList"])
+    return {"team": keys}
+
+
+def fill_changed_messages(api, name):
+    """Edits messages, releases one attempt, moves a message above the size limit, and postpones one in a FIFO queue."""
+    edited, small = f"{name}-edited", f"{name}-small"
+    api("CreateQueue", queueName=edited, visibilityTimeout=12 * HOUR)
+    api("CreateQueue", queueName=small, maxMsgSize=1024)
+    api("BatchSendMessage", queueName=edited, msgBody=["oversized " * 200, "released", "of another attempt", "ready"])
+    api("MoveMessages", queueName=edited, targetQueueName=small, numOfMsg=1, allowOversize="true")
+    api("SendMessage", queueName=edited, msgBody="delayed", delaySeconds=HOUR)
+    messages = api("PeekMessage", queueName=edited, numOfMsg=4)["msgInfoList"]
+    for _ in range(2):
+        receive(api, edited)
+    api("ReleaseMessagesById", queueName=edited, dequeueCount=[1, 2],
+        **{key: [one[key] for one in messages[:2]] for key in ("msgId", "sequence")})
+    for one in messages[2:]:
+        api("EditMessage", queueName=edited, msgId=one["msgId"], sequence=one["sequence"],
+            msgBody=f"edited while {one['msgBody']}", oldBodySha256=hashlib.sha256(one["msgBody"].encode()).hexdigest())
+    fifo = f"{name}-postponed.fifo"
+    sqs(api, "CreateQueue", QueueName=fifo, Attributes={"FifoQueue": "true", "DelaySeconds": "900"})
+    message = api("SendMessage", queueName=fifo, msgBody="postponed", msgGroup="a", dedupId="1")["msgId"]
+    api("CancelMessage", queueName=fifo, msgId=message, delaySeconds=6 * HOUR)
+
+
+def fill_settings(api, name):
+    """Leaves two deliveries of a burst, accepted findings, and the former secrets of a webhook."""
+    queue = f"{name}-burst"
+    settings = {"maxMsgPerHour": 1, "maxBurst": 3, "acceptedFindings": "no-consumer"}
+    api("CreateQueue", queueName=queue, visibilityTimeout=12 * HOUR, **settings)
+    api("BatchSendMessage", queueName=queue, msgBody=["in flight", "second", "third", "held back"])
+    receive(api, queue)
+    webhook = {"topicName": f"{name}-routed", "subscriptionName": "burst"}
+    api("Subscribe", protocol="http", endpoint=f"http://127.0.0.1:{UNUSED_PORT}/burst", bindingKey=["never"],
+        secret="first", **webhook, **settings)
+    for secret in ("second", "third"):
+        api("SetSubscriptionAttributes", secret=secret, **webhook)
+    for hold in (1000, 0):  # A hold on the clock leaves only log entries and audit records.
+        api("MoveClock", milliseconds=2, holdMs=hold)
+
+
 def far_queues(name):
     """The names that must belong to another shard than the rest."""
     return [f"{name}-{suffix}" for suffix in ("far", "far-full", "far-missing")]
@@ -464,6 +545,17 @@ def fill_stopped_outboxes(api, name):
     wait_until("the outboxes have stopped", lambda: all(one["failure"] for one in api("ListOutboxes")["outboxList"]))
 
 
+def fill_orphans(api, name):
+    """Deletes a queue whose dead letter waits for room in another shard."""
+    source = f"{name}-orphaned"
+    api("CreateQueue", queueName=source, deadLetterQueueName=far_queues(name)[1], maxReceiveCount=1)
+    api("SendMessage", queueName=source, msgBody="orphan")
+    fail_next(api, source)
+    wait_until("the outbox has stopped",
+               lambda: any(one["source"] == source and one["failure"] for one in api("ListOutboxes")["outboxList"]))
+    api("DeleteQueue", queueName=source)
+
+
 def fill(api, other, name, version):
     """`other` is a client of a second namespace; `version` is the release's format."""
     kept = fill_queues(api, name)
@@ -479,6 +571,10 @@ def fill(api, other, name, version):
         kept |= fill_amazon(api, name)
     if version >= JOBS_FORMAT:
         fill_jobs(api, name)
+    if version >= SUCCESSOR_FORMAT:  # before fill_tenants, which notes the end of the audit log
+        kept |= fill_named_tickets(api, name) | fill_team(api, name)
+        fill_changed_messages(api, name)
+        fill_settings(api, name)
     if version >= TENANT_FORMAT:
         fill_amazon_policies(api, name)
         kept |= fill_tenants(api, name, version)
@@ -507,6 +603,32 @@ class Answers(dict):
         question = " ".join([title or action, *(str(value) for value in given.values())])
         self[question] = api(action, **given)
         return self[question]
+
+
+def without_age(ticket):
+    return {key: value for key, value in ticket.items() if key != "ageSeconds"}
+
+
+def read_tickets(api, queue):
+    return [without_age(api("ReadTicket", queueName=queue, ticket=one["ticket"], job=[*range(1, one["jobNum"] + 1)]))
+            for one in api("ListTickets", queueName=queue)["ticketList"]]
+
+
+def show_successors(api, name, its):
+    """Shows what format 17 adds, except for the members of keys, queues, subscriptions and messages."""
+    answers = Answers()
+    answers[f"tickets {name}"] = read_tickets(api, f"{name}-batch")
+    answers[f"inherited tickets {name}"] = read_tickets(api.with_key(its["team"]["successor"]), "jobs")
+    refusal = api.with_key(its["team"]["other"]).signed("ReadTicket", queueName="jobs", ticket="owned")
+    answers[f"ticket of another key {name}"] = refusal["code"]
+    for action in ("ReadMessages", "EditMessage", "MoveClock"):
+        answers.ask(api, "ListAudit", actionName=action, before=its["audited"])
+    answers.ask(api, "GetKey", namespace=name, keyName="retired", history="true")
+    answers.ask(api, "GetKey", keyId=its["keys"]["rotated and deleted"][0], history="true")
+    for kind in ("deleted", "leaked"):
+        digest = base64.b64encode(hmac.digest(its["keys"][kind][1].encode(), b"revoked:", "sha256")).decode()
+        answers.ask(api, "GetKey", namespace=name, keyName=f"revoked:{digest}", history="true")
+    return answers
 
 
 def show(api, other, program, kept, version):
@@ -552,6 +674,9 @@ def show(api, other, program, kept, version):
             closed = api.signed("GetResults", queueName=f"{name}-ended", ticket=CLOSED_TICKET)
             answers[f"closed ticket {name}"] = closed["code"]
             answers.ask(api, "GetResults", queueName=f"{name}-results", ticket=TICKET)
+    if version >= SUCCESSOR_FORMAT:
+        for name, its in kept.items():
+            answers |= show_successors(api, name, its)
     return answers
 
 
@@ -611,8 +736,22 @@ def resume_webhook(api, name, endpoint):
             "secrets": [one for one in ("old", "new") if hmac.digest(one.encode(), signed, "sha256") in signatures]}
 
 
-def resume(api, kept):
-    """Lifts the pauses and limits of format 16, and finishes its jobs. A restored backup gives the same answers."""
+def resume_tickets(api, name, its):
+    """Repeats a job with its own input and with another, fails the jobs that have begun, and retries a ticket."""
+    queue = f"{name}-batch"
+    nightly = {"queueName": queue, "ticket": "nightly"}
+    answers = {body: api.signed("SendMessage", firstJob=1, msgBody=body, **nightly)["code"]
+               for body in ("left open", "another input")}
+    api("ChangeMessageVisibility", queueName=queue, receiptHandle=its["cancelled job"], visibilityTimeout=0)
+    for _ in range(2):  # One redelivery is left.
+        fail_next(api, queue)
+    answers["failed"] = read_tickets(api, queue)
+    api("ChangeTicket", operation="retry", **nightly)
+    return answers | {"retried": drain(api, queue), "finished": read_tickets(api, queue)}
+
+
+def resume(api, kept, version):
+    """Lifts pauses and limits, and finishes jobs, from format 16 on. A restored backup gives the same answers."""
     answers = Answers()
     for name, its in kept.items():
         for suffix, limit in (("paused", "pauseSeconds"), ("limited", "maxMsgPerHour"), ("capped", "maxInFlight")):
@@ -630,6 +769,9 @@ def resume(api, kept):
         answers[f"admitted {name}"] = drain_waiting(api, f"{name}-narrow", 2)
         answers[f"keys {name}"] = {kind: api.with_key(key).signed("ListQueue")["code"]
                                    for kind, key in its["keys"].items()}
+        if version >= SUCCESSOR_FORMAT:
+            answers[f"tickets {name}"] = resume_tickets(api, name, its)
+            answers[f"rest of the burst {name}"] = drain(api, f"{name}-burst")
     far = [far_queues(name)[1:] for name, its in kept.items() if "in outboxes" in its]
     for full, missing in far:  # All at once, because each outbox notices it only at its next attempt.
         api("SetQueueAttributes", queueName=full, maxMsgHeapNum=1000000)
@@ -638,7 +780,7 @@ def resume(api, kept):
         answers["pushed"] = {name: resume_webhook(api, name, endpoint) for name in kept}
         endpoint.shutdown()
     for full, missing in far:
-        answers[f"crossed {full}"] = drain_waiting(api, full, 5)
+        answers[f"crossed {full}"] = drain_waiting(api, full, 6 if version >= SUCCESSOR_FORMAT else 5)
         answers[f"crossed {missing}"] = drain_waiting(api, missing, 2)
     return answers
 

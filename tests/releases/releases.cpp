@@ -64,7 +64,7 @@ TEST_SUITE("releases") {
             check_script("stored.py", {cmq_binary(), release},
                          {.environment = {{"CC", c_compiler()}}});
         }
-        CHECK(count >= 4);
+        CHECK(count >= 5);
     }
 
     SCENARIO("every message that 63365e8a would deliver arrives after an upgrade or a restore") {

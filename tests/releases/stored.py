@@ -170,6 +170,8 @@ def write_nodes(program):
             kept[name] |= objects.fill_outboxes(cluster.api, name)
             if version >= objects.LEDGER_FORMAT:
                 objects.fill_stopped_outboxes(cluster.api, name)
+            if version >= objects.SUCCESSOR_FORMAT:
+                objects.fill_orphans(cluster.api, name)
 
     def checkpoints():
         return {file: file.read_bytes() for file in program.home.glob("node*/state/*.db")}
@@ -228,7 +230,7 @@ def record(program, version, kept):
     if version >= objects.SQS_FORMAT:
         program.run("backup", "backups")
     if version >= objects.LEDGER_FORMAT:
-        answers["resumed"] = objects.resume(cluster.api, kept)
+        answers["resumed"] = objects.resume(cluster.api, kept, version)
     answers["used"] = objects.use(cluster.api, program, kept, version)
     cluster.stop()
     return answers
@@ -335,7 +337,7 @@ def compare_nodes(program, expected):
     yield from differences(expected["members"], cluster.members(), "members")
     yield from differences(with_outboxes(shown, kept, version), cluster.show(kept, version), "in the new format")
     if "resumed" in expected:
-        yield from differences(expected["resumed"], objects.resume(cluster.api, kept), "resumed")
+        yield from differences(expected["resumed"], objects.resume(cluster.api, kept, version), "resumed")
     yield from differences(expected["used"], objects.use(cluster.api, program, kept, version), "used")
     cluster.stop()
     verify_nodes(program, version)
@@ -377,7 +379,8 @@ def compare_backup(program, expected):
     shown = with_outboxes(shown, expected["kept"], expected["format"])
     yield from differences(shown, cluster.show(expected["kept"], expected["format"]), "restored")
     if "resumed" in expected:
-        yield from differences(expected["resumed"], objects.resume(cluster.api, expected["kept"]), "restored, resumed")
+        resumed = objects.resume(cluster.api, expected["kept"], expected["format"])
+        yield from differences(expected["resumed"], resumed, "restored, resumed")
     for name, its in expected["kept"].items():
         if "leaked" in its.get("keys", {}):
             yield from compare_after_old_file(program, name, its["keys"])
