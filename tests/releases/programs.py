@@ -63,7 +63,8 @@ def cases_for(tree):
         for case in re.split(r"\b(?:SCENARIO|TEST_CASE)\(", (ROOT / driver).read_text())[1:]:
             name = case.split('"')[1]
             lacks = [words for words in re.findall(r'block_with\("([^"]+)"', case) if words not in readme]
-            lacks += [file for file in re.findall(r'"((?:tests|man)/[\w/.]+)[ "]', case) if not (tree / file).exists()]
+            needed = re.findall(r'(?<!write\()"((?:tests|man)/[\w/.]+)[ "]', case)
+            lacks += [file for file in needed if not (tree / file).exists()]
             if lacks:
                 print(f"left out, as the release lacks {lacks[0]}: {name}", flush=True)
             else:
