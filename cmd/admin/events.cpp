@@ -242,6 +242,7 @@ struct EventsCommand final : Command {
         arguments.option("--interval", interval, "polling interval, 100ms to 1d");
         arguments.option("--count", count, "exit after this many events").initial.clear();
         arguments.output({Format::table, Format::plain, Format::ndjson}, keys_of(events_columns));
+        arguments.retries("forever");
         arguments.connects_to_namespace(Schemes::http);
         arguments.example("cmq events", "print events until interrupted");
         arguments.example("cmq events -o ndjson", "print one JSON object per event");
@@ -251,15 +252,24 @@ struct EventsCommand final : Command {
         CMQ_TRY(check_interval(interval));
         const auto form = CMQ_TRY(context.form());
         auto options = CMQ_TRY(context.client_options());
-        options.patience = milliseconds{0};  // a restart is an event
-        const auto endpoints = options.endpoints;
-        auto client = CMQ_TRY(client::Client::open(std::move(options)));
-        auto before = CMQ_TRY(look(client));
-        context.err << "cmq: watching " << printable(endpoints) << std::endl;
+        auto each_poll = options;
+        each_poll.patience = milliseconds{0};  // a restart is an event
+        if (options.retry_for) each_poll.retry_for = each_poll.patience;
+        each_poll.notices.reset();
+        auto client = CMQ_TRY(client::Client::open(std::move(each_poll)));
+        auto since = Steady::clock::now();  // of the first poll in a row that failed
+        auto now = look(client);
+        while (!now && options.retry_for && await_retry(options, now.error(), since))
+            now = look(client);
+        auto before = CMQ_TRY(std::move(now));
+        context.err << "cmq: watching " << printable(options.endpoints) << std::endl;
         for (bool is_lost = false; count > 0;) {
             if (reader_goes_within(interval)) return fail(Code::io, "standard output is closed");
-            auto now = look(client);
-            if (!now && ends_watching(now.error().code)) return tl::unexpected(now.error());
+            if (!is_lost) since = Steady::clock::now();
+            now = look(client);
+            if (now) options.notices->resumed();
+            if (!now && (options.deadline ? ends_watching(now.error()) : !may_pass(now.error())))
+                return tl::unexpected(now.error());
             Events events;
             if (!now && !is_lost) events.push_back({"broker-lost", "", now.error().message});
             if (now && is_lost) events.push_back({"broker-back", ""});
@@ -272,6 +282,11 @@ struct EventsCommand final : Command {
             for (std::size_t at = 0; at < events.size() && count > 0; ++at, --count)
                 print(context.out, events[at], form);
             CMQ_TRY(context.flush());
+            if (now || count == 0) continue;
+            options.notices->waiting(now.error());
+            if (!options.retry_for || Steady::clock::now() < since + *options.retry_for) continue;
+            options.notices->give_up();
+            return tl::unexpected(now.error());
         }
         return {};
     }

@@ -566,7 +566,7 @@ private:
             if (key == 's' && ++by == figures.end()) by = figures.begin();
             if (Clock::now() < next) continue;
             auto news = watch.look(client);
-            if (!news && ends_watching(news.error().code)) return tl::unexpected(news.error());
+            if (!news && ends_watching(news.error())) return tl::unexpected(news.error());
             problem = news ? "" : printable(news.error().message);
             if (news) view = *std::move(news);
             next = std::max(next + interval, Clock::now());

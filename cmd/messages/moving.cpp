@@ -212,12 +212,12 @@ struct Destination {
     Result<client::Options> options(const Context& around, const client::Options& here) const {
         auto options = here;
         if (!context.empty()) {
-            Context there(around.out, around.err, around.in, around.commands);
-            there.take(GivenSettings{{std::string(config::setting::context), context}});
+            const auto there = around.of_context(context);
             auto known = there.client_options();
             if (!known) return fail(known.error().code, "--to-context: " + known.error().message);
             options = *std::move(known);
             options.deadline = here.deadline;
+            options.retry_for = here.retry_for;
         }
         options.patience = patience;
         return options;
@@ -287,6 +287,7 @@ struct QueueDrain final : Command {
                        "also move messages above the destination's --max-message-size");
         arguments.output({Format::plain, Format::json},
                          keys_of(moving_record({}, client::Moved{})));
+        arguments.retries("10s, or 1m for another broker");
         arguments.connects_to_namespace();
         arguments.example("cmq queue drain failed orders",
                           "move the messages in failed to orders, wherever they came from");
@@ -315,7 +316,7 @@ struct QueueDrain final : Command {
             is_local ? move(ends, environment, all) : transfer(context, ends, environment, all);
         progress.clear();
         if (interrupt.happened()) context.status = exit_code::interrupted;
-        if (!ended && all.count == 0) return ended;
+        if (!ended && all.count == 0 && !interrupt.happened()) return ended;
         const bool is_whole = ended && !interrupt.happened();
         const auto after = is_whole ? ends.source.queue(queue) : ends.from;
         all.left_alone = after ? after->undeleted() : 0;
@@ -344,7 +345,8 @@ private:
                             ends.from.ready,
                             "cmq " + path + ' ' + queue + ' ' + to.queue +
                                 (allows_oversize ? " --allow-oversize" : ""),
-                            allows_oversize ? Oversize::allow : Oversize::refuse};
+                            allows_oversize ? Oversize::allow : Oversize::refuse,
+                            ends.here};
         CMQ_TRY(moving.run(all));
         // Between shards, a deleted target sends messages back after they were counted.
         const auto target = ends.source.queue(to.queue);
@@ -398,6 +400,7 @@ struct QueueCopy final : Command {
                 "start at this sequence number, or at the position printed by an interrupted copy")
             .placeholder("PLACE");
         arguments.output({Format::plain, Format::json}, keys_of(moving_record({}, 0, {})));
+        arguments.retries("10s, or 1m for the destination");
         arguments.connects_to_namespace();
         arguments.example("cmq queue copy orders failed", "copy the messages in orders to failed");
         arguments.example("cmq queue copy orders failed --to-context dev",
@@ -419,7 +422,7 @@ struct QueueCopy final : Command {
         progress.clear();
         if (interrupt.happened()) context.status = exit_code::interrupted;
         const bool is_certain = !copied.sent && copied.sent.error().code != Code::unknown_outcome;
-        if (is_certain && copied.count == 0) return copied.sent;
+        if (is_certain && copied.count == 0 && !interrupt.happened()) return copied.sent;
         const auto next = copied.rest ? copied.rest->text() : "";
         print(context.out,
               "copied " + counted(copied.count, "message") + " to " + to.text() +

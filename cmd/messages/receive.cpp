@@ -359,8 +359,9 @@ struct Receive final : Taking {
     }
 
     static void describe_headings(Arguments& arguments) {
-        arguments.heading("Receiving", {"--count", "--wait", "--follow", "--drain", "--until-empty",
-                                        "--no-ack", "--visibility-timeout", "--name"});
+        arguments.heading("Receiving",
+                          {"--count", "--wait", "--follow", "--drain", "--until-empty", "--no-ack",
+                           "--visibility-timeout", "--retry-for", "--name"});
         arguments.heading("Printing",
                           {"--output", "--null", "--base64", "--exact", "--await-reader"});
         arguments.heading("Running a program", {"--parallel", "--arg", "--replace", "--colsep",
@@ -406,6 +407,7 @@ struct Receive final : Taking {
         arguments.option("--visibility-timeout", hides_for,
                          "override the queue's visibility timeout",
                          seconds_within(broker::visibility_timeout));
+        arguments.retries("forever with --follow, 5s with --drain, else --wait or 30s");
         describe_headings(arguments);
         arguments.example("cmq receive orders --wait 5s",
                           "print the next message, or exit with 4 if none arrives in 5 seconds");
@@ -472,6 +474,7 @@ struct Subscribe : Taking {
         describe_target(arguments, given);
         show_subscription_defaults(arguments);
         describe_output(arguments);
+        arguments.retries("forever");
         arguments.heading(
             "Printing or running a program (without NAME)",
             {"--output", "--null", "--base64", "--arg", "--replace", "--colsep", "--exec"});
@@ -492,7 +495,8 @@ struct Subscribe : Taking {
                                            topic + " NAME ...");
         if (name) CMQ_TRY(check_named(context, options));
         CMQ_TRY(prepare_for_programs(context));
-        auto client = CMQ_TRY(context.connect());
+        auto connection = CMQ_TRY(context.client_options());
+        auto client = CMQ_TRY(client::Client::open(connection));
         if (name) {
             options = CMQ_TRY(suited(client, topic, std::move(options)));
             const auto subscribed = cmd::subscribe(client, topic, *name, options);
@@ -507,6 +511,9 @@ struct Subscribe : Taking {
         queue = live_->queue();
         follows = true;
         const auto taken = take_messages(context);
+        // The subscription expires by itself, so its deletion is not worth a long wait.
+        if (std::exchange(connection.retry_for, {}))
+            if (auto brief = client::Client::open(connection)) client = *std::move(brief);
         if (const auto ended = live_->end(client); taken && !ended)
             context.err << "cmq: " << ended.error().message << '\n';
         return taken;

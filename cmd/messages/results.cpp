@@ -61,6 +61,7 @@ struct Results final : Command {
         keys.emplace_back("cancelled");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
                          std::move(keys));
+        arguments.retries("3m");
         arguments.connects_to_namespace();
         arguments.example("cmq results convert", "list the tickets");
         arguments.example(R"sh(cmq results convert "$(cat ticket)" >> report.txt)sh",

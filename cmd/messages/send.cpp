@@ -184,6 +184,7 @@ struct Putting : Command {
                        "encode the body as base64, so that it can contain any bytes; receive it "
                        "with --base64");
         arguments.output({Format::plain, Format::json, Format::ndjson}, std::move(keys));
+        arguments.retries("1m, or 10s for one message");
         arguments.connects_to_namespace();
         arguments.heading("Input",
                           {"--lines", "--null", "--ndjson", "--file", "--exact", "--base64"});
@@ -242,6 +243,13 @@ private:
 
     Outbox open_outbox(Context& context, client::Client& client, Outbox::Stored stored) {
         auto destination = to();
+        const client::Options limit{
+            .deadline = deadline_, .retry_for = context.retry_for(), .notices = context.notices()};
+        // Results that are not collected may be what fills a quota.
+        destination.awaits_room = [this, limit](const Error& full, Steady since) {
+            return await_retry(limit, full, since) &&
+                   (!results_ || results_->collect([] { return true; }));
+        };
         if (is_stream()) destination.input = name_of_input(context.in);
         const auto its_pace = pace(context, client);
         if (!file && body.value_or("-") == "-") say_reading(context);
@@ -290,7 +298,9 @@ private:
             context.status = exit_code::interrupted;
             return {};
         }
-        if (!sent) context.err << "cmq: " << printable(sent.error().message) << '\n';
+        if (!sent)
+            context.err << "cmq: " << printable(with_retry_limit(context, sent.error()).message)
+                        << '\n';
         auto finished = results.finish();
         if (context.status == exit_code::interrupted) return {};
         if (finished && !sent) context.status = exit_code::partial;
@@ -386,7 +396,7 @@ private:
         const auto read = send_stream(context, client, where, records, outbox, interrupt);
         const auto sent = outbox.finish();
         say_skipped(context, records);
-        if (!read && outbox.sent() > 0)
+        if (!read && (outbox.sent() > 0 || !outbox.unknown().empty()))
             context.err << "cmq: stopped; what follows message " << printable(outbox.reached())
                         << " was not sent\n";
         if (!interrupt.happened()) return sent ? read : sent;
@@ -578,6 +588,11 @@ struct Send : Putting {
             context.err
                 << "cmq: \"" << printable(target)
                 << "\" does not deliver by priority; only a queue made with --priorities does\n";
+        // At a full queue, a small batch would overtake a large one that waits.
+        constexpr std::uint64_t ample_room = 1'000'000;
+        if (queue && context.retry_for() &&
+            std::cmp_less(settings.max_messages, queue->undeleted() + ample_room))
+            return Outbox::Pace::single;
         // Results come in the order in which their jobs were stored.
         return is_fifo || !queue || wants_results ? Outbox::Pace::single : Outbox::Pace::ahead;
     }
@@ -664,6 +679,7 @@ struct Import final : Send {
             "attribute cmq.encoding=base64. See cmq-file-formats(5).");
         arguments.queue(target);
         arguments.output({Format::plain, Format::json}, keys_of(send_record({}, 0)));
+        arguments.retries("1m");
         arguments.connects_to_namespace();
         arguments.example("cmq export orders | cmq import orders",
                           "duplicate every message in the queue");
@@ -693,7 +709,8 @@ struct Publish final : Putting {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Each message is delivered to every subscription whose tags or binding keys match. If "
-            "none matches, nothing is stored and the exit status is 3.");
+            "none matches, that message is not stored; if no message is stored, the exit status is "
+            "3.");
         arguments.required("topic", target, "topic name");
         describe_input(arguments);
         arguments.option("--tag", common.tags, "tag each message; repeat for up to 5 tags");

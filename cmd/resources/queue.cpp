@@ -576,13 +576,20 @@ struct Tail final : Looking {
             .short_name("-f")
             .man_page_only();
         describe_messages(arguments, {Format::table, Format::plain, Format::ndjson, Format::raw});
+        arguments.retries("10s");
         arguments.example("cmq tail orders -o ndjson",
                           "print one JSON object per message until interrupted");
     }
 
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
-        auto client = CMQ_TRY(context.connect());
+        auto options = CMQ_TRY(context.client_options());
+        if (options.retry_for)  // A long wait must not outlast the reader.
+            options.check_broker = [check = options.check_broker]() -> Status {
+                if (reader_goes_within({})) return fail(Code::io, "standard output is closed");
+                return check ? check() : Status{};
+            };
+        auto client = CMQ_TRY(client::Client::open(std::move(options)));
         CMQ_TRY(look(context, client, form, {.most = count, .follows = follows}));
         return context.flush();
     }
@@ -602,6 +609,7 @@ struct Export final : Looking {
             "attribute cmq.encoding=base64, which cmq import removes.");
         arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         describe_choice(arguments);
+        arguments.retries("10s");
         arguments.connects_to_namespace();
         arguments.example("cmq export orders > orders.ndjson",
                           "save the queue's messages to a file");

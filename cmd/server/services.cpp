@@ -49,7 +49,7 @@ Result<bool> ReadyCondition::is_met(client::Client& client) const {
     const auto list = client.admin().consumers(queue);
     if (list) return !list->consumers.empty();
     // A service may create its own queue.
-    if (is_queue_missing(list.error()) || may_pass(list.error().code)) return false;
+    if (is_queue_missing(list.error()) || may_pass(list.error())) return false;
     return explained(client, "wait for a consumer of", queue, list.error());
 }
 

@@ -1,11 +1,9 @@
 #include "net/loops.h"
 
-#include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <mutex>
 #include <optional>
-#include <system_error>
 #include <thread>
 
 #include "base/log.h"
@@ -122,37 +120,33 @@ Names::~Names() {
 }
 
 void Names::look_up(const std::string& host, asio::io_context& io, Found found) {
-    const std::unique_lock lock(asked_->mutex);
+    std::unique_lock lock(asked_->mutex);
     auto& all = asked_->by_host;
     const bool is_asked = all.contains(host);
     if (!is_asked && all.size() >= lookup_threads_max) {
-        asio::post(io, [found = std::move(found)] { found(asio::error::try_again, {}); });
+        asio::post(io, [found = std::move(found)] {
+            found(fail(Code::unreachable, "too many names are being resolved"));
+        });
         return;
     }
     all[host].push_back({&io, std::move(found)});
     if (is_asked) return;
-    try {
-        std::thread([asked = asked_, host] {
-            asio::io_context own;
-            boost::system::error_code failed;
-            Addresses addresses;
-            for (const auto& each : asio::ip::tcp::resolver(own).resolve(host, "", failed))
-                addresses.push_back(each.endpoint().address());
-            const std::lock_guard answering(asked->mutex);
-            answer(*asked, host, failed, addresses);
-        }).detach();
-    } catch (const std::system_error&) {
-        answer(*asked_, host, asio::error::no_memory, {});
-    }
+    lock.unlock();
+    resolve_host(host, [asked = asked_, host](const Resolved& its) { answer(*asked, host, its); });
 }
 
-/// Called with the lock held: as long as a lookup is pending, its loop still exists.
-void Names::answer(Asked& asked, const std::string& host, boost::system::error_code failed,
-                   const Addresses& addresses) {
+/// Holds the lock: as long as a lookup is pending, its loop still exists.
+void Names::answer(Asked& asked, const std::string& host, const Resolved& resolved) {
+    Result<Addresses> addresses;
+    boost::system::error_code ignored;  // The system has formatted them.
+    for (const auto& text : resolved.value_or(std::vector<std::string>()))
+        addresses->push_back(asio::ip::make_address(text, ignored));
+    if (!resolved) addresses = tl::unexpected(resolved.error());
+    const std::lock_guard lock(asked.mutex);
     const auto waiting = asked.by_host.extract(host);
     if (waiting.empty()) return;
     for (auto& [io, found] : waiting.mapped())
-        asio::post(*io, [found, failed, addresses] { found(failed, addresses); });
+        asio::post(*io, [found, addresses] { found(addresses); });
 }
 
 }  // namespace cmq::net

@@ -14,15 +14,15 @@
 #include <vector>
 
 #include "net/loops.h"
+#include "net/resolver.h"
 
 namespace cmq::net {
 
-/// Resolves host names, each on a thread of its own, so that a name server that does not respond
-/// for one name delays no other.
+/// Brings the answers of net/resolver.h to a loop, and limits the number of pending names.
 class Names {
 public:
     using Addresses = std::vector<boost::asio::ip::address>;
-    using Found = std::function<void(boost::system::error_code, const Addresses&)>;
+    using Found = std::function<void(const Result<Addresses>&)>;
 
     Names() : asked_(std::make_shared<Asked>()) {}
     Names(const Names&) = delete;
@@ -41,8 +41,7 @@ private:
         std::mutex mutex;
         std::map<std::string, std::vector<Waiting>> by_host;
     };
-    static void answer(Asked& asked, const std::string& host, boost::system::error_code failed,
-                       const Addresses& addresses);
+    static void answer(Asked& asked, const std::string& host, const Resolved& resolved);
 
     const std::shared_ptr<Asked> asked_;
 };
@@ -57,7 +56,8 @@ struct Loop {
 struct Loops::Parts {
     std::vector<std::unique_ptr<Loop>> loops;
     std::atomic<std::size_t> turn = 0;
-    Names names;  // destroyed before the loops
+    Names names;       // destroyed before the loops
+    Names peer_names;  // apart, so that slow webhooks cannot use up their limit
 
     boost::asio::io_context& next() { return loops[turn++ % loops.size()]->io; }
 };

@@ -402,6 +402,25 @@ void Arguments::connects_to_namespace(Schemes schemes) {
         .group = Argument::Group::connection;
 }
 
+Result<std::chrono::milliseconds> parse_retry_limit(const std::string& text) {
+    constexpr std::chrono::milliseconds forever = std::chrono::years{100};  // Clocks can add this.
+    if (text == "forever") return forever;
+    const auto limit = config::parse_duration(text);
+    if (!limit) return fail(Code::invalid, limit.error().message + "; for no limit, write forever");
+    return std::min(*limit, forever);
+}
+
+void Arguments::retries(std::string usual) {
+    auto& option = setting("--retry-for",
+                           "how long to wait out each outage, or forever; if given, a sender also "
+                           "waits at a full queue");
+    option.placeholder("DURATION").initial = std::move(usual);
+    option.assign = [store = option.assign](const std::string& text) -> Status {
+        CMQ_TRY(parse_retry_limit(text));
+        return store(text);
+    };
+}
+
 void Arguments::output(std::initializer_list<Format> formats, std::vector<std::string> keys) {
     std::vector<std::string> names;
     for (const auto format : formats) {

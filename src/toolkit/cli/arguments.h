@@ -99,6 +99,9 @@ inline constexpr bool is_list = false;
 template <class Value>
 inline constexpr bool is_list<std::vector<Value>> = true;
 
+/// Parses a duration, or "forever".
+Result<std::chrono::milliseconds> parse_retry_limit(const std::string& text);
+
 /// The range of a number, and its text in help and errors.
 struct Bounds {
     std::int64_t least = 0;
@@ -280,6 +283,8 @@ public:
     void connects(Schemes schemes = Schemes::all);
     /// The same with --namespace, for commands on queues, topics and messages.
     void connects_to_namespace(Schemes schemes = Schemes::all);
+    /// Adds --retry-for, for a stream; `usual` describes its limit without the option.
+    void retries(std::string usual);
     /// `-o`, with `keys` for templates. Context::form returns the choice.
     void output(std::initializer_list<Format> formats, std::vector<std::string> keys);
     /// Adds the options of every command.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdio>
 #include <cstdlib>
 #include <iostream>
 #include <set>
@@ -261,7 +262,10 @@ int run_command(Command& command, const Words& words, Context& context) {
     context.take(arguments);
     const auto ran = command.run(context);
     const auto flushed = context.flush();
-    if (!ran) return report(context, with_advice(context, with_namespace(context, ran.error())));
+    if (!ran)
+        return report(
+            context,
+            with_advice(context, with_retry_limit(context, with_namespace(context, ran.error()))));
     if (context.status != exit_code::done) return context.status;
     return flushed ? exit_code::done : report(context, flushed.error());
 }
@@ -331,6 +335,22 @@ std::shared_ptr<client::Discovery> discovery_for(const config::Settings& setting
     return std::make_shared<client::Discovery>(endpoint->value, known, save);
 }
 
+/// Reads the key again, unless it came from a pipe, or the settings now lead somewhere else.
+Result<client::Signer> read_key_again(const GivenSettings& given, const config::Settings& before) {
+    namespace setting = config::setting;
+    const auto now = CMQ_TRY(config::Settings::resolve({given.rbegin(), given.rend()},
+                                                       config::surroundings_of_process(),
+                                                       config::ContextFrom::anywhere));
+    const auto file = now.value(setting::secret_key_file);
+    std::error_code ignored;  // Such a file is not regular.
+    if (now.value(setting::endpoint) != before.value(setting::endpoint) ||
+        now.value(setting::context) != before.value(setting::context) ||
+        (!file.empty() && !std::filesystem::is_regular_file(file, ignored)))
+        return fail(Code::invalid, "the key cannot be read again");
+    auto key = CMQ_TRY(now.read_secret_key());
+    return client::Signer{now.value(setting::secret_id), std::move(key)};
+}
+
 /// The parser's own error would quote the secret.
 bool has_invitation(const Command& command, const Words& words) {
     return command.path == "context add" && std::ranges::any_of(words, [](std::string_view word) {
@@ -348,6 +368,24 @@ std::string read_answer(int in) {
 }
 
 }  // namespace
+
+Error with_retry_limit(const Context& context, Error error) {
+    const bool may_be_cause =
+        may_pass(error) || error.code == Code::partial || error.code == Code::exists;
+    if (!may_be_cause || !context.notices()) return error;
+    using Limit = client::RetryNotices::Limit;
+    const auto reached = context.notices()->reached();
+    const auto given = context.retry_for();
+    if (reached == Limit::retries)
+        error.message += given ? "; gave up after --retry-for " + config::format_duration(*given)
+                               : "; to keep trying, use --retry-for";
+    if (reached == Limit::timeout && given && error.code != Code::timed_out) {
+        error.message += "; --timeout has passed";
+        if (error.code != Code::partial && error.code != Code::unknown_outcome)
+            error.code = Code::timed_out;
+    }
+    return error;
+}
 
 Arguments describe(Command& command) {
     Arguments arguments;
@@ -406,11 +444,29 @@ int run_command_line(const Commands& commands, const Words& words, std::ostream&
 void Context::take(const Arguments& arguments) {
     given_ = arguments.given();
     keys_ = arguments.keys();
+    last_endpoints_ = std::make_shared<client::LastEndpoints>();
+    if (find_option(arguments, "--retry-for")) {
+        const std::string start =
+            progress() == Progress::Where::terminal ? "\r\033[Kcmq: " : "cmq: ";
+        notices_ = std::make_shared<client::RetryNotices>([&to = err, start](const auto& line) {
+            const auto text = start + printable(line) + '\n';
+            // Other threads may be using std::cerr, which is not synchronized.
+            if (&to == &std::cerr) return void(std::fputs(text.c_str(), stderr));
+            to << text;
+        });
+    }
     for (const auto& argument : arguments.all()) {
         if (argument.name == "--output") formats_ = argument.choices;
         if (argument.name == "--namespace" && argument.group == Argument::Group::connection)
             inherited_namespace_ = worker_namespace().value_or("");
     }
+}
+
+Context Context::of_context(const std::string& name) const {
+    Context other(out, err, in, commands);
+    other.given_ = {{std::string(config::setting::context), name}};
+    other.notices_ = notices_;
+    return other;
 }
 
 Result<config::Settings> Context::settings(config::ContextFrom from) const {
@@ -462,6 +518,12 @@ Result<client::Options> Context::client_options() const {
     options.signer.secret_key = CMQ_TRY(known.read_secret_key());
     options.signer.space = given_namespace();
     options.discovery = discovery_for(known);
+    options.last_endpoints = last_endpoints_;
+    options.retry_for = retry_for();
+    options.notices = notices_;
+    // Only streams run for long, and other commands may put another key into these options.
+    if (notices_)
+        options.read_key = [given = given_, known] { return read_key_again(given, known); };
     options.on_clock_off = [&to = err](std::chrono::seconds behind) {
         to << "cmq: warning: the clock of this machine is "
            << config::format_duration(
@@ -469,6 +531,13 @@ Result<client::Options> Context::client_options() const {
            << (behind.count() > 0 ? " behind" : " ahead of") << " the broker's\n";
     };
     return options;
+}
+
+std::optional<std::chrono::milliseconds> Context::retry_for() const {
+    std::optional<std::chrono::milliseconds> limit;
+    for (const auto& [name, value] : given_)
+        if (name == "retry_for") limit = *parse_retry_limit(value);  // Parsing has checked it.
+    return limit;
 }
 
 std::shared_ptr<client::Discovery> Context::discovery() const {

@@ -76,6 +76,9 @@ public:
     Result<client::Options> unsigned_options() const;      // without the key
     std::shared_ptr<client::Discovery> discovery() const;  // that of client_options(), or null
     Result<client::Client> connect() const;
+    std::optional<std::chrono::milliseconds> retry_for() const;  // if the option is given
+    /// Announces the waits of a command that has --retry-for; null in all others.
+    const std::shared_ptr<client::RetryNotices>& notices() const { return notices_; }
     /// The form that -o chose, else the environment or the project file; else a table on a terminal
     /// and plain in a pipe, if the command has them. errors  invalid: a wrong template, or an
     /// unknown form or color in the environment or a file.
@@ -106,6 +109,8 @@ public:
     void take(const Arguments& arguments);
     /// For commands that run inside of another one.
     void take(GivenSettings settings) { given_ = std::move(settings); }
+    /// Returns the surroundings of the same command for the broker of another context.
+    Context of_context(const std::string& name) const;
 
 private:
     Result<std::string> form_text() const;  // as -o would take it
@@ -115,11 +120,16 @@ private:
 
     GivenSettings given_;
     std::string inherited_namespace_;
+    std::shared_ptr<client::RetryNotices> notices_;
+    std::shared_ptr<client::LastEndpoints> last_endpoints_;
     mutable std::set<std::filesystem::path> checked_files_;  // for variables
     const std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now();
     std::vector<std::string> formats_;  // that the command has
     std::vector<std::string> keys_;     // of its templates
 };
+
+/// Names the limit, if it is the end of a wait that has led to `error`.
+Error with_retry_limit(const Context& context, Error error);
 
 /// Runs one command line (without the program's name) and returns the exit status.
 int run_command_line(const Commands& commands, const std::vector<std::string>& words,

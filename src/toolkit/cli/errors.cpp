@@ -1,7 +1,10 @@
 #include "cli/errors.h"
 
+#include <poll.h>
+
 #include "api/attributes.h"
 #include "api/errors.h"
+#include "cli/interrupt.h"
 #include "cli/text.h"
 
 namespace cmq::cmd {
@@ -60,9 +63,24 @@ tl::unexpected<Error> explained(client::Client& client, std::string_view attempt
     return fail_in("could not " + std::string(attempt) + " \"" + queue + '"', std::move(error));
 }
 
-bool may_pass(Code code) {
-    return is_silence(code) || code == Code::unavailable || code == Code::throttled ||
-           code == Code::disk_full;
+bool await_retry(const client::Options& broker, const Error& error,
+                 std::chrono::steady_clock::time_point since) {
+    const auto now = std::chrono::steady_clock::now();
+    const auto pause = client::retry_pause(now - since);
+    const bool may_wait =
+        client::next_after(error, {.was_reached = false, .insists = true}) == client::Next::retry;
+    if (!may_wait || !broker.notices) return false;
+    if (broker.deadline && now + pause >= *broker.deadline) {
+        broker.notices->give_up(client::RetryNotices::Limit::timeout);
+        return false;
+    }
+    if (!broker.retry_for || now + pause > since + *broker.retry_for) {
+        broker.notices->give_up();
+        return false;
+    }
+    broker.notices->waiting(error);
+    pollfd signal{Interrupt::noted(), POLLIN, 0};
+    return ::poll(&signal, 1, static_cast<int>(pause.count())) <= 0;
 }
 
 bool is_silence(Code code) {
@@ -76,10 +94,5 @@ bool is_format_too_old(const Error& error) {
 }
 
 bool is_unknown_action(const Error& error) { return api::is(error, api::Row::unknown_action); }
-
-bool is_about_name(const Error& error) {
-    return api::is(error, broker::Reason::queue_name_format) ||
-           api::is(error, broker::Reason::topic_name_format);
-}
 
 }  // namespace cmq::cmd

@@ -7,6 +7,7 @@
 
 #include "base/result.h"
 #include "client/client.h"
+#include "client/retry.h"
 
 namespace cmq::cmd {
 
@@ -96,11 +97,17 @@ tl::unexpected<Error> explained(client::Client& client, std::string_view attempt
 /// If the error is that there is no leader, adds what the broker knows about the reason.
 Error with_reason(client::Client& client, Error error);
 
-/// Whether the same request may succeed later, or with another broker.
-bool may_pass(Code code);
+using client::may_pass;
 
 /// Whether a command that polls the broker must stop: --timeout is over, or the error is permanent.
-inline bool ends_watching(Code code) { return code == Code::timed_out || !may_pass(code); }
+inline bool ends_watching(const Error& error) {
+    return error.code == Code::timed_out || !may_pass(error);
+}
+
+/// Waits before another attempt that only --retry-for allows, such as at a full queue. Returns
+/// false if there is to be none. `since` is the time of the first attempt.
+bool await_retry(const client::Options& broker, const Error& error,
+                 std::chrono::steady_clock::time_point since);
 
 /// Whether the broker did not answer, so that the next request may wait in vain, too.
 bool is_silence(Code code);
@@ -108,7 +115,6 @@ bool is_silence(Code code);
 bool is_queue_missing(const Error& error);
 bool is_format_too_old(const Error& error);  // the cluster is still being upgraded
 bool is_unknown_action(const Error& error);  // the broker is of an earlier release
-bool is_about_name(const Error& error);      // no queue or topic can have this name
 
 /// The value, or the explained error.
 template <class T>

@@ -490,12 +490,11 @@ bool says_no_leader(std::string_view answer) {
     return is_error(answer, broker::Reason::not_leader);
 }
 
-bool is_for_later(std::string_view answer) {
-    return says_no_leader(answer) || is_error(answer, broker::Reason::throttled) ||
-           is_error(answer, broker::Reason::too_frequent);
-}
-bool refuses_signature(std::string_view answer) {
-    return is_error(answer, api::Row::bad_signature);
+std::optional<Error> refusal_in(std::string_view answer) {
+    if (answer.size() > error_bytes_max || answer.starts_with(R"({"code":0,)")) return {};
+    const auto envelope = open_envelope(answer);
+    if (!envelope || envelope->code == 0) return {};
+    return envelope->error();
 }
 
 Status decode_done(std::string_view answer) {

@@ -5,6 +5,7 @@
 // contract, sections "Legacy answer envelope" and "Legacy queue actions".
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,10 +21,8 @@ namespace cmq::client {
 
 /// Whether the request was refused because there is no leader at the moment.
 bool says_no_leader(std::string_view answer);
-/// Whether it may succeed later: there is no leader, or there are too many requests.
-bool is_for_later(std::string_view answer);
-/// Whether it was refused because of its signature or timestamp.
-bool refuses_signature(std::string_view answer);
+/// Returns the refusal in an answer, if it has one. Cheap for all other answers.
+std::optional<Error> refusal_in(std::string_view answer);
 /// Whether it reports success, and has no member with this name.
 bool lacks_member(std::string_view answer, std::string_view name);
 

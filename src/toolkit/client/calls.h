@@ -16,10 +16,18 @@
 
 namespace cmq::client {
 
+/// An attempt that may have been executed.
+struct LostAttempt {
+    Error error;
+    Stamp at;  // by the wall clock, which also runs while the machine sleeps
+};
+
 struct Call {
     std::string action;
     auth::Parameters parameters;
     bool may_repeat = false;  // it may be sent again after an unknown outcome
+    std::string messages{};   // for a warning that deduplication has expired: "message 5 to 20"
+    std::optional<LostAttempt> lost{};  // in a pipeline
 };
 
 /// The same for all messages of one request.

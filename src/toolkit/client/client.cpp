@@ -166,9 +166,7 @@ Result<std::vector<QueueName>> Client::all_queues(std::string_view search, Count
 Result<std::vector<std::string>> Client::put(const Call& call, Calls calls) {
     if (calls == Calls::settling)
         return decode_message_ids(CMQ_TRY(session_->settle(call.action, call.parameters)));
-    const auto answer = CMQ_TRY(session_->call(call.action, call.parameters,
-                                               call.may_repeat ? Repeat::once : Repeat::never));
-    return decode_message_ids(answer);
+    return decode_message_ids(CMQ_TRY(session_->put(call)));
 }
 
 Result<std::vector<std::string>> Client::send(std::string_view queue,
@@ -181,8 +179,11 @@ Result<std::vector<Message>> Client::receive(std::string_view queue,
                                              const ReceiveOptions& options) {
     auto parameters = of_queue(queue);
     parameters.emplace_back("numOfMsg", std::to_string(options.count));
-    return decode_messages(
-        CMQ_TRY(session_->receive("BatchReceiveMessage", parameters, options.wait)));
+    const auto lost_before = session_->lost_answers();
+    auto answer = session_->receive("BatchReceiveMessage", parameters, options.wait);
+    const bool is_told = !answer && answer.error().code == Code::unknown_outcome;
+    if (options.on_lost && !is_told && session_->lost_answers() != lost_before) options.on_lost();
+    return decode_messages(CMQ_TRY(std::move(answer)));
 }
 
 /// After a lost answer only the delete is repeated, so that no more messages can be lost with it.
@@ -200,11 +201,15 @@ Result<std::vector<NotDeleted>> Client::delete_messages(std::string_view queue,
         if (wanted > 0) next.take(decode_next_messages(answer));
         return decode_deleted(answer);
     };
+    const auto since = Steady::clock::now();
     auto failed = ask(next.count);
     is_upgrading = !failed && refuses_open_output(failed.error(), report);
     if (is_upgrading) failed = ask(0);
     const bool is_repeated = !failed && failed.error().code == Code::unknown_outcome;
     if (is_repeated) failed = ask(0);
+    while (!failed && failed.error().code == Code::unknown_outcome &&
+           session_->await_repeat(failed.error(), since))
+        failed = ask(0);
     if (failed && is_repeated)
         std::erase_if(*failed, [](const auto& one) { return one.error.code == Code::not_found; });
     return failed;

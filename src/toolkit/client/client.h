@@ -37,8 +37,11 @@ class Session;
 struct ReceiveOptions {
     std::uint32_t count = 1;  // 1 to 16
     /// How long the broker may hold the request, up to 30 s; nothing: the queue's setting. The
-    /// protocol has whole seconds; for a fraction the client closes the connection.
+    /// protocol has whole seconds; for a fraction the client closes the connection. With several
+    /// endpoints it is at most 5 s, so that a node that has gone silent is noticed.
     std::optional<std::chrono::milliseconds> wait{};
+    /// Called if an attempt had no answer, although the result is not unknown_outcome.
+    std::function<void()> on_lost{};
 };
 
 struct PeekOptions {

@@ -1,16 +1,13 @@
 #include "client/connection.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <httplib.h>
-#include <netdb.h>
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <future>
 #include <memory>
 #include <string>
@@ -23,7 +20,10 @@
 #include "base/signals.h"
 #include "base/text.h"
 #include "client/packet_connection.h"
+#include "client/requests.h"
 #include "client/server_trust.h"
+#include "net/resolver.h"
+#include "wire/packets.h"
 
 namespace cmq::client {
 namespace {
@@ -43,11 +43,13 @@ public:
 
     void begin(const Connection::Limit& limit);
     void take(int socket);  // of the request; each address that is tried has another
-    void written();
-    /// What ended the request: itself, its time limit, or hang_up().
-    enum class By { itself, time, wish };
+    bool written();         // false: it was abandoned, and must not be written
+    /// What ended the request: itself, its time limit, hang_up(), or abandon().
+    enum class By { itself, time, wish, rival };
     By end();
     void hang_up();
+    bool is_connecting() const;
+    bool abandon();
     bool is_broken() const;   // it has hung up: nothing more is written
     bool has_closed() const;  // nothing is read, either: the broker did not end in time
 
@@ -60,6 +62,7 @@ private:
     std::condition_variable changed_;
     int socket_ = -1;  // a duplicate, so that the number cannot be reused
     bool is_busy_ = false, is_over_ = false, has_hung_up_ = false, has_closed_ = false;
+    bool is_connecting_ = false;
     By by_ = By::itself;
     Connection::Limit limit_;
     Time hang_up_at_{}, close_at_{};
@@ -84,7 +87,7 @@ void Breaker::begin(const Connection::Limit& limit) {
         thread_ = std::thread([this] { watch(); });
     }
     limit_ = limit;
-    is_busy_ = true;
+    is_busy_ = is_connecting_ = true;
     has_hung_up_ = has_closed_ = false;
     by_ = By::itself;
     close_at_ = limit.end.value_or(Time::max());
@@ -98,17 +101,34 @@ void Breaker::take(int socket) {
     socket_ = ::fcntl(socket, F_DUPFD_CLOEXEC, 3);
 }
 
-void Breaker::written() {
+bool Breaker::written() {
     const std::lock_guard lock(mutex_);
-    if (has_hung_up_) return;
+    is_connecting_ = false;
+    if (has_hung_up_) return by_ != By::rival;
     hang_up_at_ = std::min(Time::clock::now() + limit_.answer, close_at_);
     close_at_ = std::min(hang_up_at_ + limit_.moment, close_at_);
     if (hang_up_at_ < looks_at_) changed_.notify_one();
+    return true;
+}
+
+bool Breaker::is_connecting() const {
+    const std::lock_guard lock(mutex_);
+    return is_connecting_;
+}
+
+bool Breaker::abandon() {
+    const std::lock_guard lock(mutex_);
+    if (!is_connecting_ || by_ != By::itself) return false;
+    by_ = By::rival;
+    hang_up_at_ = close_at_ = Time::clock::now();
+    step(close_at_);
+    changed_.notify_one();
+    return true;
 }
 
 Breaker::By Breaker::end() {
     const std::lock_guard lock(mutex_);
-    is_busy_ = false;
+    is_busy_ = is_connecting_ = false;
     return by_;
 }
 
@@ -162,27 +182,6 @@ void Breaker::shut(int how) const {
     if (socket_ >= 0) ::shutdown(socket_, how);
 }
 
-using Addresses = Result<std::vector<std::string>>;
-
-Addresses look_up(const std::string& host) {
-    addrinfo wanted{};
-    wanted.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    const int failed = ::getaddrinfo(host.c_str(), nullptr, &wanted, &found);
-    const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owned(found, &::freeaddrinfo);
-    if (failed != 0)
-        return fail(Code::unreachable,
-                    "the name " + host + " cannot be resolved (" + ::gai_strerror(failed) + ')');
-    std::vector<std::string> addresses;
-    for (const auto* at = found; at; at = at->ai_next) {
-        std::array<char, NI_MAXHOST> text{};
-        if (::getnameinfo(at->ai_addr, at->ai_addrlen, text.data(), text.size(), nullptr, 0,
-                          NI_NUMERICHOST) == 0)
-            addresses.emplace_back(text.data());
-    }
-    return addresses;
-}
-
 // Releases of cpp-httplib have different names for these two.
 template <class Client>
 SSL_CTX* tls_context_of(const Client& client) {
@@ -221,9 +220,11 @@ struct Connection::Parts {
     Result<Answer> post(const std::string& path, std::string_view type, const std::string& body,
                         const Limit& limit);
     Result<Answer> exchange(httplib::Request request, const Limit& limit);
-    Result<httplib::Error> send(httplib::Request& request, httplib::Response& response);
+    Result<httplib::Error> send(httplib::Request& request, httplib::Response& response,
+                                const Limit& limit);
     httplib::Error send_once(httplib::Request& request, httplib::Response& response);
-    Addresses addresses() const;
+    net::Resolved addresses(const Limit& limit) const;
+    Result<Answer> post_packet(net::HttpClient::Request request, const Limit& limit);
     bool is_kept() const;
     tl::unexpected<Error> failure(httplib::Error error, Breaker::By ended_by,
                                   Time::duration taken) const;
@@ -284,7 +285,7 @@ Status Connection::Parts::secure() {
 }
 
 Result<Connection::Answer> Connection::post(const std::string& form, const Limit& limit) {
-    if (parts_->packets) return parts_->packets->post(form, limit);
+    if (parts_->packets) return parts_->post_packet(request_to(endpoint(), form), limit);
     return parts_->post(parts_->endpoint.path, "application/x-www-form-urlencoded", form, limit);
 }
 
@@ -311,8 +312,7 @@ Result<Connection::Answer> Connection::Parts::post(const std::string& path, std:
     request.headers.emplace("Content-Type", type);
     request.content_length_ = body.size();
     request.content_provider_ = [&](std::size_t from, std::size_t count, httplib::DataSink& sink) {
-        if (is_written) return false;
-        breaker.written();
+        if (is_written || !breaker.written()) return false;
         is_written = sink.write(body.data() + from, count);
         return is_written;
     };
@@ -328,39 +328,52 @@ bool Connection::Parts::is_kept() const {
            std::chrono::steady_clock::now() - used_at < options.idle_time;
 }
 
-/// The system's look-up cannot be interrupted: it gets a thread, which is left behind when it takes
-/// too long.
-Addresses Connection::Parts::addresses() const {
+/// A slow name server may take the time of the whole request.
+net::Resolved Connection::Parts::addresses(const Limit& limit) const {
     constexpr milliseconds slice{20};
-    std::array<unsigned char, sizeof(in6_addr)> ignored;
-    const auto& host = endpoint.host;
-    if (::inet_pton(AF_INET, host.c_str(), ignored.data()) == 1 ||
-        ::inet_pton(AF_INET6, host.c_str(), ignored.data()) == 1)
-        return std::vector{host};
-    const auto found = std::make_shared<std::promise<Addresses>>();
+    const auto unresolved = [this](const std::string& how) {
+        return fail_in(
+            "cannot connect to " + endpoint.url(),
+            {Code::unreachable, "the name " + endpoint.host + how, Error::Cause::no_listener});
+    };
+    const auto found = std::make_shared<std::promise<net::Resolved>>();
     auto answer = found->get_future();
-    {
-        const SignalsBlocked blocked;
-        std::thread([found, host] { found->set_value(look_up(host)); }).detach();
-    }
-    const auto end = Time::clock::now() + options.connect_time;
+    net::resolve_host(endpoint.host, [found](const auto& its) { found->set_value(its); });
+    const auto end = limit.end.value_or(Time::clock::now() + options.connect_time + limit.answer);
     while (answer.wait_for(slice) != std::future_status::ready)
         if (breaker.is_broken() || Time::clock::now() >= end)
-            return fail(Code::unreachable, "the name " + host + " was not resolved in time");
-    return answer.get();
+            return unresolved(" was not resolved in time");
+    auto known = answer.get();
+    if (!known) return unresolved(" cannot be resolved (" + known.error().message + ')');
+    return known;
+}
+
+/// Waits for the name first. The resolver keeps a slow answer, so connecting then takes no longer.
+Result<Connection::Answer> Connection::Parts::post_packet(net::HttpClient::Request request,
+                                                          const Limit& limit) {
+    if (!packets->is_open()) {
+        breaker.begin(limit);
+        const auto known = addresses(limit);
+        const auto ended_by = breaker.end();
+        CMQ_TRY(known);
+        if (ended_by != Breaker::By::itself)
+            return failure(httplib::Error::Connection, ended_by, {});
+    }
+    return packets->post(std::move(request), limit);
 }
 
 /// A request that could not be written to a kept connection was not executed: it is sent again on a
 /// new one. errors  unreachable: the host has no address.
 Result<httplib::Error> Connection::Parts::send(httplib::Request& request,
-                                               httplib::Response& response) {
+                                               httplib::Response& response, const Limit& limit) {
     auto error = httplib::Error::Success;
     if (is_kept()) {
         error = send_once(request, response);
         if (error != httplib::Error::Write) return error;
     }
     http->stop();
-    const auto known = CMQ_TRY(addresses());
+    const auto known = CMQ_TRY(addresses(limit));
+    if (trust) trust->reload();
     http->set_connection_timeout(options.connect_time / std::max<std::size_t>(known.size(), 1));
     for (const auto& address : known) {
         http->set_hostname_addr_map({{endpoint.host, address}});
@@ -405,14 +418,12 @@ Result<Connection::Answer> Connection::Parts::exchange(httplib::Request request,
     const auto begin = Time::clock::now();
     httplib::Response response;
     breaker.begin(limit);
-    const auto error = send(request, response);
+    const auto error = send(request, response, limit);
     const auto ended_by = breaker.end();
     used_at = Time::clock::now();
     if (ended_by != Breaker::By::itself) http->stop();
     if (too_large) return fail(Code::internal, endpoint.url() + " answered more than 32 MiB");
-    if (!error)
-        return fail_in("cannot connect to " + endpoint.url(),
-                       {error.error().code, error.error().message, Error::Cause::no_listener});
+    if (!error) return tl::unexpected(error.error());
     const bool is_empty = ended_by == Breaker::By::time && !breaker.has_closed() &&
                           limit.moment.count() > 0 && *error == httplib::Error::Read;
     if (is_empty) return fail(Code::empty, "no message");
@@ -438,6 +449,7 @@ tl::unexpected<Error> Connection::Parts::failure(httplib::Error error, Breaker::
         return tl::unexpected(Error{Code::unreachable, "cannot connect to " + url + why, cause});
     };
     using enum Error::Cause;
+    if (ended_by == Breaker::By::rival) return not_connected(": no answer yet", no_listener);
     switch (error) {
         case httplib::Error::Connection:
             return not_connected(is_late ? ": " + no_answer() : "", no_listener);
@@ -476,8 +488,34 @@ void Connection::set_connect_time(milliseconds connect_time) {
     parts_->set_connect_time(connect_time);
 }
 
+void Connection::set_signer(const Signer& signer) {
+    parts_->options.signer = signer;
+    if (parts_->packets) parts_->packets->close();
+}
+
+bool Connection::is_open() const {
+    return parts_->packets ? parts_->packets->is_open() : parts_->is_kept();
+}
+
+bool Connection::probe() {
+    const Limit limit{parts_->options.connect_time};
+    if (!parts_->packets) return get("/healthz", limit).has_value();
+    net::HttpClient::Request heartbeat;
+    heartbeat.body = protocol::tcp::ask_heartbeat();
+    return parts_->post_packet(std::move(heartbeat), limit).has_value();
+}
+
+bool Connection::is_connecting() const {
+    return parts_->breaker.is_connecting() || (parts_->packets && parts_->packets->is_connecting());
+}
+
+bool Connection::abandon() {
+    return parts_->breaker.abandon() || (parts_->packets && parts_->packets->abandon());
+}
+
 void Connection::cancel() {
-    parts_->packets ? parts_->packets->cancel() : parts_->breaker.hang_up();
+    parts_->breaker.hang_up();
+    if (parts_->packets) parts_->packets->cancel();
 }
 
 const Endpoint& Connection::endpoint() const { return parts_->endpoint; }

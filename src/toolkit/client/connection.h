@@ -76,9 +76,15 @@ public:
     /// The same for JSON, to `path`.
     Result<Answer> post_json(const std::string& path, const std::string& json, const Limit& limit);
 
-    /// Limits each step of later requests: looking up the host, connecting, the TLS handshake, and
-    /// writing.
+    /// Limits each step of later requests: connecting, the TLS handshake, and writing.
     void set_connect_time(std::chrono::milliseconds connect_time);
+    void set_signer(const Signer& signer);
+
+    // For client/race.h. The last two may be called from any thread.
+    bool is_open() const;        // The next request needs no handshake.
+    bool probe();                // Returns whether the endpoint answers; the connection stays open.
+    bool is_connecting() const;  // The present request has posted nothing yet.
+    bool abandon();              // Ends such a request with `unreachable`; returns whether it did.
 
     /// Hangs up: the present request ends within a second, mostly with unknown_outcome. Does not
     /// wait. May be called repeatedly.

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <string>
 #include <utility>
@@ -46,6 +47,23 @@ private:
     mutable std::mutex mutex_;
     AdvertisedNodes known_;
     std::chrono::steady_clock::time_point due_{};
+};
+
+/// For each list of endpoints, the URL to which a session of this command last moved. Any thread.
+class LastEndpoints {
+public:
+    std::string get(const std::string& endpoints) {
+        const std::lock_guard lock(mutex_);
+        return urls_[endpoints];
+    }
+    void set(const std::string& endpoints, const std::string& url) {
+        const std::lock_guard lock(mutex_);
+        urls_[endpoints] = url;
+    }
+
+private:
+    std::mutex mutex_;
+    std::map<std::string, std::string> urls_;
 };
 
 }  // namespace cmq::client

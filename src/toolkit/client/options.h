@@ -14,6 +14,8 @@
 namespace cmq::client {
 
 class Discovery;
+class LastEndpoints;
+class RetryNotices;
 
 struct Signer {
     std::string secret_id;
@@ -44,7 +46,13 @@ struct Options {
     std::function<void(std::chrono::seconds behind)> on_clock_off{};
     /// Called around each attempt. An error ends the request: the broker will not come back.
     std::function<Status()> check_broker{};
-    std::shared_ptr<Discovery> discovery{};  // null: only `endpoints` are used
+    std::shared_ptr<Discovery> discovery{};           // null: only `endpoints` are used
+    std::shared_ptr<LastEndpoints> last_endpoints{};  // shared by sessions; may be null
+    std::optional<std::chrono::milliseconds>
+        retry_for{};                          // the user's limit, in place of `patience`
+    std::shared_ptr<RetryNotices> notices{};  // null: waits are not announced
+    /// Returns the secret id and key as the files have them now, after a refusal. Any thread.
+    std::function<Result<Signer>()> read_key{};
 };
 
 /// What a pipeline is for. Calls that settle received messages ignore the deadline, and get

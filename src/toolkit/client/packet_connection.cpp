@@ -7,8 +7,8 @@
 namespace cmq::client {
 
 Status PacketConnection::connect() {
-    if (http_ && Time::clock::now() - used_at_ >= options_.idle_time) close();
-    if (http_) return {};
+    if (is_open()) return {};
+    close();
     loops_.emplace(1);
     http_ = CMQ_TRY(open_http_client(*loops_, endpoint_, options_.signer,
                                      {.ca_file = options_.ca_file,
@@ -24,10 +24,12 @@ void PacketConnection::close() {
     loops_.reset();
 }
 
-Result<Connection::Answer> PacketConnection::post(const std::string& form,
+Result<Connection::Answer> PacketConnection::post(net::HttpClient::Request request,
                                                   const Connection::Limit& limit) {
-    CMQ_TRY(connect());
-    auto request = request_to(endpoint_, form);
+    auto opened = connect();
+    // A CA file that could be read before is probably being replaced.
+    if (!opened && used_at_ != Time{}) opened.error().code = Code::unreachable;
+    CMQ_TRY(opened);
     // A precaution only: `finish` stops waiting earlier.
     request.timeout = options_.connect_time + limit.answer + limit.moment + 2 * late_answer_time;
     {
@@ -87,6 +89,18 @@ Result<Connection::Answer> PacketConnection::answer_in(Exchange& exchange) const
     auto response = CMQ_TRY(std::move(answer));
     auto text = CMQ_TRY(text_in(std::move(response), endpoint_));
     return Connection::Answer{200, std::move(text), {}};
+}
+
+bool PacketConnection::is_connecting() {
+    const std::lock_guard lock(mutex_);
+    return present_ && present_->is([](const auto& it) { return !it.written && !it.is_cancelled; });
+}
+
+/// If the request is written at this very moment, it ends as any that is cancelled.
+bool PacketConnection::abandon() {
+    if (!is_connecting()) return false;
+    cancel();
+    return true;
 }
 
 void PacketConnection::cancel() {

@@ -20,14 +20,18 @@ public:
         : endpoint_(endpoint), options_(options) {}
 
     /// As Connection's.
-    Result<Connection::Answer> post(const std::string& form, const Connection::Limit& limit);
+    Result<Connection::Answer> post(net::HttpClient::Request request,
+                                    const Connection::Limit& limit);
     void cancel();
+    bool is_open() const { return http_ && Time::clock::now() - used_at_ < options_.idle_time; }
+    bool is_connecting();
+    bool abandon();
+    void close();
 
 private:
     using Time = std::chrono::steady_clock::time_point;
 
     Status connect();
-    void close();
     Result<Connection::Answer> finish(Exchange& exchange, const Connection::Limit& limit);
     tl::unexpected<Error> not_connected(const Exchange& exchange);
     Result<Connection::Answer> answer_in(Exchange& exchange) const;

@@ -89,6 +89,7 @@ ServerTrust::ServerTrust(std::string host, std::filesystem::path ca_file, std::s
     : host_(std::move(host)), ca_file_(std::move(ca_file)), fingerprint_(std::move(fingerprint)) {}
 
 void ServerTrust::guard(SSL_CTX* context) {
+    context_ = context;
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
     SSL_CTX_set_cert_verify_callback(context, verify, this);
     if (fingerprint_.empty()) return;
@@ -96,6 +97,17 @@ void ServerTrust::guard(SSL_CTX* context) {
     CMQ_CHECK(SSL_CTX_set_alpn_protos(context,
                                       reinterpret_cast<const unsigned char*>(offered.data()),
                                       static_cast<unsigned>(offered.size())) == 0);
+}
+
+/// A pipe can be read only once, and the system's bundle is too large to read without a cause.
+void ServerTrust::reload() {
+    std::error_code ignored;  // What was loaded stays in use.
+    const bool is_due =
+        ca_file_.empty() ? !refusal_.empty() : std::filesystem::is_regular_file(ca_file_, ignored);
+    auto* empty = is_loaded_ && is_due ? X509_STORE_new() : nullptr;
+    if (!empty) return;
+    SSL_CTX_set_cert_store(context_, empty);
+    is_loaded_ = false;
 }
 
 std::string ServerTrust::ca_name() const {

@@ -22,6 +22,8 @@ public:
 
     /// Makes the handshakes of `context` fail unless the server is trusted. Must outlive `context`.
     void guard(SSL_CTX* context);
+    /// Makes the next handshake read the CA file again, which a rotation may have replaced.
+    void reload();
 
     /// Returns why the last server was refused; empty if it was not.
     const std::string& refusal() const { return refusal_; }
@@ -42,6 +44,7 @@ private:
     std::string host_;
     std::filesystem::path ca_file_;
     std::string fingerprint_;
+    SSL_CTX* context_ = nullptr;
     bool is_loaded_ = false;
     std::string refusal_;
 };

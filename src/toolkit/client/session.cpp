@@ -1,14 +1,18 @@
 #include "client/session.h"
 
+#include <deque>
 #include <nlohmann/json.hpp>
 
 #include "api/attributes.h"
 #include "api/cluster.h"
+#include "api/limits.h"
 #include "base/text.h"
 #include "client/answer.h"
 #include "client/connection.h"
 #include "client/discovery.h"
+#include "client/race.h"
 #include "client/requests.h"
+#include "client/retry.h"
 
 namespace cmq::client {
 namespace {
@@ -16,8 +20,10 @@ namespace {
 using std::chrono::milliseconds;
 using Time = std::chrono::steady_clock::time_point;
 
-// Between two rounds of looking for a leader; electing one takes about a second.
-constexpr milliseconds pause_first{50}, pause_most{400};
+/// A shorter wait, as for an election, is not announced.
+constexpr milliseconds quiet_wait{1'000};
+/// How long a node may be silent before it is left for another one.
+constexpr milliseconds silence_max{5'000};
 
 /// How much later than its date an answer of a broker with the same clock may arrive: dates have
 /// whole seconds.
@@ -45,10 +51,13 @@ std::string reason_in(const Connection::Answer& page) {
     return " is not ready";
 }
 
-/// Whether the request was certainly not executed.
-bool did_nothing(const Error& error) {
-    return error.code == Code::unreachable || error.code == Code::unavailable ||
-           error.code == Code::throttled;
+/// Of the errors of a round, the most informative is reported. A majority counts as lost only if
+/// all nodes that answer say so.
+enum class Insight { no_connection, unknown_outcome, majority_lost, refusal };
+Insight insight_of(const Error& error) {
+    if (error.code == Code::unknown_outcome) return Insight::unknown_outcome;
+    if (error.number == 0) return Insight::no_connection;
+    return api::says_majority_lost(error.message) ? Insight::majority_lost : Insight::refusal;
 }
 
 /// A wait may differ from whole seconds by this much: then the broker ends the poll, and not we.
@@ -83,6 +92,7 @@ public:
 
     Result<std::string> call(std::string_view action, const auth::Parameters& parameters,
                              Repeat repeat) override;
+    Result<std::string> put(const Call& sent) override;
     Result<std::string> preview(std::string_view action,
                                 const auth::Parameters& parameters) override;
     Result<std::string> settle(std::string_view action,
@@ -90,6 +100,8 @@ public:
     Result<std::string> receive(std::string_view action, const auth::Parameters& parameters,
                                 std::optional<milliseconds> wait) override;
     Result<std::unique_ptr<Pipeline>> pipeline(Calls calls) const override;
+    std::uint64_t lost_answers() const override { return lost_answers_; }
+    bool await_repeat(const Error& why, Steady since) override;
     Status ready() override;
     std::string older_release() override;
     Stamp broker_time() const override { return clock_.wall() + ahead_; }
@@ -97,32 +109,46 @@ public:
 
 private:
     using End = std::optional<std::chrono::steady_clock::time_point>;
-    enum class Restart { awaited, told };  // whether to wait for a broker that restarts
     struct Question {
         std::string_view action;
         const auth::Parameters& parameters;
         Repeat repeat = Repeat::never;
         End end{};
-        Restart restart = Restart::awaited;
         End polls_until{};      // how long the broker may hold it; nothing: the queue's setting
         bool settles = false;   // a received message: `cancel` does not end the search for a leader
         bool receives = false;  // messages in a lost answer are hidden from the next attempt
+        const Call* sent = nullptr;  // if it stores messages
+    };
+    /// What the attempts at one question have found.
+    struct Search {
+        std::optional<LostAttempt> lost{};
+        std::deque<std::size_t> untried{};  // the connections that are left in this round
+        std::optional<std::size_t>
+            hurried{};               // was silent for its share of the time; gets the rest
+        bool has_overtaken = false;  // This round has not heard every endpoint.
     };
 
     static Result<Connection::Answer> judged(const Question& question,
                                              Result<Connection::Answer> answer,
                                              std::size_t endpoints);
     Result<std::string> answer_to(const Question& question);
-    Result<std::string> poll(const Question& question);
     Connection::Limit limit_of_poll(const Question& question) const;
     std::chrono::milliseconds answer_time(const Question& question, std::size_t endpoints) const;
-    template <class Post>
-    Result<std::string> ask(const Question& question, Post post);
-    template <class Post>
-    Result<std::string> ask_each(const Question& question, Post post, std::optional<Error>& lost);
-    bool may_go_on(const Question& question, const Error& error) const;
-    bool is_worth_repeating(const Question& question, std::string_view answer) const;
-    bool may_come_back(const Question& question, const Result<std::string>& answer) const;
+    Result<std::string> ask(const Question& question, Search& search);
+    Result<std::string> ask_each(const Question& question, Search& search);
+    Result<std::string> ask_current(const Question& question, Search& search);
+    Result<Connection::Answer> post(const Question& question, Search& search);
+    Result<std::string> after_loss(const Question& question, const LostAttempt& lost,
+                                   Result<std::string> answer) const;
+    bool may_split(const Question& question, const Error& error) const {
+        return options_.retry_for && question.repeat == Repeat::once &&
+               question.action.starts_with("Batch") && error.code == Code::throttled &&
+               lacks_room(error);
+    }
+    Situation situation_of(const Question& question, const Search& search) const;
+    std::deque<std::size_t> round() const;
+    void follow_other_sessions();
+    bool has_new_key();
     std::chrono::milliseconds connect_time(End end, std::size_t endpoints) const;
     std::chrono::milliseconds connect_time(const Question& question, std::size_t endpoints) const;
     bool corrects_clock(const Connection::Answer& answer, const Endpoint& endpoint);
@@ -141,6 +167,12 @@ private:
     std::optional<std::size_t> answered_;  // the connection that answered last, if it still works
     Time answered_at_{};
     bool has_answered_ = false;
+    std::size_t served_ = 0;                // the connection that served the last call
+    std::string followed_;                  // the latest URL of Options::last_endpoints
+    milliseconds head_start_ = race_delay;  // grows while no winner can serve
+    std::uint64_t lost_answers_ = 0;
+    Time gave_up_at_ = Time::min();
+    bool has_announced_ = false;     // a wait, and not yet its end
     std::chrono::seconds ahead_{0};  // of the broker's clock, compared with ours
     SystemClock clock_;
     Waiting waiting_;
@@ -155,6 +187,9 @@ NetworkSession::NetworkSession(Options options, std::vector<Connection> connecti
       configured_(connections_.size()) {
     if (options_.discovery && !options_.discovery->is_for(options_.endpoints))
         options_.discovery.reset();
+    if (options_.retry_for)
+        options_.answer_time =
+            std::min(options_.answer_time, std::max(*options_.retry_for, silence_max));
     std::ranges::generate(findings_, [] { return std::make_shared<Pipeline::Findings>(); });
 }
 
@@ -243,27 +278,16 @@ Result<Connection::Answer> NetworkSession::judged(const Question& question,
     return answer;
 }
 
-bool NetworkSession::may_go_on(const Question& question, const Error& error) const {
-    if (did_nothing(error)) return true;
-    return error.code == Code::unknown_outcome && question.repeat != Repeat::never &&
-           !waiting_.was_cancelled();
-}
-
-/// No election brings a majority back. Only callers that ask for more patience wait for its nodes.
-bool NetworkSession::is_worth_repeating(const Question& question, std::string_view answer) const {
-    return is_for_later(answer) && (!api::says_majority_lost(answer) || question.settles ||
-                                    options_.patience > Options{}.patience);
-}
-
-/// Whether to try again later: no leader yet, overload, or a restart.
-bool NetworkSession::may_come_back(const Question& question,
-                                   const Result<std::string>& answer) const {
-    if (answer) return is_worth_repeating(question, *answer);
-    const auto code = answer.error().code;
-    if (code == Code::unavailable || code == Code::throttled) return true;
-    const bool is_lost = code == Code::unknown_outcome && may_go_on(question, answer.error());
-    if (is_lost) return question.restart == Restart::awaited;
-    return has_answered_ && question.restart == Restart::awaited && did_nothing(answer.error());
+/// A consumer must learn of an outage, and waits by itself.
+Situation NetworkSession::situation_of(const Question& question, const Search& search) const {
+    if (question.receives)
+        return {.may_repeat = false, .was_reached = false, .awaits_nodes = false};
+    const bool is_stream =
+        options_.patience > Options{}.patience || (options_.notices && has_answered_);
+    return {.may_repeat = question.repeat != Repeat::never && !waiting_.was_cancelled(),
+            .was_reached = has_answered_ || (is_stream && search.lost),
+            .awaits_nodes = is_stream || question.settles,
+            .insists = options_.retry_for.has_value()};
 }
 
 /// An equal share of the time left for each of the remaining `endpoints`.
@@ -276,7 +300,7 @@ milliseconds NetworkSession::connect_time(End end, std::size_t endpoints) const 
 milliseconds NetworkSession::connect_time(const Question& question, std::size_t endpoints) const {
     constexpr milliseconds least{1'000};
     const auto usual = connect_time(question.end, endpoints);
-    if (!question.polls_until) return usual;
+    if (!question.polls_until || is_over(question.polls_until)) return usual;
     return std::min(usual, std::max(least, connect_time(question.polls_until, endpoints)));
 }
 
@@ -284,7 +308,7 @@ milliseconds NetworkSession::connect_time(const Question& question, std::size_t 
 /// broker's time. Not over HTTP, where an attacker on the way could choose the time that we sign.
 bool NetworkSession::corrects_clock(const Connection::Answer& answer, const Endpoint& endpoint) {
     constexpr std::chrono::minutes near{1};  // no broker refuses a smaller difference
-    if (!answer.date || !refuses_signature(answer.body)) return false;
+    if (!answer.date) return false;
     const auto behind = std::chrono::round<std::chrono::seconds>(*answer.date - clock_.wall());
     if (std::chrono::abs(behind - options_.clock_behind) < near) return false;
     if (options_.on_clock_off) options_.on_clock_off(behind);
@@ -292,100 +316,192 @@ bool NetworkSession::corrects_clock(const Connection::Answer& answer, const Endp
     return endpoint.secure;
 }
 
-/// One round: the endpoint that worked last, then the others if the request may be repeated.
-template <class Post>
-Result<std::string> NetworkSession::ask_each(const Question& question, Post post,
-                                             std::optional<Error>& lost) {
-    std::optional<Result<std::string>> unanswered;
-    const Connection* corrected = nullptr;  // only once: nodes behind one address may differ
-    std::optional<std::size_t> hurried;     // was silent for its share of the time; gets the rest
-    for (auto left = connections_.size(); left > 0 && !is_over(question.end); --left) {
-        auto& connection = connections_[current_];
-        const auto& endpoint = connection.endpoint();
-        auto parameters = question.parameters;
-        if (question.polls_until)
-            parameters.emplace_back("pollingWaitSeconds",
-                                    std::to_string(held(*question.polls_until).count()));
-        const auto nonce = random_number();
-        const auto form = form_for(endpoint, question.action, std::move(parameters),
-                                   options_.signer, {clock_.wall() + options_.clock_behind, nonce});
-        connection.set_connect_time(connect_time(question, left));
-        const auto member = check_cluster(question, connect_time(question, left));
-        auto answer = member ? post(connection, form, left)
-                             : Result<Connection::Answer>(tl::unexpected(member.error()));
-        note_answer(answer);
-        const bool is_silent = !answer && answer.error().code == Code::timed_out;
-        if (is_silent && left > 1 && question.end && !question.receives) hurried = current_;
-        answer = checked(judged(question, std::move(answer), left), nonce, endpoint);
-        if (answer && corrected != &connection && corrects_clock(*answer, endpoint)) {
-            corrected = &connection;
-            ++left;  // the same broker again
-            continue;
-        }
-        has_answered_ = has_answered_ || answer;
-        if (answer && answer->date) ahead_ = ahead_of(*answer->date, clock_.wall());
-        const bool is_refused = answer && is_for_later(answer->body);
-        if (answer && !is_refused) return std::move(answer->body);
-        // Later requests begin with the next endpoint, too, unless we ended this one ourselves.
-        const bool is_ours =
-            !answer && (answer.error().code == Code::empty || waiting_.was_cancelled());
-        if (!is_ours) turn_to_next();
-        if (!answer && !may_go_on(question, answer.error()))
-            return tl::unexpected(std::move(answer).error());
-        // Report the most informative result: a refusal, then an unknown outcome, then no
-        // connection. A majority counts as lost only if all nodes that answer say so.
-        const bool is_unknown = !answer && answer.error().code == Code::unknown_outcome;
-        if (is_unknown && !lost) lost = answer.error();
-        if (is_refused) {
-            if (!unanswered || !*unanswered || !api::says_majority_lost(answer->body))
-                unanswered = std::move(answer->body);
-        } else if (!unanswered || (is_unknown && !*unanswered)) {
-            unanswered = tl::unexpected(std::move(answer).error());
-        }
-        if (left > 1 || !hurried || *unanswered) continue;
-        current_ = *std::exchange(hurried, {});
-        ++left;
+bool NetworkSession::has_new_key() {
+    if (!options_.read_key) return false;
+    auto& ours = options_.signer;
+    const auto read = options_.read_key().value_or(ours);  // Otherwise the refusal is reported.
+    if (read.secret_id == ours.secret_id && read.secret_key == ours.secret_key) return false;
+    ours.secret_id = read.secret_id;
+    ours.secret_key = read.secret_key;
+    for (auto& connection : connections_) connection.set_signer(ours);
+    return true;
+}
+
+void NetworkSession::follow_other_sessions() {
+    if (!options_.last_endpoints || connections_.size() == 1) return;
+    const auto url = options_.last_endpoints->get(options_.endpoints);
+    if (std::exchange(followed_, url) == url) return;
+    for (std::size_t at = 0; at < connections_.size(); ++at)
+        if (connections_[at].endpoint().url() == url) current_ = at;
+}
+
+std::deque<std::size_t> NetworkSession::round() const {
+    std::deque<std::size_t> order;
+    for (std::size_t step = 0; step < connections_.size(); ++step)
+        order.push_back((current_ + step) % connections_.size());
+    return order;
+}
+
+/// Sends one request to the current endpoint.
+Result<Connection::Answer> NetworkSession::post(const Question& question, Search& search) {
+    auto& connection = connections_[current_];
+    const auto left = search.untried.size() + 1;
+    auto parameters = question.parameters;
+    if (question.polls_until)
+        parameters.emplace_back("pollingWaitSeconds",
+                                std::to_string(held(*question.polls_until).count()));
+    const auto nonce = random_number();
+    const auto form = form_for(connection.endpoint(), question.action, std::move(parameters),
+                               options_.signer, {clock_.wall() + options_.clock_behind, nonce});
+    connection.set_connect_time(connect_time(question, left));
+    const auto send = [&]() -> Result<Connection::Answer> {
+        CMQ_TRY(check_cluster(question, connect_time(question, left)));
+        if (!question.receives)
+            return connection.post(form, {answer_time(question, left), {}, question.end});
+        return waiting_.on(connection,
+                           [&] { return connection.post(form, limit_of_poll(question)); });
+    };
+    Race race(connections_, current_, head_start_);
+    auto answer = send();
+    if (const auto winner = race.finish()) {
+        search.has_overtaken = true;
+        if (std::erase(search.untried, *winner) > 0) search.untried.push_front(*winner);
     }
-    if (unanswered) return *std::move(unanswered);
+    note_answer(answer);
+    const bool is_silent = !answer && answer.error().code == Code::timed_out;
+    if (is_silent) ++lost_answers_;
+    if (is_silent && left > 1 && question.end && !question.receives) search.hurried = current_;
+    return checked(judged(question, std::move(answer), left), nonce, connection.endpoint());
+}
+
+/// Asks again with a new key, and once with a corrected clock: nodes behind one address may differ.
+/// Returns a refusal that may pass as an error, and any other as the text of the answer.
+Result<std::string> NetworkSession::ask_current(const Question& question, Search& search) {
+    for (bool may_correct = true;;) {
+        auto answer = post(question, search);
+        const auto error = answer ? refusal_in(answer->body) : answer.error();
+        if (error && error->code == Code::unauthenticated && has_new_key()) continue;
+        if (!answer) return tl::unexpected(answer.error());
+        if (error && api::is(*error, api::Row::bad_signature) &&
+            std::exchange(may_correct, false) &&
+            corrects_clock(*answer, connections_[current_].endpoint()))
+            continue;
+        if (answer->date) ahead_ = ahead_of(*answer->date, clock_.wall());
+        if (error && may_pass(*error)) return tl::unexpected(*error);
+        return std::move(answer->body);
+    }
+}
+
+/// One round: the endpoint that worked last, then the others if they may do better.
+Result<std::string> NetworkSession::ask_each(const Question& question, Search& search) {
+    search = {std::move(search.lost), round()};
+    std::optional<Error> best;
+    while (!search.untried.empty() && !is_over(question.end)) {
+        current_ = search.untried.front();
+        search.untried.pop_front();
+        const auto asked_at = clock_.wall();
+        auto answer = ask_current(question, search);
+        if (answer) return answer;
+        const auto& error = answer.error();
+        if (error.code == Code::unknown_outcome && !search.lost) search.lost = {error, asked_at};
+        // Later requests begin with the next endpoint, too, unless this one is not to blame.
+        const bool was_cancelled = waiting_.was_cancelled();
+        const bool is_ours = error.code == Code::empty || (was_cancelled && error.number == 0);
+        if (!is_ours && !lacks_room(error)) turn_to_next();
+        const Situation elsewhere{.may_repeat = question.repeat != Repeat::never && !was_cancelled,
+                                  .awaits_nodes = insight_of(error) == Insight::majority_lost};
+        if (error.code == Code::timed_out || next_after(error, elsewhere) != Next::retry) {
+            search.has_overtaken = false;
+            return answer;
+        }
+        if (!best || insight_of(error) > insight_of(*best)) best = error;
+        if (search.untried.empty() && search.hurried && best->number == 0)
+            search.untried.push_back(*std::exchange(search.hurried, {}));
+    }
+    if (search.has_overtaken) head_start_ = std::min(2 * head_start_, options_.connect_time);
+    if (best) return tl::unexpected(*std::move(best));
     return fail(Code::timed_out, "the time was up before the broker was asked");
 }
 
-template <class Post>
-Result<std::string> NetworkSession::ask(const Question& question, Post post) {
-    if (options_.signer.secret_id.empty() || options_.signer.secret_key.empty())
-        return fail(Code::unauthenticated,
-                    "no secret id or secret key is given: --secret-id and --secret-key-file, "
-                    "CMQ_SECRET_ID and CMQ_SECRET_KEY, or a context (cmq context add)");
-    if (findings_[current_]->lost_answer.exchange(false)) turn_to_next();
-    std::optional<Error> lost;  // an attempt that may have been executed
-    const auto verdict = [&](Result<std::string> answer) -> Result<std::string> {
-        // A refusal now does not mean that an earlier attempt was not executed.
-        const bool needs_success = question.repeat == Repeat::once || question.receives;
-        const bool is_answered =
-            answer && (needs_success ? decode_done(*answer).has_value() : !is_for_later(*answer));
-        const bool is_done =
-            answer ? is_answered
-                   : !did_nothing(answer.error()) && answer.error().code != Code::timed_out;
-        if (is_done || !lost) return answer;
-        return tl::unexpected(*std::move(lost));
-    };
-    Waiting undisturbed;  // what settles a message goes on after a signal
-    auto& pauses = question.settles ? undisturbed : waiting_;
-    auto end = Time::clock::now() + options_.patience;
-    if (question.end) end = std::min(end, *question.end);
-    std::optional<std::string> refusal;
-    for (auto pause = pause_first;; pause = std::min(2 * pause, pause_most)) {
+/// Repeats rounds for as long as the rule and the time allow.
+Result<std::string> NetworkSession::ask(const Question& question, Search& search) {
+    const auto begun = Time::clock::now();
+    auto limit = options_.retry_for.value_or(options_.patience);
+    if (options_.retry_for && question.receives) limit = std::min(limit, quiet_wait);
+    // The requests with which a command winds up do not each get the time again.
+    if (options_.retry_for && begun < gave_up_at_ + quiet_wait) limit = {};
+    std::optional<Error> refusal;
+    for (auto waited = milliseconds{0};;) {
         if (options_.check_broker) CMQ_TRY(options_.check_broker());
         adopt_discovered();
-        auto answer = ask_each(question, post, lost);
-        if (answer) discover(question);
-        if (!answer && options_.check_broker) CMQ_TRY(options_.check_broker());
-        if (!answer && refusal && is_over(question.end)) return verdict(*std::move(refusal));
-        const bool is_last = Time::clock::now() + pause > end;
-        if (!may_come_back(question, answer) || is_last || !pauses.pause(pause))
-            return verdict(std::move(answer));
-        if (answer) refusal = *std::move(answer);
+        follow_other_sessions();
+        auto answer = ask_each(question, search);
+        const auto situation = situation_of(question, search);
+        const bool is_answered = answer || answer.error().number != 0;
+        has_answered_ = has_answered_ || is_answered;
+        if (is_answered) discover(question);
+        if (answer) return answer;
+        const auto& error = answer.error();
+        if (is_answered) refusal = error;
+        if (!is_answered && options_.check_broker) CMQ_TRY(options_.check_broker());
+        if (is_over(question.end)) return tl::unexpected(refusal.value_or(error));
+        // The caller waits for room, as it can split a batch. One that may be stored already gets
+        // some time to fit as a whole.
+        if (lacks_room(error) &&
+            (!search.lost || (may_split(question, error) && waited >= quiet_wait)))
+            return answer;
+        if (next_after(error, situation) != Next::retry && !search.has_overtaken) return answer;
+        const auto now = Time::clock::now();
+        const auto pause = retry_pause(waited);
+        if (question.end && now + pause > *question.end) {
+            if (options_.notices) options_.notices->give_up(RetryNotices::Limit::timeout);
+            return answer;
+        }
+        if (now + pause > begun + limit) {
+            if (!question.receives) gave_up_at_ = now;
+            if (!question.receives && options_.notices) options_.notices->give_up();
+            return answer;
+        }
+        if (options_.notices && now - begun >= quiet_wait) {
+            options_.notices->waiting(error);
+            has_announced_ = true;
+        }
+        Waiting undisturbed;  // What settles a message goes on for a while after a signal.
+        const bool goes_on = question.settles && now - begun < Options{}.patience;
+        if (!(goes_on ? undisturbed : waiting_).pause(pause)) return answer;
+        waited += pause;
     }
+}
+
+/// A failure now does not mean that the lost attempt was not executed, unless the broker refuses
+/// the message itself.
+Result<std::string> NetworkSession::after_loss(const Question& question, const LostAttempt& lost,
+                                               Result<std::string> answer) const {
+    const auto warn = [&](const char* why) {
+        if (question.sent && options_.notices)
+            options_.notices->say("warning: " + question.sent->messages +
+                                  " may be stored twice: " + why);
+    };
+    if (!answer && may_split(question, answer.error())) {
+        warn("an answer was lost, and the batch must be split to fit");
+        return answer;
+    }
+    const bool changes = question.repeat == Repeat::once;
+    if (!answer && (changes || may_pass(answer.error()))) return tl::unexpected(lost.error);
+    if (!answer || !(changes || question.receives)) return answer;
+    const auto done = decode_done(*answer);
+    const bool is_forgotten =
+        clock_.wall() - lost.at >= std::chrono::seconds{broker::dedup_seconds};
+    if (done && is_forgotten) warn("repeated after the deduplication window of 5 minutes");
+    if (done || (question.sent && !is_forgotten && next_after(done) == Next::skip)) return answer;
+    return tl::unexpected(lost.error);
+}
+
+Result<std::string> NetworkSession::put(const Call& sent) {
+    Question question{sent.action, sent.parameters, sent.may_repeat ? Repeat::once : Repeat::never,
+                      options_.deadline};
+    question.sent = &sent;
+    return answer_to(question);
 }
 
 Result<std::string> NetworkSession::call(std::string_view action,
@@ -410,29 +526,50 @@ Result<std::string> NetworkSession::settle(std::string_view action,
     return answer_to(question);
 }
 
-Result<std::string> NetworkSession::answer_to(const Question& question) {
-    auto answer =
-        ask(question, [&](Connection& connection, const std::string& form, std::size_t endpoints) {
-            return connection.post(form, {answer_time(question, endpoints), {}, question.end});
-        });
-    return late(std::move(answer), question.end);
+bool NetworkSession::await_repeat(const Error& why, Steady since) {
+    if (!options_.retry_for || !options_.notices || is_over(options_.deadline)) return false;
+    if (is_over(since + *options_.retry_for)) {
+        options_.notices->give_up();
+        return false;
+    }
+    options_.notices->waiting(why);
+    has_announced_ = true;
+    return waiting_.pause(retry_pause(Time::clock::now() - since));
 }
 
-Result<std::string> NetworkSession::poll(const Question& question) {
-    return ask(question, [&](Connection& connection, const std::string& form, std::size_t) {
-        return waiting_.on(connection,
-                           [&] { return connection.post(form, limit_of_poll(question)); });
-    });
+Result<std::string> NetworkSession::answer_to(const Question& question) {
+    if (options_.signer.secret_id.empty() || options_.signer.secret_key.empty())
+        return fail(Code::unauthenticated,
+                    "no secret id or secret key is given: --secret-id and --secret-key-file, "
+                    "CMQ_SECRET_ID and CMQ_SECRET_KEY, or a context (cmq context add)");
+    if (findings_[current_]->lost_answer.exchange(false)) turn_to_next();
+    Search search{question.sent ? question.sent->lost : std::nullopt};
+    if (search.lost && is_over(answered_at_ + silence_max) && options_.notices &&
+        clock_.wall() - search.lost->at >= silence_max) {
+        options_.notices->waiting(search.lost->error);
+        has_announced_ = true;
+    }
+    auto answer = ask(question, search);
+    if (answer) {
+        head_start_ = race_delay;
+        if (std::exchange(has_announced_, false)) options_.notices->resumed();
+        if (std::exchange(served_, current_) != current_ && options_.last_endpoints)
+            options_.last_endpoints->set(options_.endpoints,
+                                         followed_ = connections_[current_].endpoint().url());
+    }
+    if (search.lost) ++lost_answers_;
+    if (search.lost) answer = after_loss(question, *search.lost, std::move(answer));
+    return late(std::move(answer), question.end);
 }
 
 /// A request that may be repeated waits less for a silent endpoint, so that the others get their
 /// turn. `endpoints` are left, this one included.
 milliseconds NetworkSession::answer_time(const Question& question, std::size_t endpoints) const {
-    constexpr milliseconds among_others{5'000};
     const auto usual = within(question.end, options_.answer_time);
+    if (question.settles && connections_.size() > 1) return std::min(usual, silence_max);
     if (question.repeat == Repeat::never || connections_.size() == 1) return usual;
     const auto share = connect_time(question.end, endpoints);
-    return question.end ? std::min(usual, share) : std::min(usual, among_others);
+    return question.end ? std::min(usual, share) : std::min(usual, silence_max);
 }
 
 /// The broker ends a poll itself, after whole seconds. We hang up when the wait, or the deadline,
@@ -452,10 +589,12 @@ Result<std::string> NetworkSession::receive(std::string_view action,
                                             std::optional<milliseconds> wait) {
     Question question{action, parameters,
                       options_.repeats_receives ? Repeat::elsewhere : Repeat::never,
-                      options_.deadline, Restart::told};
+                      options_.deadline};
     question.receives = true;
+    if (wait && (connections_.size() > 1 || options_.retry_for))
+        wait = std::min(*wait, silence_max);
     if (wait) question.polls_until = Time::clock::now() + *wait;
-    return late(poll(question), options_.deadline);
+    return answer_to(question);
 }
 
 Result<std::unique_ptr<Pipeline>> NetworkSession::pipeline(Calls calls) const {
@@ -478,7 +617,10 @@ Status NetworkSession::ready() {
         return connection.endpoint().speaks == net::Speaks::http;
     };
     const bool has_any = std::ranges::any_of(connections_, has_pages);
-    for (auto left = connections_.size(); left > 0 && !is_over(options_.deadline); --left) {
+    auto order = round();  // An endpoint that is overtaken gets a second turn, without rivals.
+    for (std::size_t turn = 0; turn < order.size() && !is_over(options_.deadline); ++turn) {
+        const auto left = order.size() - turn;
+        current_ = order[turn];
         auto& connection = connections_[current_];
         if (has_any && !has_pages(connection)) {
             turn_to_next();
@@ -488,9 +630,12 @@ Status NetworkSession::ready() {
         connection.set_connect_time(share);
         const auto limit =
             options_.deadline ? std::min(share, options_.answer_time) : options_.answer_time;
+        const bool has_rivals = turn + 1 < connections_.size();
+        Race race(connections_, current_, has_rivals ? race_delay : 2 * limit);
         const auto answer = waiting_.on(connection, [&] {
             return connection.get("/readyz", {limit, {}, Time::clock::now() + limit});
         });
+        if (race.finish() && has_rivals) order.push_back(current_);
         if (answer && answer->status == 200) return {};
         // A node that is there knows more about the reason than one that is not.
         if (!answer && why_not.error().code != Code::unavailable)

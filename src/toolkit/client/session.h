@@ -2,12 +2,9 @@
 //
 //     call --> endpoint.h (signed form) --> connection.h --> broker
 //
-// With several endpoints, a request that was certainly not executed (no connection, no leader) is
-// sent to the next one. So are requests that may be executed twice (reads, receives, sends with a
-// deduplication id) when a connection ended before the answer. After a timeout the next call begins
-// with another endpoint. While none has a leader, or a limit of requests is reached, all are tried
-// again, with pauses, for Options::patience; the same holds for a broker that answered before and
-// cannot be reached now, since it may be restarting.
+// A request that client/retry.h allows to be retried goes to the next endpoint, and then to all of
+// them again, with pauses, for Options::retry_for or Options::patience. An endpoint that is slow to
+// connect is overtaken (client/race.h). The next call begins with the endpoint that worked.
 #pragma once
 
 #include <chrono>
@@ -44,6 +41,10 @@ public:
     /// text of the answer.
     virtual Result<std::string> call(std::string_view action, const auth::Parameters& parameters,
                                      Repeat repeat = Repeat::never) = 0;
+    /// The same for a call that stores messages.
+    virtual Result<std::string> put(const Call& sent) {
+        return call(sent.action, sent.parameters, sent.may_repeat ? Repeat::once : Repeat::never);
+    }
     /// The same for a query before a change: it leaves half of the time to that change.
     virtual Result<std::string> preview(std::string_view action,
                                         const auth::Parameters& parameters) {
@@ -57,6 +58,11 @@ public:
     /// for the time that is set for the queue.
     virtual Result<std::string> receive(std::string_view action, const auth::Parameters& parameters,
                                         std::optional<std::chrono::milliseconds> wait) = 0;
+    /// Rises whenever a request may have been executed without an answer.
+    virtual std::uint64_t lost_answers() const { return 0; }
+    /// Pauses before the caller repeats a `settle` whose outcome is unknown. Returns false unless
+    /// Options::retry_for has time left since the first attempt.
+    virtual bool await_repeat(const Error& /*why*/, Steady /*since*/) { return false; }
     /// Opens a pipeline to the endpoint that worked last.
     virtual Result<std::unique_ptr<Pipeline>> pipeline(Calls calls) const = 0;
 

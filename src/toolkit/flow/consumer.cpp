@@ -88,6 +88,8 @@ Receiving::Options Consumer::plan(const Clock& clock) {
     receiving.shows_progress = options_.program.empty();
     receiving.timeout = options_.timeout;
     receiving.deadline = options_.broker.deadline;
+    receiving.retry_for = options_.broker.retry_for;
+    receiving.notices = options_.broker.notices;
     receiving.hides_for = options_.hides_for;
     // Until --visibility-timeout is applied to a message, the queue's own timeout counts.
     const std::chrono::seconds own{details_.attributes.visibility_timeout};
@@ -139,6 +141,8 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
         .attributes = details_.attributes,
         .pause_max = lease(details_),
         .deadline = options_.broker.deadline.value_or(Steady::max()),
+        .retry_for = options_.broker.retry_for,
+        .notices = options_.broker.notices,
         .log = log.get(),
         .output = options_.job_output};
     auto renewer = CMQ_TRY(options_.connect(renewing(options_.broker)));

@@ -216,7 +216,7 @@ void Execution::note_health(const client::Message& first, const JobRun& run) {
 /// seen shortly before `time` count as active. Without a time, our own receive has just happened.
 bool Execution::has_healthier_peer(std::optional<Stamp> time) const {
     const auto list = client_.admin().consumers(queue());
-    if (!list) return may_pass(list.error().code);
+    if (!list) return may_pass(list.error());
     if (list->unattributed > 0) return true;  // as after a change of leader
     Stamp latest{};
     for (const auto& one : list->consumers) latest = std::max(latest, one.last_seen);
@@ -281,12 +281,18 @@ WarmFunction* Execution::warm_function() {
 Status Execution::while_leased(const std::string& handle, const std::string& what,
                                const std::function<Status()>& request) {
     constexpr std::chrono::milliseconds first_pause{100}, longest_pause{1'000};
+    const auto begun = now();
+    std::string reason;
     for (auto pause = first_pause;; pause = std::min(2 * pause, longest_pause)) {
         auto done = request();
-        if (done || !may_pass(done.error().code) || now() >= options_.deadline ||
+        if (done || !may_pass(done.error()) || now() >= options_.deadline ||
             environment_.interrupt.happened() || leases_.state_of(handle) != Leases::State::held)
             return done;
-        if (pause == first_pause)
+        if (options_.retry_for && now() - begun >= *options_.retry_for) {
+            if (options_.notices) options_.notices->give_up();
+            return done;
+        }
+        if (std::exchange(reason, done.error().message) != done.error().message)
             environment_.progress.say_news("cannot " + what +
                                            " yet; trying again: " + done.error().message);
         environment_.interrupt.wait_for(pause);
@@ -326,6 +332,7 @@ Status Execution::store_output(const client::Message& message, JobRun& run) {
                                      to_rfc3339(message.first_received) + ' ' + bodies[0]);
     const client::SendOptions with{
         .dedup_id = dedup_id, .group = message.group, .priority = message.priority};
+    const auto begun = now();
     const auto stored =
         while_leased(message.handle, "send to " + in_quotes(target), [&]() -> Status {
             if (run.report.is_cut) return fail(Code::invalid, "it is larger than 1 MiB");
@@ -339,7 +346,8 @@ Status Execution::store_output(const client::Message& message, JobRun& run) {
     failure = JobFailure{is_refused ? "output refused" : "output not stored",
                          "its output was not stored in " + in_quotes(target) + ": " + error.message,
                          is_refused ? JobFailure::Kind::counted : JobFailure::Kind::uncounted};
-    if (is_refused || may_pass(error.code)) return {};
+    const bool has_given_up = options_.retry_for && now() - begun >= *options_.retry_for;
+    if (is_refused || (may_pass(error) && !has_given_up)) return {};
     return explained(client_, "send to", target, error, Advice::create);
 }
 

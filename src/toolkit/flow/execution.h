@@ -107,8 +107,10 @@ public:
         broker::Attributes attributes{};   // of the queue; read again when jobs fail
         std::chrono::seconds pause_max{};  // after a failure, if the queue has no retry delay
         Steady deadline = Steady::max();   // from then on no request is repeated
-        int log = -1;                      // the open JobRules::log
-        OutputMonitor* output = nullptr;   // of the pipe that jobs print to; null: there is none
+        std::optional<std::chrono::milliseconds> retry_for{};  // limits the repeats of one request
+        std::shared_ptr<client::RetryNotices> notices{};       // may be null
+        int log = -1;                                          // the open JobRules::log
+        OutputMonitor* output = nullptr;  // of the pipe that jobs print to; null: there is none
     };
 
     /// All but the options outlive this.

@@ -25,6 +25,8 @@ seconds length_of(const client::Message& message) {
 
 client::Options renewing(client::Options broker) {
     broker.deadline.reset();
+    broker.retry_for.reset();
+    broker.notices.reset();
     broker.answer_time = broker.patience = seconds{2};
     broker.on_clock_off = {};  // the command's own client says it
     return broker;

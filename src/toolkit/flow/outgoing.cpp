@@ -227,10 +227,7 @@ std::size_t window_for(const std::vector<OutgoingMessage>& batch) {
 }
 
 /// Whether the error is about one message, so that others may succeed.
-bool is_about_one(const Error& error) {
-    const bool is_wrong = error.code == Code::invalid || error.code == Code::exists;
-    return is_wrong && !is_about_name(error);
-}
+bool is_about_one(const Error& error) { return client::next_after(error) == client::Next::skip; }
 
 /// Whether a failure is reported when it happens. Others end the command, and are its error.
 bool is_told(std::uint64_t number, const Error& error) { return number > 0 && is_about_one(error); }
@@ -320,6 +317,7 @@ Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
         if (!pipeline_ && !is_ordered) pipeline_ = CMQ_TRY(client_.pipeline());
         return {};
     }
+    batch.asked_at = SystemClock().wall();
     pipeline_->ask(batch.call);
     const auto window = window_for(batch.messages);
     under_way_.push_back(std::move(batch));
@@ -332,7 +330,11 @@ Result<client::Call> Outbox::call_of(const std::vector<OutgoingMessage>& message
     for (const auto& message : messages) bodies.push_back(message.body);
     auto options = messages.front().options;
     if (options.dedup_id.empty()) options.dedup_id = dedup_id_of(messages);
-    return target_.call(bodies, options);
+    auto call = CMQ_TRY(target_.call(bodies, options));
+    const auto first = messages.front().number, last = messages.back().number;
+    call.messages = first == 0 ? "the message" : "message " + std::to_string(first);
+    if (last != first) call.messages += " to " + std::to_string(last);
+    return call;
 }
 
 /// A batch that had no answer, or was refused for the moment, is sent again by itself. After a lost
@@ -340,23 +342,40 @@ Result<client::Call> Outbox::call_of(const std::vector<OutgoingMessage>& message
 /// no other batch is sent again: the broker forgets deduplication ids after some minutes, and would
 /// store them twice.
 Status Outbox::settle_oldest() {
-    const auto batch = std::move(under_way_.front());
+    auto batch = std::move(under_way_.front());
     under_way_.pop_front();
     const auto answer = pipeline_->next(target_.gives_up);
     is_hopeless_ = is_hopeless_ || (target_.gives_up && target_.gives_up());
     auto ids = answer ? client::decode_message_ids(*answer)
                       : Result<std::vector<std::string>>(tl::unexpected(answer.error()));
-    if (!ids && may_pass(ids.error().code) && !is_hopeless_) {
-        is_cut_off_ = is_cut_off_ || !answer || ids.error().code == Code::unavailable;
+    // The client reads a refused key again.
+    if (!ids && !is_hopeless_ &&
+        (client::next_after(ids.error()) == client::Next::retry ||
+         ids.error().code == Code::unauthenticated)) {
+        is_cut_off_ = is_cut_off_ || !answer || !client::is_rate_limited(ids.error());
+        if (ids.error().code == Code::unknown_outcome)
+            batch.call.lost = {ids.error(), batch.asked_at};
         auto again = client_.put(batch.call);
-        const bool may_be_stored = ids.error().code == Code::unknown_outcome;
-        is_hopeless_ = !again && may_pass(again.error().code);
-        if (!may_be_stored || !is_hopeless_) ids = std::move(again);
+        is_hopeless_ = !again && client::next_after(again.error()) == client::Next::retry;
+        if (!batch.call.lost || !is_hopeless_) ids = std::move(again);
     }
     return settle(batch, std::move(ids));
 }
 
+Result<std::vector<std::string>> Outbox::put_when_room(const client::Call& call, Error full) {
+    pace_ = Pace::single;  // Further batches must not overtake those that wait.
+    const auto since = Steady::clock::now();
+    while (!is_hopeless_ && target_.awaits_room && target_.awaits_room(full, since)) {
+        auto ids = client_.put(call);
+        if (ids || !client::lacks_room(ids.error())) return ids;
+        full = ids.error();
+    }
+    return tl::unexpected(std::move(full));
+}
+
 Status Outbox::settle(const Batch& batch, Result<std::vector<std::string>> ids) {
+    if (!ids && client::lacks_room(ids.error()) && batch.messages.size() == 1)
+        ids = put_when_room(batch.call, ids.error());
     if (ids) {
         end_run();
         sent_ += ids->size();
@@ -370,10 +389,11 @@ Status Outbox::settle(const Batch& batch, Result<std::vector<std::string>> ids) 
         ids.error().message +=
             "; to retry without creating a duplicate: --dedup-id " + dedup_id_in(batch.call);
     const bool is_about_some = is_about_one(ids.error());
-    const bool some_may_fit = api::is(ids.error(), broker::Reason::queue_full);
+    const bool some_may_fit = client::lacks_room(ids.error()) && !is_hopeless_;
     if ((is_about_some || some_may_fit) && batch.messages.size() > 1)
         return settle_one_by_one(batch.messages);
     for (const auto& message : batch.messages) note_failure(message, ids.error());
+    is_hopeless_ = is_hopeless_ || !is_about_some;
     return is_about_some ? Status{} : tl::unexpected(ids.error());
 }
 
@@ -382,7 +402,7 @@ Status Outbox::settle_one_by_one(const std::vector<OutgoingMessage>& messages) {
         auto call = call_of({*at});
         auto ids = call ? client_.put(*call)
                         : Result<std::vector<std::string>>(tl::unexpected(call.error()));
-        const auto sent = settle({{*at}, {}}, std::move(ids));
+        const auto sent = settle({{*at}, call.value_or(client::Call{})}, std::move(ids));
         if (sent) continue;
         for (auto rest = at + 1; rest != messages.end(); ++rest) note_failure(*rest, sent.error());
         return sent;
@@ -432,7 +452,7 @@ Status Outbox::finish() {
     if (failed_ == 0) return {};
     const auto last = run_;
     const bool is_all = sent_ == 0 && last && last->last - last->first + 1 == failed_;
-    if (!is_all) end_run();
+    if (!is_all || (last->first > 0 && !unknown_.empty())) end_run();
     if (is_all && is_told(last->first, last->error))
         return fail(last->error.code, "could not " + target_.attempt + " \"" + target_.name +
                                           "\": none of " + counted(failed_, "message") +

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "cli/arguments.h"
 #include "client/client.h"
 
@@ -69,6 +70,8 @@ public:
         std::function<bool()> gives_up{};
         std::string input{};  // the name of the file that the lines are from
         Error::Subject kind = Error::Subject::queue;
+        /// Pauses at a full queue, and returns whether to try again; see await_retry.
+        std::function<bool(const Error&, Steady since)> awaits_room{};
     };
     using Stored = std::function<void(std::span<const OutgoingMessage> messages,
                                       std::span<const std::string> ids)>;
@@ -104,6 +107,7 @@ private:
     struct Batch {
         std::vector<OutgoingMessage> messages;
         client::Call call;
+        Stamp asked_at{};  // in the pipeline
     };
 
     Status send_batch(std::vector<OutgoingMessage> messages);
@@ -111,6 +115,7 @@ private:
     Status settle_all();
     Status settle_oldest();
     Status settle(const Batch& batch, Result<std::vector<std::string>> ids);
+    Result<std::vector<std::string>> put_when_room(const client::Call& call, Error full);
     Status settle_one_by_one(const std::vector<OutgoingMessage>& messages);
     void end_run();
     std::string place_of(std::uint64_t line) const;

@@ -52,9 +52,6 @@ bool may_be_cut(std::span<const client::Message> messages, std::uint32_t wanted)
     return messages.size() < wanted && bytes > broker::answer_bytes_max;
 }
 
-/// Whether the broker refused a request only because too many came.
-bool is_rate_limited(const Error& error) { return api::is(error, broker::Reason::throttled); }
-
 std::uint32_t batch_for(const Sink& sink) {
     return std::min(static_cast<std::uint32_t>(broker::batch.most), sink.most());
 }
@@ -92,7 +89,7 @@ bool give_back(client::Client& client, const std::string& queue,
         Status done = fail(Code::unreachable, "not asked yet");
         if (at < asked) done = outcome_of(pipeline->next());
         // A cluster that is being upgraded refuses the reason; the client then leaves it out.
-        if (!done && (may_pass(done.error().code) || done.error().code == Code::exists) && answers)
+        if (!done && (may_pass(done.error()) || done.error().code == Code::exists) && answers)
             done = release(client, queue, handles[at], returned, reason(at));
         answers = answers && (done || !is_silence(done.error().code));
         if (leases) leases->let_go(handles[at]);
@@ -315,7 +312,10 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
     sink.settle();
     const bool is_trial = is_trying();
     const auto idle_since = options_.quota->idle_since();
-    auto messages = client_.receive(options_.queue, {wanted, next_wait()});
+    const auto note_lost = [this, wanted] {
+        if (options_.until == Until::drained) options_.quota->note_lost(wanted);
+    };
+    auto messages = client_.receive(options_.queue, {wanted, next_wait(), note_lost});
     const auto came = messages ? static_cast<std::uint32_t>(messages->size()) : 0;
     options_.quota->give_back(wanted - std::min(wanted, came));
     const bool is_empty = !messages && messages.error().code == Code::empty;
@@ -449,15 +449,21 @@ void Receiving::hide(std::vector<client::Message>& messages) {
         if (auto made = client_.pipeline(client::Calls::settling)) hides_ = *std::move(made);
     for (const auto& message : messages)
         if (hides_) hides_->ask(client::hiding(queue, message.handle, time));
+    bool is_cut_off = false;  // The next pipeline goes to the endpoint that the client finds.
     const auto is_gone = [&](client::Message& message) {
         Result<std::string> answer = fail(Code::unreachable, "not asked yet");
         if (hides_) answer = hides_->next();
-        const auto until = answer ? client::decode_next_visible(*answer)
-                                  : client_.change_visibility(queue, message.handle, time);
+        auto until = answer ? client::decode_next_visible(*answer)
+                            : Result<Stamp>(tl::unexpected(answer.error()));
+        if (!until && client::next_after(until.error()) != client::Next::skip) {
+            is_cut_off = true;
+            until = client_.change_visibility(queue, message.handle, time);
+        }
         if (until) message.next_visible = *until;
         return !until && until.error().code == Code::not_found;
     };
     const auto gone = std::erase_if(messages, is_gone);
+    if (is_cut_off) hides_.reset();
     options_.quota->give_back(static_cast<std::uint32_t>(gone));
 }
 
@@ -485,12 +491,11 @@ Status Receiving::failed(const Error& error, const Sink& sink) {
     if (options_.is_reader_gone()) return {};
     if (error.code == Code::timed_out && options_.deadline && clock_.steady() >= *options_.deadline)
         return fail(Code::timed_out, out_of_time(sink).message + ": " + error.message);
-    // A rate limit is no outage: a drain goes on for as long as its messages take.
-    if (is_rate_limited(error) && (options_.until != Until::counted || is_awaited(error))) {
-        await_rate_limit(error);
-        return {};
-    }
-    if (!is_awaited(error)) {
+    const auto now = clock_.steady();
+    if (broker_ != Broker::gone) gone_since_ = now;
+    const bool may_wait = is_awaited(error);
+    if (!may_wait || !has_patience(error)) {
+        if (may_wait) options_.notices->give_up();
         auto told = error;
         if (error.code == Code::timed_out && !options_.deadline) told.code = Code::unreachable;
         if (error.code == Code::unknown_outcome)
@@ -498,24 +503,40 @@ Status Receiving::failed(const Error& error, const Sink& sink) {
                 "; messages in the answer will be delivered again after the visibility timeout";
         return explained(client_, "receive from", options_.queue, told, Advice::create);
     }
-    await_broker(error);
+    broker_ = Broker::gone;
+    options_.notices->waiting(error);
+    auto until = now + pause_first;
+    if (client::is_rate_limited(error)) {
+        answered_at_ = now;  // The client has already retried with longer pauses.
+    } else {
+        until = std::min(until + (now - gone_since_), now + pause_most);
+    }
+    if (options_.retry_for) until = std::min(until, gone_since_ + *options_.retry_for);
+    interrupt_.wait_for(left_until(std::min(until, options_.deadline.value_or(until))));
     return {};
 }
 
 /// A broker that never answered may be a wrong address, which is reported at once. One that took
-/// the request was there: a proxy may have cut the connection because it was silent.
+/// the request was there: a proxy may have cut the connection because it was silent. A running
+/// consumer also waits while too many messages are in flight.
 bool Receiving::is_awaited(const Error& error) const {
-    using enum Code;
-    const bool has_time = options_.until == Until::counted && (options_.wait || options_.deadline);
+    const bool is_counted = options_.until == Until::counted;
+    const bool has_time = is_counted && (options_.wait || options_.deadline);
     const bool was_there = options_.was_reached || broker_ != Broker::unknown ||
-                           (error.code == unknown_outcome && has_time);
-    return was_there && may_pass(error.code) && has_patience();
+                           (error.code == Code::unknown_outcome && has_time) ||
+                           (client::is_rate_limited(error) && !is_counted);
+    return (was_there || options_.retry_for) &&
+           client::next_after(error, {.was_reached = was_there, .insists = true}) ==
+               client::Next::retry;
 }
 
-/// Whether there is time left to wait for a broker that is gone.
-bool Receiving::has_patience() const {
+/// Whether there is time left to wait.
+bool Receiving::has_patience(const Error& error) const {
     constexpr std::chrono::seconds restart{5};
+    if (options_.retry_for) return clock_.steady() < gone_since_ + *options_.retry_for;
     if (options_.until == Until::interrupted) return true;
+    // A rate limit is no outage: a drain goes on for as long as its messages take.
+    if (client::is_rate_limited(error) && options_.until != Until::counted) return true;
     if (options_.wait) return !is_wait_over();
     if (options_.deadline) return clock_.steady() < *options_.deadline;
     const auto longest = options_.until == Until::drained ? restart : poll_max;
@@ -525,27 +546,8 @@ bool Receiving::has_patience() const {
     return clock_.steady() < since + longest;
 }
 
-void Receiving::await_broker(const Error& error) {
-    if (broker_ != Broker::gone) {
-        progress_.say_news("the broker is unavailable; trying again: " + error.message);
-        pause_ = pause_first;
-    }
-    broker_ = Broker::gone;
-    interrupt_.wait_for(options_.deadline ? std::min(pause_, left_until(*options_.deadline))
-                                          : pause_);
-    pause_ = std::min(2 * pause_, pause_most);
-}
-
-/// The pause is short because the client has already retried with longer ones.
-void Receiving::await_rate_limit(const Error& error) {
-    note_answer();
-    progress_.say_news("the broker is throttling receives; waiting: " + error.message);
-    interrupt_.wait_for(options_.deadline ? std::min(pause_first, left_until(*options_.deadline))
-                                          : pause_first);
-}
-
 void Receiving::note_answer() {
-    if (broker_ == Broker::gone) progress_.say_news("the broker is back");
+    if (broker_ == Broker::gone) options_.notices->resumed();
     broker_ = Broker::there;
     answered_at_ = clock_.steady();
 }

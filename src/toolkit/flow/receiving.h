@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "client/client.h"
+#include "client/retry.h"
 #include "flow/environment.h"
 #include "flow/leases.h"
 
@@ -179,6 +180,8 @@ public:
         /// With Until::empty: it does not end before this time has passed or a message has come.
         std::chrono::milliseconds first_wait{0};
         bool shows_progress = true;
+        std::optional<std::chrono::milliseconds> retry_for{};  // as in client::Options
+        std::shared_ptr<client::RetryNotices> notices{};       // null: they go to the progress
     };
 
     Receiving(client::Client& client, const Environment& environment, Options options)
@@ -186,7 +189,11 @@ public:
           clock_(environment.scheduler),
           interrupt_(environment.interrupt),
           progress_(environment.progress),
-          options_(std::move(options)) {}
+          options_(std::move(options)) {
+        if (!options_.notices)
+            options_.notices = std::make_shared<client::RetryNotices>(
+                [&to = progress_](const auto& line) { to.say_news(line); });
+    }
 
     /// Ends early without an error when it is interrupted, or the wait is over. Survives an outage
     /// of a broker that was there before, for as long as it would wait for messages. errors
@@ -217,9 +224,7 @@ private:
     Error out_of_time(const Sink& sink) const;
     Status failed(const Error& error, const Sink& sink);
     bool is_awaited(const Error& error) const;
-    bool has_patience() const;
-    void await_broker(const Error& error);
-    void await_rate_limit(const Error& error);
+    bool has_patience(const Error& error) const;
     void note_answer();
     /// Without a limit, the first request must not be held, so that we learn soon whether the
     /// broker answers.
@@ -246,7 +251,7 @@ private:
     std::unique_ptr<client::Pipeline> hides_;  // sends the changes for `hides_for`
     std::uint32_t plain_batches_left_ = 0;     // until a delete receives again
     Broker broker_ = Broker::unknown;
-    std::chrono::milliseconds pause_{};  // before a broker that is gone is asked again
+    Time gone_since_{};
     Time answered_at_ = begun_;
     // With Until::empty.
     bool is_idle_ = false;                                    // the last receive got nothing

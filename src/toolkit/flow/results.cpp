@@ -105,7 +105,8 @@ Steady reader_deadline(const Context& context) {
     return timeout ? system_scheduler().steady() + *timeout : Steady::max();
 }
 
-bool lacks_room(const Error& error) {
+/// Whether jobs that end make the room that is lacking.
+bool awaits_jobs(const Error& error) {
     return api::is(error, broker::Reason::queue_full) || error.cause == Error::Cause::other_quota ||
            error.cause == Error::Cause::delayed_quota;
 }
@@ -220,7 +221,7 @@ void ResultCollector::poll(const std::function<bool()>& has_other_work) {
         const auto before = printed_ + counts_.finished;
         const auto has_more = take_page();
         failures = has_more ? 0 : failures + 1;
-        if (!has_more && (ends_watching(has_more.error().code) || failures == result_tries))
+        if (!has_more && (ends_watching(has_more.error()) || failures == result_tries))
             failure_ = has_more.error();
         const bool has_advanced = printed_ + counts_.finished != before;
         if (has_advanced) stalled_since_ = Clock::now();
@@ -444,16 +445,21 @@ Status ResultCollector::retry() {
     return {};
 }
 
-/// Gives up when an empty queue refuses the request: then no job that ends can make room.
+/// Without --retry-for, gives up when an empty queue refuses the request: then no job that ends can
+/// make room.
 Status ResultCollector::when_room(const std::function<Status()>& request) {
+    const auto since = Clock::now();
+    const client::Options limit{.retry_for = context_.retry_for(), .notices = context_.notices()};
     bool was_empty = false;
     for (auto pause = result_pause_min;; pause = std::min(pause * 2, result_pause_max)) {
         auto done = request();
-        if (done || !lacks_room(done.error())) return done;
-        if (was_empty && done.error().cause != Error::Cause::none) return done;
+        if (done || !client::lacks_room(done.error())) return done;
+        const bool is_hopeless =
+            !awaits_jobs(done.error()) || (was_empty && done.error().cause != Error::Cause::none);
+        if ((is_hopeless || limit.retry_for) && !await_retry(limit, done.error(), since))
+            return done;
         was_empty = CMQ_TRY(client_.queue(queue_)).undeleted() == 0;
-        if (!was_empty && !std::exchange(has_lacked_room_, true))
-            progress_.say("waiting for room: " + done.error().message);
+        if (!was_empty) limit.notices->waiting(done.error());
         if (was_empty) next_look_ = {};
         CMQ_TRY(collect([] { return true; }));
         explain_stall();
@@ -500,7 +506,8 @@ Status BatchSender::flush() {
     if (results_.stop_.wait_for({})) return fail(Code::io, "interrupted");
     if (jobs.size() > 1) {
         auto sent = send(jobs);
-        if (sent || (sent.error().code != Code::invalid && !lacks_room(sent.error()))) return sent;
+        if (sent || (sent.error().code != Code::invalid && !client::lacks_room(sent.error())))
+            return sent;
     }
     for (const auto& job : jobs) {
         const auto sent = results_.when_room([&] { return send({&job, 1}); });

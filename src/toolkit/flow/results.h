@@ -111,7 +111,7 @@ private:
     std::uint64_t finished_before_ = 0;            // counts_.finished at its first page
     std::uint64_t unacknowledged_ = 0;  // the last job that was read; 0: the broker knows
     bool is_waiting_ = false;           // for any result
-    bool is_halted_ = false, has_lacked_room_ = false;
+    bool is_halted_ = false;
     Clock::time_point next_look_{};  // while there is other work
     Clock::time_point stalled_since_ = Clock::now();
     std::optional<Error> failure_{};  // that ended the collecting

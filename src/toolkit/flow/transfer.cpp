@@ -227,17 +227,38 @@ Status check_arrival(const client::Moved& moved, std::uint64_t arrived) {
 Status Moving::run(client::Moved& all) const {
     const auto begun = environment.scheduler.steady();
     const auto at_once = rate.at_once(broker::redrive.most);
+    auto advanced_at = begun;
+    auto lost_at = Steady::max();  // the first of several answers in a row
+    auto in_outage = options;
+    in_outage.retry_for = options.retry_for.value_or(options.patience);
     for (auto from = std::optional<std::uint64_t>(0); from && !environment.interrupt.happened();) {
         const auto left = target - std::min(target, all.count + all.left_alone);
         const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(at_once, left));
         if (count == 0) return {};
         auto answer = explain(client, "move messages from", queue,
                               client.move_messages(queue, to, *from, count, oversize));
+        lost_at = answer ? Steady::max() : std::min(lost_at, environment.scheduler.steady());
+        // A repeated move doubles nothing, but the count of the first one is lost.
+        if (!answer && answer.error().code == Code::unknown_outcome &&
+            await_retry(in_outage, answer.error(), lost_at)) {
+            environment.progress.say_news(
+                "warning: an answer was lost, so more messages may move than are counted");
+            continue;
+        }
+        if (!answer && client::lacks_room(answer.error()) &&
+            await_retry(options, answer.error(), advanced_at))
+            continue;
         if (!answer && answer.error().code == Code::invalid && all.count > 0)
             answer.error().code = Code::partial;
         const auto moved = CMQ_TRY(std::move(answer));
         all.count += moved.count;
         all.left_alone += moved.left_alone;
+        if (options.notices) options.notices->resumed();
+        if (moved.count > 0) advanced_at = environment.scheduler.steady();
+        if (!moved.full.empty() && moved.pending == 0 &&
+            await_retry(options, {Code::disk_full, "queue \"" + moved.full + "\" is full"},
+                        advanced_at))
+            continue;
         if (!moved.full.empty())
             return fail(
                 all.count > 0 ? Code::partial : Code::exists,
@@ -246,6 +267,7 @@ Status Moving::run(client::Moved& all) const {
         from = moved.next;
         environment.progress.show(all.count, share_of(all.count, target));
         if (from && all.count + all.left_alone < target) rate.keep(environment, begun, all.count);
+        advanced_at = environment.scheduler.steady();
     }
     return {};
 }
@@ -257,6 +279,9 @@ Outbox::Target Ends::as_target(std::string attempt, const StopSignal& interrupt)
                             return client::sending(to.name, bodies, options);
                         }};
     made.gives_up = [&interrupt] { return interrupt.is_urgent(); };
+    made.awaits_room = [this](const Error& full, Steady since) {
+        return await_retry(there, full, since);
+    };
     return made;
 }
 
@@ -274,6 +299,8 @@ Transferred transfer_messages(Ends& ends, client::Client renewer, const Environm
     options.quota = std::make_shared<Quota>(environment.scheduler, options.target);
     options.deadline = ends.here.deadline;
     options.timeout = timeout;
+    options.retry_for = ends.here.retry_for;
+    options.notices = ends.here.notices;
     options.was_reached = true;  // it has described the queue
     options.has_rate = ends.from.attributes.rate > 0;
     if (may_run_ahead(ends.from) && !rate.is_given()) options.ahead = lease;

@@ -43,6 +43,7 @@ struct Moving {
     std::uint64_t target;   // messages at the start; what comes later stays
     std::string again;      // the command that continues after an error
     client::Client::Oversize oversize = client::Client::Oversize::refuse;
+    client::Options options{};  // of `client`, for --retry-for
 
     Status run(client::Moved& all) const;
 };

@@ -512,6 +512,7 @@ TEST_SUITE("unit/flow") {
         CHECK(it.broker.deleted == Bodies{"a0", "b1"});
         CHECK(it.errors.str() ==
               "cmq: the broker is unavailable; trying again: connection closed\n"
+              "cmq: still trying: connection refused\n"
               "cmq: the broker is back\n");
     }
 

@@ -324,14 +324,13 @@ void HttpClient::Parts::look_up(const std::string& host,
     boost::system::error_code name;
     const auto address = asio::ip::make_address(host, name);
     if (!name) return next({address});
-    names.look_up(host, io,
-                  [self = shared_from_this(), fresh = link, next = std::move(next)](
-                      auto failed, const auto& found) {
-                      if (fresh != self->link) return;
-                      if (failed)
-                          return self->not_connected(failed.message(), self->options.unreachable);
-                      next(found);
-                  });
+    names.look_up(
+        host, io,
+        [self = shared_from_this(), fresh = link, next = std::move(next)](const auto& found) {
+            if (fresh != self->link) return;
+            if (found) return next(*found);
+            self->not_connected(found.error().message, self->options.unreachable);
+        });
 }
 
 /// Connects to the addresses that were checked: a second lookup of the name could return others.

@@ -22,13 +22,11 @@ namespace {
 
 /// One attempt to make a TCP connection. Late callbacks of an abandoned one are ignored.
 struct Attempt {
-    explicit Attempt(asio::io_context& io) : resolver(io), socket(io) {}
+    explicit Attempt(asio::io_context& io) : socket(io) {}
     void give_up() {
         Failure ignored;  // it is being thrown away
-        resolver.cancel();
         socket.close(ignored);
     }
-    tcp::resolver resolver;
     tcp::socket socket;
 };
 using AttemptPointer = std::shared_ptr<Attempt>;
@@ -37,12 +35,13 @@ using AttemptPointer = std::shared_ptr<Attempt>;
 
 /// All members run on the link's loop, except for those that FrameLink calls directly.
 struct FrameLink::Parts : FrameOwner, std::enable_shared_from_this<Parts> {
-    Parts(asio::io_context& io_, Options options_, Handlers handlers_)
-        : io(io_),
+    Parts(Loops& loops, Options options_, Handlers handlers_)
+        : io(loops.parts().next()),
+          names(loops.parts().peer_names),
           options(std::move(options_)),
           handlers(std::move(handlers_)),
           counters(std::make_shared<FrameCounters>()),
-          timer(io_) {}
+          timer(io) {}
 
     Status admit(FrameConnection& connection) override;
     FrameSink on_up(const std::shared_ptr<FrameConnection>& connection) override;
@@ -52,7 +51,7 @@ struct FrameLink::Parts : FrameOwner, std::enable_shared_from_this<Parts> {
     void connect();
     void connect_now();
     void resolve();
-    void resolved(Failure failure, const tcp::resolver::results_type& found);
+    void resolved(const Result<Names::Addresses>& found);
     void connected(tcp::socket socket);
     void not_connected(const std::string& why);
     void rest();
@@ -62,6 +61,7 @@ struct FrameLink::Parts : FrameOwner, std::enable_shared_from_this<Parts> {
     std::shared_ptr<FrameConnection> present() const;
 
     asio::io_context& io;
+    Names& names;
     const Options options;
     const Handlers handlers;
     const std::shared_ptr<FrameCounters> counters;
@@ -100,21 +100,18 @@ void FrameLink::Parts::connect_now() {
 }
 
 void FrameLink::Parts::resolve() {
-    const auto& [host, port] = options.address;
-    Failure name;
-    const auto address = asio::ip::make_address(host, name);
-    if (!name) return resolved({}, tcp::resolver::results_type::create({address, port}, host, ""));
-    attempt->resolver.async_resolve(
-        host, std::to_string(port), tcp::resolver::numeric_service,
-        [self = shared_from_this(), mine = attempt](Failure failed, const auto& found) {
-            if (mine == self->attempt) self->resolved(failed, found);
-        });
+    names.look_up(options.address.host, io,
+                  [self = shared_from_this(), mine = attempt](const auto& found) {
+                      if (mine == self->attempt) self->resolved(found);
+                  });
 }
 
-void FrameLink::Parts::resolved(Failure failed, const tcp::resolver::results_type& found) {
-    if (failed) return not_connected(failed.message());
+void FrameLink::Parts::resolved(const Result<Names::Addresses>& found) {
+    if (!found) return not_connected(found.error().message);
+    std::vector<tcp::endpoint> endpoints;
+    for (const auto& address : *found) endpoints.emplace_back(address, options.address.port);
     asio::async_connect(
-        attempt->socket, found,
+        attempt->socket, endpoints,
         [self = shared_from_this(), mine = attempt](Failure refused, const tcp::endpoint&) {
             if (mine != self->attempt) return;
             if (refused) return self->not_connected(refused.message());
@@ -222,8 +219,7 @@ FrameLink::FrameLink(std::shared_ptr<Parts> parts) : parts_(std::move(parts)) {}
 std::unique_ptr<FrameLink> FrameLink::open(Loops& loops, Options options, Handlers handlers) {
     CMQ_CHECK(options.tls != nullptr);
     CMQ_CHECK(options.backoff.jitter_percent <= 100);
-    auto parts =
-        std::make_shared<Parts>(loops.parts().next(), std::move(options), std::move(handlers));
+    auto parts = std::make_shared<Parts>(loops, std::move(options), std::move(handlers));
     asio::post(parts->io, [parts] { parts->connect(); });
     return std::unique_ptr<FrameLink>(new FrameLink(std::move(parts)));
 }

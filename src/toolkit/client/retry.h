@@ -1,0 +1,68 @@
+// client/retry.h: the one rule for what follows a request, and what a command says while it waits.
+//
+// The rule takes refusals and transport errors alike. Callers add only how long they wait.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "base/result.h"
+
+namespace cmq::client {
+
+enum class Next : std::uint8_t {
+    done,
+    skip,   // This message was refused; others may succeed.
+    retry,  // The condition may pass.
+    stop
+};
+
+/// What the caller knows beside the outcome.
+struct Situation {
+    bool may_repeat = true;    // It does no harm if the request is executed twice.
+    bool was_reached = true;   // The broker has answered before, so its address is right.
+    bool awaits_nodes = true;  // The caller waits for what no election repairs, as streams do.
+    bool insists = false;      // The user gave --retry-for.
+};
+
+Next next_after(const Status& outcome, Situation situation = {});
+inline Next next_after(const Error& error, Situation situation = {}) {
+    return next_after(Status(tl::unexpected(error)), situation);
+}
+/// Returns whether the same request may succeed later, or at another node.
+inline bool may_pass(const Error& error) {
+    return next_after(error, {.insists = true}) == Next::retry;
+}
+bool lacks_room(const Error& error);       // A queue, a quota or a disk is full.
+bool is_rate_limited(const Error& error);  // Too many requests came.
+
+/// Returns the pause before the next attempt; pauses double from 50 to 400 ms.
+std::chrono::milliseconds retry_pause(std::chrono::nanoseconds waited);
+
+/// Tells the user why a command waits, once for each reason. Any thread.
+class RetryNotices {
+public:
+    explicit RetryNotices(std::function<void(const std::string&)> print) : say(std::move(print)) {}
+
+    void waiting(const Error& why);
+    void resumed();
+    enum class Limit : std::uint8_t { none, retries, timeout };
+    void give_up(Limit limit = Limit::retries) { reached_ = limit; }
+    Limit reached() const { return reached_; }  // by the latest wait
+
+    const std::function<void(const std::string&)> say;
+
+private:
+    std::mutex mutex_;
+    std::set<std::string> outage_;  // the reasons since the broker last served a request
+    std::set<std::string> limits_;  // These come and go with each message, so they stay.
+    std::atomic<Limit> reached_ = Limit::none;
+};
+
+}  // namespace cmq::client
