@@ -1,5 +1,5 @@
 # `make test-long`: the checks that are too slow for CI. tests/long.py runs the target long-PART for each part.
-long_parts := amazon amazon-tools upgrade programs pipeline shop console simulation gcc newest dockerfile costs analyzer chaos asan tsan
+long_parts := amazon amazon-tools upgrade programs pipeline streams shop console simulation gcc newest dockerfile costs analyzer chaos asan tsan
 PARTS      ?= $(long_parts)
 .PHONY: test-long asan tsan $(long_parts:%=long-%)
 test-long: deps
@@ -13,6 +13,8 @@ long-programs:     test-programs
 long-console:      test-console
 long-pipeline:
 	@PIPELINE_RUNS=100 $(MAKE) only FILES=tests/cli/first_page.cpp ARGS='-tc="*line for CI*"'
+long-streams: all
+	@$(PYTHON) -B tests/cli/streams/grid.py $(BUILD)/cmq
 long-shop: all deps
 	@$(PYTHON) -B tests/amazon/shop/run.py $(BUILD)/cmq bugs
 	@$(PYTHON) -B tests/amazon/shop/run.py $(BUILD)/cmq sound --runs 30 --busy

@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [amazon, amazon-tools, upgrade, programs, pipeline, shop, console, simulation, gcc, newest, dockerfile, costs, analyzer, chaos, asan, tsan]
+        part: [amazon, amazon-tools, upgrade, programs, pipeline, streams, shop, console, simulation, gcc, newest, dockerfile, costs, analyzer, chaos, asan, tsan]
     runs-on: ubuntu-24.04
     container:
       image: debian:12
