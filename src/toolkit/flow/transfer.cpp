@@ -65,10 +65,11 @@ OutgoingMessage outgoing(const client::KnownMessage& message) {
 /// whole: what a run leaves begins with a whole batch.
 class Transfer final : public Sink {
 public:
-    Transfer(Ends& ends, Leases& leases, const Environment& environment, const Rate& rate,
-             std::ostream& err)
+    Transfer(Ends& ends, Leases& leases, Quota& quota, const Environment& environment,
+             const Rate& rate, std::ostream& err)
         : ends_(ends),
           leases_(leases),
+          quota_(quota),
           environment_(environment),
           rate_(rate),
           queue_(ends.from.id + ' ' + std::to_string(milliseconds_of(ends.from.created))),
@@ -102,6 +103,8 @@ public:
                          std::to_string(milliseconds_of(message.first_received));
             held_[key] = {message.handle, message.receives, one.origin};
         }
+        // A message that came again must not take the place of one that has not come yet.
+        quota_.give_back(static_cast<std::uint32_t>(messages.size() - all.size()));
         taken_ += all.size();
         for (auto& one : all) CMQ_TRY(outbox_.add(std::move(one)));
         // No more may come before these are deleted, and a pause for the rate may be long.
@@ -170,6 +173,7 @@ private:
 
     Ends& ends_;
     Leases& leases_;
+    Quota& quota_;
     Environment environment_;
     const Rate& rate_;
     const Steady begun_ = environment_.scheduler.steady();
@@ -292,7 +296,6 @@ Transferred transfer_messages(Ends& ends, client::Client renewer, const Environm
     // An outage of the target lasts longer than some leases.
     Leases leases(std::move(renewer), environment.scheduler, ends.queue,
                   std::max(lease, stream_patience));
-    Transfer sink(ends, leases, environment, rate, err);
     Receiving::Options options{ends.queue};
     options.until = Until::drained;
     options.target = ends.from.ready;
@@ -305,6 +308,7 @@ Transferred transfer_messages(Ends& ends, client::Client renewer, const Environm
     options.has_rate = ends.from.attributes.rate > 0;
     if (may_run_ahead(ends.from) && !rate.is_given()) options.ahead = lease;
     if (lease < short_lease) options.hides_for = stream_patience;
+    Transfer sink(ends, leases, *options.quota, environment, rate, err);
     const auto received = Receiving(ends.source, environment, options).run(sink);
     const auto finished = sink.finish();
     return {sink.taken(), finished ? received : finished};
