@@ -359,9 +359,8 @@ struct Receive final : Taking {
     }
 
     static void describe_headings(Arguments& arguments) {
-        arguments.heading("Receiving",
-                          {"--count", "--wait", "--follow", "--drain", "--until-empty", "--no-ack",
-                           "--visibility-timeout", "--retry-for", "--name"});
+        arguments.heading("Receiving", {"--count", "--wait", "--follow", "--drain", "--until-empty",
+                                        "--no-ack", "--visibility-timeout", "--name"});
         arguments.heading("Printing",
                           {"--output", "--null", "--base64", "--exact", "--await-reader"});
         arguments.heading("Running a program", {"--parallel", "--arg", "--replace", "--colsep",
