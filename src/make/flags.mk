@@ -18,8 +18,7 @@ endif
 # make does not pass its PATH to $(shell).
 program = $(firstword $(if $(conda),$(wildcard $(conda)/bin/$(1))) $(shell command -v $(1)))
 # clang 16 or newer, which compiles in half the time. The sanitizers, profiles and cross builds are set up for g++.
-new_clang = $(shell for name in $(if $(conda),$(conda)/bin/clang++,clang++ $$(seq -f clang++-%g 16 30)); do \
-                [ "$$($$name -dumpversion 2>/dev/null | cut -d . -f 1)" -ge 16 ] 2>/dev/null && echo $$name && break; done)
+new_clang = $(shell src/make/compiler.sh $(if $(conda),$(conda)/bin/clang++,clang++ $$(seq -f clang++-%g 16 30)))
 ifneq ($(filter default undefined,$(origin CXX))$(if $(filter environment,$(origin CXX)),$(conda)$(CROSS)),)
 CXX := $(or $(if $(CROSS),,$(if $(filter release quick,$(FLAVOUR)),$(new_clang))),$(if $(conda),$(conda)/bin/)$(if $(CROSS),$(triplet)-)g++)
 endif
@@ -29,7 +28,7 @@ PKG_CONFIG ?= pkg-config
 # Debian's modules are for Debian's Python, which may not be the first on the PATH.
 PYTHON     ?= $(firstword $(wildcard $(if $(conda),$(conda)/bin/python3) /usr/bin/python3) python3)
 # Tests compile small libraries in C, and `make test` installs no gcc.
-CC         := $(if $(findstring clang++,$(CXX)),$(subst clang++,clang,$(CXX)),$(if $(conda),$(conda)/bin/gcc,$(CC)))
+CC         := $(if $(findstring clang++,$(CXX)),$(subst clang++,clang,$(filter-out --gcc-install-dir=%,$(CXX))),$(if $(conda),$(conda)/bin/gcc,$(CC)))
 export PKG_CONFIG PYTHON CC
 
 compiler := $(shell $(CXX) --version 2>/dev/null | head -n 1)
