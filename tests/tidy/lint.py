@@ -3,10 +3,11 @@
     tests/tidy/lint.py BASELINE [COMPILER FLAG]...
 
 A file that was only moved is not new. clang-tidy reports only lines of new files, and its passes are cached in
-$XDG_CACHE_HOME/cmq-lint, by the content of all that a file includes. Most of its time goes into headers, so neighbours
-are checked together. Then clang-analyzer-* checks one file after another, those changed last first, and starts on no
-more once the run has taken LINT_SECONDS (default: 600). LINT_ANALYZE limits it to the files that match one of some
-patterns, such as "src/daemon/raft/* cmd/*".
+$XDG_CACHE_HOME/cmq-lint, by the content of all that a file includes. Most of its time goes into headers, so sources are
+checked together: those of each list in LINT_UNITS ("a.cpp b.cpp:c.cpp d.cpp"), and the others by folder. Then
+clang-analyzer-* checks one file after another, those changed last first, and starts on no more once the run has taken
+LINT_SECONDS (default: 600). LINT_ANALYZE limits it to the files that match one of some patterns, such as
+"src/daemon/raft/* cmd/*".
 """
 
 import fnmatch
@@ -79,8 +80,12 @@ def digest_of(file):
 
 def joined(sources, directory):
     """Returns units to compile, each with the sources that it contains."""
-    units = {}
-    for unit in output_of(str(ROOT / "src/make/joined.sh"), directory, *sources).splitlines():
+    join = functools.partial(output_of, str(ROOT / "src/make/joined.sh"))
+    names, left, units = [], set(sources), {}
+    for number, members in enumerate(os.environ.get("LINT_UNITS", "").split(":")):
+        names += join("--unit", f"units/{number}", directory, *sorted(left & set(members.split()))).splitlines()
+        left -= set(members.split())
+    for unit in names + join(directory, *sorted(left)).splitlines():
         text = Path(unit).read_text()
         parts = [file for file in sources if re.search(rf'(?m)^#(include|line 1) "{re.escape(file)}"$', text)]
         units[unit if len(parts) > 1 else parts[0]] = parts
@@ -151,9 +156,14 @@ class ClangTidy:
         return not findings
 
     def check_together(self, unit, parts):
-        """After a finding, each part is checked alone: that gives its own lines, and joining may be the cause."""
-        if len(parts) > 1 and not self.findings(unit, self.MATCHERS_JOINED, " ".join(parts)):
-            return True
+        """After a finding, parts are checked alone: that gives their own lines, and joining may be the cause."""
+        if len(parts) > 1:
+            findings = self.findings(unit, self.MATCHERS_JOINED, " ".join(parts))
+            if not findings:
+                return True
+            named = {os.path.relpath(file) for file in re.findall(r"(?m)^(\S+):\d+:\d+: error: ", findings)}
+            if named and named <= set(parts) and "[clang-diagnostic-error]" not in findings:
+                parts = sorted(named)
         return all([self.check(file, self.MATCHERS) for file in parts])
 
     def analyze(self, file):
