@@ -1,5 +1,8 @@
 # The only build. `make help` lists what it can do.
-FLAVOUR  ?= release
+# `make only` and `make unit` take the build that exists; if both or neither do, the one that compiles faster.
+runs_some_tests := $(and $(filter 0,$(MAKELEVEL)),$(filter only unit,$(MAKECMDGOALS)))
+built    := $(patsubst build/%/cmq,%,$(wildcard build/quick/cmq build/release/cmq))
+FLAVOUR  ?= $(if $(runs_some_tests),$(firstword $(built) quick),release)
 PREFIX   ?= /usr/local
 BUILD    ?= build/$(FLAVOUR)$(if $(CROSS),-$(CROSS))
 # The outermost one says how many jobs; the others share them.
@@ -11,7 +14,8 @@ include src/make/flags.mk
 hardened_link := -pie -Wl,-z,relro,-z,now
 hardened      := -fPIE -fstack-protector-strong -fstack-clash-protection \
                  $(if $(filter x86_64%,$(machine)),-fcf-protection) $(if $(filter aarch64%,$(machine)),-mbranch-protection=standard)
-flags.release := -O2 -g1 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 $(hardened)
+LINE_TABLES   ?= -g1
+flags.release := -O2 $(LINE_TABLES) -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 $(hardened)
 flags.optimized = $(flags.release)
 flags.debug   := -O0 -g $(hardened)
 flags.quick   := -O0
@@ -57,46 +61,7 @@ include src/make/compile.mk
 all: $(product) $(BUILD)/cmq
 
 help:
-	@printf '%s\n' \
-	  'make try        set up, build without optimization, run the demo, and print the line for the PATH' \
-	  'make            build/release/cmq, optimized' \
-	  'make demo       set up, build that, then send and receive through a broker, and say what happens' \
-	  'make demo-cluster   three nodes on this machine, the leader killed; then seven, and a split' \
-	  'make test       set up, then test every module and command; SUITE=unit/broker runs one whole suite' \
-	  'make test-all   also the other tests of CI, against the optimized build; test-rest: only those without a browser' \
-	  'make test-flavour   all test files and ten simulated hours, with tests and product in one FLAVOUR' \
-	  'make test-long  the checks that take hours; goes on where it stopped; PARTS="asan tsan" picks some' \
-	  'make test-console   the web console in Chromium; test-console-short is the part that CI runs' \
-	  'make test-upgrade   build the last release from git, and upgrade clusters under load; RELEASE=commit: another one' \
-	  'make test-programs   the examples, manual sessions and API scripts of the last release, against this binary' \
-	  'make test-amazon-tools   OpenTofu with the AWS provider, Celery and the Lambda runtime client, against a broker; needs micromamba' \
-	  'make interface  add new commands, options, keys and metrics to tests/releases/interface.txt' \
-	  'make manual     regenerate the pages of commands, the completions and the tables in man/' \
-	  'make chaos      real nodes killed, paused, cut off, for an hour; CHAOS=10: a tenth, SEED=n: again' \
-	  'make test-arm64   cross-build for arm64, then run the demo and some tests under qemu' \
-	  'make deps       install what building and testing need; build-deps: for building only' \
-	  'make bench      throughput and latency on this machine; NODES=3 of a cluster' \
-	  'make bench-cost   instructions and allocations for a round trip in each protocol' \
-	  'make bench-catch-up   what a node costs the others that was away for 10 million messages' \
-	  'make bench-shards   seven nodes: the cost of forwarding, one shard and two, a split, healing' \
-	  'make bench-peers   three nodes beside three each of RabbitMQ, NATS and Valkey; tables and a chart in a quarter of an hour' \
-	  'make parts      small programs that time one part: state, log, listener' \
-	  'make install    install the binary, manual and completions below PREFIX (/usr/local); uninstall removes them' \
-	  'make package    a .tar.gz, a .deb, an .rpm, a container image and their checksums, in build/packages' \
-	  'make package OPTIMIZE=1   the same with link-time and profile-guided optimization' \
-	  'make test-package   unpack those files and run them' \
-	  'make test-dockerfile   the steps of the Dockerfile, in a root from debootstrap' \
-	  'make test-chart   three real nodes from the Helm chart, and from the Compose file; needs helm or micromamba' \
-	  'make fmt lint   format; check format and the house rules' \
-	  'make lint-new   clang-tidy, flake8 and ESLint on the files added since $(lint_baseline); tsc on src/daemon/console' \
-	  'make lint-gcc   check that g++ accepts the product' \
-	  'make asan tsan  all tests under ASan and UBSan; those with threads under TSan' \
-	  'make soak       simulated clusters for HOURS (300) virtual hours, then all planted bugs; FROM=seed goes on' \
-	  'make fuzz       each decoder against RUNS (100000) mutated inputs' \
-	  'make analyse    clang-tidy' \
-	  'make unit MODULES="base broker"   only the unit tests of these modules' \
-	  'make only FILES=tests/cli/expect.cpp   only these test files; FLAVOUR=quick compiles fastest' \
-	  'make clean      remove build/'
+	@cat src/make/help.txt
 
 include src/packaging/optimize.mk
 $(BUILD)/cmq:      $(SRC) $(MAIN)
@@ -132,7 +97,7 @@ include tests/test.mk
 test-console test-console-short: deps
 	@$(MAKE) --no-print-directory run-$@
 run-test-console run-test-console-short: $(BUILD)/cmq
-	+@CMQ_BINARY=$< node tests/console/run.mjs $(if $(filter %-short,$@),--short) $(ARGS)
+	+@CMQ_BINARY=$< tests/support/own_network.sh node tests/console/run.mjs $(if $(filter %-short,$@),--short) $(ARGS)
 # tests/README.md describes the tests of releases.
 .PHONY: test-programs test-upgrade interface manual
 test-programs:
@@ -217,7 +182,7 @@ run-demo-cluster: $(BUILD)/cmq
 CHAOS ?= 100
 chaos: deps
 run-chaos: $(BUILD)/cmq_test $(BUILD)/cmq
-	+CHAOS=$(CHAOS) $(for_tests) $< --test-suite=chaos
+	+CHAOS=$(CHAOS) $(for_tests) tests/support/own_network.sh $< --test-suite=chaos
 bench: $(BUILD)/cmq
 	@tests/bench/nodes.sh $<
 bench-cost: $(BUILD)/cmq
@@ -252,7 +217,8 @@ build/clang-22/installed:
 	+@micromamba create -y -q -p $(abspath $(@D)) --override-channels -c conda-forge clang-tools=22.1.0 clang-22=22.1.0
 	@touch $@
 lint-new: lint-deps $(libraries).cflags
-	+@$(PYTHON) tests/tidy/lint.py $(lint_baseline) -std=c++20 $(CPPFLAGS:-M%=) $(library_flags)
+	+@LINT_UNITS='$(foreach unit,$(units),$(sources.$(unit)):)' $(huge_pages) \
+	    $(PYTHON) tests/tidy/lint.py $(lint_baseline) $(filter --gcc-install-dir=%,$(CXX)) -std=c++20 $(CPPFLAGS:-M%=) $(library_flags)
 # Also shows the compiler what no test needs, so that it keeps up with the code.
 checked := $(patsubst %.cpp,$(BUILD)/%.checked,$(call sources,tests/fuzz tests/bench))
 lint: lint-format lint-shell $(BUILD)/tidy $(checked)
@@ -262,13 +228,14 @@ $(checked): $(BUILD)/%.checked: %.cpp $(BUILD)/precompiled/standard.h.gch
 	$(say) check $<
 	$(quiet)$(CXX) $(CPPFLAGS:-M%=) $(library_flags) $(CXXFLAGS) -include $(basename $(word 2,$^)) -fsyntax-only $<
 # Shows that g++ accepts the product, too. In a large unit, a variable may shadow one that it cannot see in its folder.
+less_garbage_collection := --param ggc-min-heapsize=1500000
 gcc_checked := $(product:.o=.gcc-checked)
 .PHONY: lint-gcc $(gcc_checked)
 lint-gcc: $(gcc_checked)
 $(gcc_checked): $(BUILD)/%.gcc-checked: $(BUILD)/src/daemon/console/files.cpp $(libraries).cflags
 	$(say) check $* with g++
 	$(quiet)$(huge_pages) g++ $(CPPFLAGS:-M%=) $(library_flags) $(flags.any) $(flags.gcc) -Wno-shadow -fsyntax-only \
-	    $(if $(filter $*.cpp,$(alone)),,$(BUILD)/)$*.cpp
+	    $(less_garbage_collection) $(if $(filter $*.cpp,$(alone)),,$(BUILD)/)$*.cpp
 lint-format:
 	@clang-format --dry-run -Werror $(formatted)
 lint-shell:
@@ -328,13 +295,17 @@ include src/packaging/package.mk
 clean:
 	rm -rf build
 
-# Only the unit tests of some modules, linked with what modules.txt allows them: `make unit MODULES="base broker"`.
-unit_parts = $(call under,$(call folders_of,$(shell tests/tidy/allowed.sh $(1))),$(SRC)) $(call tests_in,$(1:%=unit/%) support) $(BUILD)/tests/main.o
+# `make try` has not installed what tests need.
+$(libraries).test: | $(if $(runs_some_tests),$(if $(wildcard $(libraries).test),,test-deps))
+# Only the unit tests of some modules: `make unit MODULES="base broker"`. Unless the product is built in large units, only
+# the modules that modules.txt allows them are compiled and linked.
+allowed_to = $(if $(large),$(SRC),$(call under,$(call folders_of,$(shell tests/tidy/allowed.sh $(1))),$(SRC)))
+unit_parts = $(allowed_to) $(call tests_in,$(1:%=unit/%) support) $(BUILD)/tests/main.o
 $(BUILD)/unit: $(if $(MODULES),$(call unit_parts,$(MODULES)))
 	$(if $(MODULES),,$(error name the modules: make unit MODULES="base broker"))
 	$(link_all)
 unit: $(BUILD)/unit
-	$< $(ARGS)
+	+$(RUNNER) $< $(ARGS)
 # Shows that each module's unit tests link in that way.
 unit_links := $(patsubst tests/unit/%,$(BUILD)/unit-%,$(wildcard tests/unit/*))
 .PHONY: $(BUILD)/unit check-unit-links
@@ -345,6 +316,6 @@ $(unit_links): $(BUILD)/unit-%: $(BUILD)/cmq_test tests/tidy/modules.txt
 only: $(SRC) $(call tests_in,support) $(single) | $(BUILD)/cmq
 	$(say) link $(BUILD)/only
 	$(quiet)$(link) $^ $(LDLIBS) -o $(BUILD)/only
-	$(for_tests) $(RUNNER) $(BUILD)/only $(ARGS)
+	+$(for_tests) $(RUNNER) $(BUILD)/only $(ARGS)
 
 -include $(shell find $(BUILD) build/fuzz -name '*.d' 2>/dev/null)

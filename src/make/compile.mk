@@ -21,10 +21,16 @@ folders.base     := src
 # These are compiled alone. Tests of upgrades replace the first, the static binary the second, and the test programs have
 # their own main(). The commit changes all the time, and the parser has CLI11.
 alone := src/common/api/newest_format.cpp $(http_client) cmd/main.cpp cmd/commit.cpp src/toolkit/cli/parser.cpp
+# DEBUG=SOURCES compiles those, and the test files of `make only`, alone and for a debugger.
+debugged  := $(if $(filter command,$(origin DEBUG)),$(sort $(DEBUG) $(FILES)))
+$(foreach file,$(debugged),$(if $(wildcard $(filter %.cpp,$(file))),,$(error DEBUG takes .cpp files, and "$(file)" is not one)))
+alone     += $(filter-out $(alone) tests/%,$(debugged))
+objects_of = $(foreach file,$(1),$(BUILD)/$(file:.cpp=)$(if $(filter $(file),$(debugged)),.debug).o)
 
 # Large units make a first build short, and folders a rebuild. So with `auto`, a large unit is compiled by folder from
-# the first edit that concerns it on. The unit tests of single modules need folders, too.
-UNITS ?= $(if $(and $(is_clang),$(filter release quick,$(FLAVOUR)),$(if $(MODULES)$(filter check-unit-links,$(MAKECMDGOALS)),,all)),auto,folders)
+# the first edit that concerns it on. Without a whole build, the unit tests of single modules need folders, too.
+needs_folders := $(if $(wildcard $(BUILD)/cmq),,$(MODULES))$(filter check-unit-links,$(MAKECMDGOALS))
+UNITS ?= $(if $(and $(is_clang),$(filter release quick,$(FLAVOUR)),$(if $(needs_folders),,all)),auto,folders)
 $(if $(filter auto large folders,$(UNITS)),,$(error UNITS is "$(UNITS)"; it must be auto, large or folders))
 is_edited = $(shell src/make/is_edited.sh $(BUILD)/units/$(1) $(sources.$(1)))
 is_large  = $(or $(filter large,$(UNITS)),$(if $(is_edited),,$(filter auto,$(UNITS))))
@@ -35,22 +41,22 @@ objects.$(1) := $$(call joined,$$(sources.$(1)),$$(if $$(call is_large,$(1)),uni
 endef
 unclaimed := $(filter-out $(alone) src/make/%,$(call sources,src cmd))
 $(foreach unit,$(units),$(eval $(call unit_rules,$(unit))))
-product := $(foreach unit,$(units),$(objects.$(unit))) $(alone:%.cpp=$(BUILD)/%.o) $(BUILD)/src/daemon/console/files.o
+product := $(foreach unit,$(units),$(objects.$(unit))) $(call objects_of,$(alone)) $(BUILD)/src/daemon/console/files.o
 large   := $(call under,units,$(product))
 
 # These units spend little time on a message, or none. Optimized for size, they compile up to twice as fast.
-cold       := $(objects.node) $(objects.commands) $(BUILD)/cmd/commit.o
+cold       := $(objects.node) $(objects.commands) $(call objects_of,cmd/commit.cpp)
 for_size   := $(if $(filter release optimized,$(FLAVOUR)),-Os)
 cold_flags := $(or $(for_size),-O0)
 # Of an inline function the linker takes the first copy, so the fastest ones come first.
-MAIN := $(BUILD)/cmd/main.o
+MAIN := $(call objects_of,cmd/main.cpp)
 SRC  := $(filter-out $(cold) $(MAIN),$(product)) $(cold)
 
 TESTS   := $(BUILD)/tests/main.o $(call joined,$(call sources,$(filter-out tests/fuzz tests/bench tests/previous tests/main.cpp,$(wildcard tests/*))))
 tests_in = $(call under,$(1:%=tests/%),$(TESTS))
 # The objects of these folders that have no cases.
 helpers_in = $(foreach object,$(tests_in),$(if $(filter cases%,$(notdir $(object))),,$(object)))
-single  := $(BUILD)/tests/main.o $(FILES:%.cpp=$(BUILD)/%.o)
+single  := $(BUILD)/tests/main.o $(call objects_of,$(FILES))
 programs := $(patsubst %.cpp,$(BUILD)/%.o,$(call sources,tests/bench tests/previous) src/make/arc4random.cpp)
 
 # Most tests take longer to compile than to run, so only those that compute a lot are optimized. That includes the
@@ -72,7 +78,7 @@ $(1).gch: private headers := $(2)
 $(1).gch: $(libraries).cflags $(if $(filter tests/%,$(2)),| $(libraries).test)
 endef
 # A header that only one or two objects would use is not worth precompiling.
-taken := $(large) $(if $(large),$(alone:%.cpp=$(BUILD)/%.o) $(BUILD)/src/daemon/console/files.o $(call under,tests/previous src/make,$(programs)))
+taken := $(large) $(call objects_of,$(debugged)) $(if $(large),$(alone:%.cpp=$(BUILD)/%.o) $(BUILD)/src/daemon/console/files.o $(call under,tests/previous src/make,$(programs)))
 $(taken): $(libraries).cflags src/make/compile.mk
 $(filter $(cold) $(MAIN),$(taken)): private CXXFLAGS += $(cold_flags)
 $(call precompile,commands,nlohmann/json.hpp cli/cli.h cli/print.h,$(cold_flags),$(call under,$(folders.commands),$(product)))
@@ -85,8 +91,8 @@ $(call precompile,computing,tests/precompiled.h,$(if $(is_quick),-O1,$(for_size)
 $(call precompile,server_cases,tests/precompiled.h engine/core/context.h,$(case_flags),$(call tests_in,$(addprefix unit/,cluster engine node push server)))
 $(call precompile,cases,tests/precompiled.h,$(case_flags),$(sort $(cases) $(single)))
 
-# A compiler touches a gigabyte at random, which is faster in huge pages.
-huge_pages := GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+# A compiler touches a gigabyte at random, which is faster in huge pages, and frees many small blocks.
+huge_pages := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=10000:glibc.malloc.top_pad=33554432
 compiler_command = $(huge_pages) $(CCACHE) $(CXX)
 $(BUILD)/precompiled/%.h.gch: src/make/compile.mk
 	@mkdir -p $(@D)
@@ -108,6 +114,9 @@ define compile
 	+$(say) "$(count)compile $<"
 	$(quiet)$(compiler_command) $(CPPFLAGS) $(library_flags) $(CXXFLAGS) $(precompiled:%=-fpch-preprocess -include %) -c $< -o $@
 endef
+$(BUILD)/%.debug.o: private CXXFLAGS += $(case_flags) -g $(if $(is_clang),-fstandalone-debug)
+$(BUILD)/%.debug.o: %.cpp
+	$(compile)
 $(BUILD)/%.o: %.cpp
 	$(compile)
 $(BUILD)/%.o: $(BUILD)/%.cpp
