@@ -27,6 +27,7 @@ CORES = len(os.sched_getaffinity(0))
 JOBS = int(os.environ.get("TEST_JOBS", 2 * CORES))
 TIMEOUT = float(os.environ.get("TEST_TIMEOUT", 1800))
 POLL_SECONDS = 0.1
+OWN_NETWORK = Path(__file__).resolve().parent / "support/own_network.sh"
 
 # These files run with nothing beside them.
 ALONE = [
@@ -105,7 +106,7 @@ class File:
         priority = ["nice", "-n", "19"] if matches(self.name, COMPUTING) else []
         with self.log.open("wb") as output:
             self.process = subprocess.Popen(
-                [*priority, *self.command, f"--source-file={self.name}"],
+                [*priority, OWN_NETWORK, *self.command, f"--source-file={self.name}"],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
