@@ -43,6 +43,12 @@ esac
 printf '%s: %s\\n%s:\\n' "$3" "$files" "$files" >"${3%.o}.d"
 """
 
+# A stand-in for a clang that finds three GCCs, and compiles only with the arguments in $WORKS_WITH.
+PICKY_COMPILER = """#!/bin/sh
+[ "$1" != -v ] || exec printf 'Found candidate GCC installation: /gcc/%s\\n' 13 14 9 >&2
+echo "$1" | grep -qE -e "$WORKS_WITH"
+"""
+
 CLEAN = "int twice(int number) { return 2 * number; }\n"
 INTEGER_DIVISION = "inline double half(int number) { return 1.0 * (number / 2); }\n"
 NULL_DEREFERENCE = "int first() {\n    int* none = nullptr;\n    return *none;\n}\n"
@@ -152,10 +158,41 @@ class Build(InDirectory):
         self.assertEqual(self.jobs(64, 4 << 30), 2)
         self.assertEqual(self.jobs(1, "max"), 1)
 
-    def compiled(self):
-        done = self.execute("make", "FLAVOUR=quick", "CXX=./clang++", "CCACHE=", "PKG_CONFIG=true")
+    def test_the_compiler_is_the_first_that_compiles_and_links(self):
+        self.write("picky", PICKY_COMPILER)
+        (self.directory / "picky").chmod(0o755)
+        cases = {".": "./picky\n", "/(9|13)": "./picky --gcc-install-dir=/gcc/13\n", "^$": ""}
+        for works_with, chosen in cases.items():
+            done = self.execute(ROOT / "src/make/compiler.sh", "missing", "false", "./picky", WORKS_WITH=works_with)
+            self.assertEqual((done.returncode, done.stdout), (0, chosen), done.stderr)
+
+    def copy_project(self):
+        for folder in ("cmd", "src", "third_party", "tests/unit/raft"):
+            shutil.copytree(ROOT / folder, self.directory / folder)
+        for name in ("Makefile", "tests/test.mk", "tests/long.mk", "tests/main.cpp"):
+            shutil.copy(ROOT / name, self.directory / name)
+        self.write("clang++", COMPILER)
+        (self.directory / "clang++").chmod(0o755)
+
+    def make(self, *words):
+        done = self.execute("make", "CXX=./clang++", "CCACHE=", "PKG_CONFIG=true", "DEPS=none", "RUNNER=:", *words)
         self.assertEqual(done.returncode, 0, done.stderr)
-        return re.findall(r"compile build/quick/(\S+)\.cpp", done.stdout)
+        return done.stdout
+
+    def compiled(self):
+        return re.findall(r"compile build/quick/(\S+)\.cpp", self.make("FLAVOUR=quick"))
+
+    def test_single_tests_use_the_build_that_exists(self):
+        self.copy_project()
+        self.write("tests/one.cpp", CLEAN)
+        for flavour in ("release", "quick"):
+            self.make(f"FLAVOUR={flavour}")
+            for target, selection in {"only": "FILES=tests/one.cpp", "unit": "MODULES=raft"}.items():
+                output = self.make(target, selection)
+                self.assertIn(f"link build/{flavour}/{target}", output)
+                self.assertEqual([file for file in re.findall(r"\bcompile (\S+)", output) if "tests/" not in file], [])
+        output = self.make("only", "FILES=tests/one.cpp", "DEBUG=src/daemon/raft/fork.cpp", "V=1")
+        self.assertEqual(sorted(re.findall(r" -g .* -c (\S+)", output)), ["src/daemon/raft/fork.cpp", "tests/one.cpp"])
 
     def edit(self, name):
         """Makes the file the only one that is newer than the others."""
@@ -164,13 +201,7 @@ class Build(InDirectory):
         (self.directory / name).touch()
 
     def test_a_large_unit_is_compiled_by_folder_once_it_is_edited(self):
-        for folder in ("cmd", "src", "third_party"):
-            shutil.copytree(ROOT / folder, self.directory / folder)
-        (self.directory / "tests").mkdir()
-        for name in ("Makefile", "tests/test.mk", "tests/long.mk"):
-            shutil.copy(ROOT / name, self.directory / name)
-        self.write("clang++", COMPILER)
-        (self.directory / "clang++").chmod(0o755)
+        self.copy_project()
         self.assertIn("units/protocol", self.compiled())
         self.assertEqual(self.compiled(), [])
         self.edit("src/daemon/protocol/v3.cpp")
@@ -183,6 +214,34 @@ class Build(InDirectory):
         self.edit("src/daemon/auth/added.cpp")
         (self.directory / "src/daemon/auth/added.cpp").unlink()
         self.assertEqual(self.compiled(), ["src/daemon/auth/1"])
+
+
+class Ci(InDirectory):
+    STEPS = re.findall(r"(?m)^step_(\w+)\(\)", (ROOT / ".ci/run").read_text())
+
+    def run_steps(self, *steps, failing="nothing"):
+        """Returns the exit status, and the arguments of each call of a stand-in for make."""
+        self.write("make", '#!/bin/sh\necho "called: $*"\n[ "$*" != "$FAILING" ]\n')
+        (self.directory / "make").chmod(0o755)
+        self.write("chrt", '#!/bin/sh\nshift 2\nexec "$@"\n')
+        (self.directory / "chrt").chmod(0o755)
+        done = self.execute(ROOT / ".ci/run", *steps, PATH=f"{self.directory}:{os.environ['PATH']}", FAILING=failing)
+        return done.returncode, set(re.findall(r"(?m)^called: (.*)$", done.stdout))
+
+    def test_each_command_can_fail_the_run_and_only_the_set_up_ends_it(self):
+        status, calls = self.run_steps()
+        self.assertEqual(status, 0)
+        self.assertIn("test", calls)
+        set_up = {"try", "deps"}
+        for call in calls:
+            self.assertEqual(self.run_steps(failing=call), (1, set_up if call in set_up else calls), call)
+
+    def test_the_jobs_of_the_workflow_check_all_that_the_whole_run_does(self):
+        self.assertIn(f"step: [{', '.join(self.STEPS)}]", (ROOT / ".github/workflows/test.yml").read_text())
+        in_jobs = {call for step in self.STEPS for call in self.run_steps(step)[1]}
+        self.assertEqual(self.run_steps()[1] ^ in_jobs, {"", "lint-deps"})  # prerequisites of other targets
+        self.assertEqual(self.run_steps("rules", failing="lint FLAVOUR=quick")[0], 1)
+        self.assertEqual(self.run_steps("misspelt"), (2, set()))
 
 
 class Long(InDirectory):
@@ -280,6 +339,17 @@ class Lint(InDirectory):
                 done = self.lint(LINT_SECONDS="0")
                 self.assertEqual(done.returncode, 1)
                 self.assertIn(f"FAIL {folder}/b.cpp", done.stdout)
+
+    def test_the_new_sources_of_a_large_unit_are_checked_together(self):
+        for name in ("one", "two"):
+            (self.directory / name).mkdir()
+            self.write(f"{name}/a.cpp", CLEAN.replace("twice", name))
+        variables = {"LINT_UNITS": "one/a.cpp old.cpp two/a.cpp:", "LINT_SECONDS": "0"}
+        self.assertIn("ok one/a.cpp two/a.cpp", self.lint(**variables).stdout)
+        self.write("two/a.cpp", INTEGER_DIVISION)
+        done = self.lint(**variables)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("FAIL two/a.cpp", done.stdout)
 
     def test_a_pass_is_cached_until_an_included_file_changes(self):
         self.write("new.h", "#pragma once\n")
