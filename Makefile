@@ -216,8 +216,11 @@ lint-deps: $(if $(call program,micromamba),build/clang-22/installed)
 build/clang-22/installed:
 	+@micromamba create -y -q -p $(abspath $(@D)) --override-channels -c conda-forge clang-tools=22.1.0 clang-22=22.1.0
 	@touch $@
+# What clang-tidy reads in one go: each large unit, and the test cases that joined.sh gives namespaces of their own.
+cases_in   = $(shell grep -rl '^TEST_SUITE' $(1:%=tests/%) | xargs grep -L '^template <>')
+lint_units = $(foreach unit,$(units),$(sources.$(unit)):) $(call cases_in,unit simulation): $(call cases_in,api chaos cli cluster)
 lint-new: lint-deps $(libraries).cflags
-	+@LINT_UNITS='$(foreach unit,$(units),$(sources.$(unit)):)' $(huge_pages) \
+	+@LINT_UNITS='$(lint_units)' $(huge_pages) \
 	    $(PYTHON) tests/tidy/lint.py $(lint_baseline) $(filter --gcc-install-dir=%,$(CXX)) -std=c++20 $(CPPFLAGS:-M%=) $(library_flags)
 # Also shows the compiler what no test needs, so that it keeps up with the code.
 checked := $(patsubst %.cpp,$(BUILD)/%.checked,$(call sources,tests/fuzz tests/bench))

@@ -16,7 +16,9 @@ printf '%s\n' "$@" | awk -v build="$build" -v name="$name" -v at_once=24 '
         close(file)
         return text
     }
-    function in_own_namespace(file, own,    lines, count, at, last_include, is_named, text) {
+    function in_own_namespace(file, own,    lines, count, at, last_include, is_named, text, folder) {
+        folder = file
+        sub("/[^/]*$", "", folder)
         count = split(read(file), lines, "\n")
         for (at = 1; at < count; at++) {
             if (lines[at] ~ /^#include/) last_include = at
@@ -34,7 +36,7 @@ printf '%s\n' "$@" | awk -v build="$build" -v name="$name" -v at_once=24 '
         folder = name ? name : $0
         sub("/[^/]*$", "", folder)
         if (!(folder in made)) made[folder] = system("mkdir -p " build "/" folder)
-        text = folder ~ /^tests/ ? read($0) : ""
+        text = /^tests/ ? read($0) : ""
         has_cases = text ~ /\nTEST_SUITE/ && text !~ /\ntemplate <>/
         kind = folder (has_cases ? "/cases" : "/")
         unit = build "/" (name ? name : kind (int(files[kind] / at_once) + 1)) ".cpp"

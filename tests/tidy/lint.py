@@ -78,13 +78,13 @@ def digest_of(file):
     return hashlib.sha256(Path(file).read_bytes()).hexdigest()
 
 
-def joined(sources, directory):
-    """Returns units to compile, each with the sources that it contains."""
+def joined(sources, directory, lists):
+    """Returns units to compile, one for each list and each other folder, with the sources that they contain."""
     join = functools.partial(output_of, str(ROOT / "src/make/joined.sh"))
     names, left, units = [], set(sources), {}
-    for number, members in enumerate(os.environ.get("LINT_UNITS", "").split(":")):
-        names += join("--unit", f"units/{number}", directory, *sorted(left & set(members.split()))).splitlines()
-        left -= set(members.split())
+    for number, members in enumerate(map(set, lists)):
+        names += join("--unit", f"units/{number}", directory, *sorted(left & members)).splitlines()
+        left -= members
     for unit in names + join(directory, *sorted(left)).splitlines():
         text = Path(unit).read_text()
         parts = [file for file in sources if re.search(rf'(?m)^#(include|line 1) "{re.escape(file)}"$', text)]
@@ -161,6 +161,7 @@ class ClangTidy:
             findings = self.findings(unit, self.MATCHERS_JOINED, " ".join(parts))
             if not findings:
                 return True
+            print(f"lint: checking files one by one because of: {findings.splitlines()[0]}", flush=True)
             named = {os.path.relpath(file) for file in re.findall(r"(?m)^(\S+):\d+:\d+: error: ", findings)}
             if named and named <= set(parts) and "[clang-diagnostic-error]" not in findings:
                 parts = sorted(named)
@@ -175,10 +176,10 @@ class ClangTidy:
     def run(self):
         sources = [file for file in self.files if file.endswith(".cpp")]
         with ThreadPoolExecutor(CORES) as pool, tempfile.TemporaryDirectory() as directory:
-            units = joined(sources, directory)
+            units = joined(sources, directory, map(str.split, os.environ.get("LINT_UNITS", "").split(":")))
             covered = {file for reported in pool.map(self.reported, units) for file in reported}
             headers = [file for file in self.files if file not in covered and file not in sources]
-            units.update({file: [file] for file in headers})
+            units.update(joined(headers, f"{directory}/headers", [headers]))
             results = list(pool.map(self.check_together, units, units.values()))
             results += pool.map(self.analyze, latest_first(to_analyze(sources + headers)))
         if self.dropped:
