@@ -33,9 +33,7 @@ inline constexpr bool is_a<Template<Arguments...>, Template> = true;
 
 /// Specialise it, with a static function `of`, for classes that are not aggregates.
 template <class T>
-struct Fields {
-    static auto of(T& value) { return boost::pfr::structure_tie(value); }
-};
+struct Fields {};
 template <class... Kinds>
 struct Fields<std::tuple<Kinds...>> {
     static auto& of(std::tuple<Kinds...>& value) { return value; }
@@ -44,6 +42,15 @@ template <class First, class Second>
 struct Fields<std::pair<First, Second>> {
     static auto of(std::pair<First, Second>& value) { return std::tie(value.first, value.second); }
 };
+
+/// An aggregate is visited without a std::tuple, which is slow to compile.
+template <class T, class Visit>
+void for_each_field(T& value, const Visit& visit) {
+    if constexpr (requires { Fields<T>::of(value); })
+        std::apply([&visit](auto&... field) { (visit(field), ...); }, Fields<T>::of(value));
+    else
+        boost::pfr::for_each_field(value, visit);
+}
 
 /// Codecs leave out what has its default, and must notice each field by itself. So the seed also
 /// decides how many fields keep their defaults: from nearly all to none.
@@ -64,7 +71,7 @@ public:
         } else if constexpr (requires { this->set(value); }) {
             if (random_() % one_in_ == 0) set(value);
         } else {
-            std::apply([this](auto&... field) { (this->fill(field), ...); }, Fields<T>::of(value));
+            support::for_each_field(value, [this](auto& field) -> void { this->fill(field); });
         }
     }
 
@@ -178,8 +185,9 @@ std::string printed(const T& value) {
         return text + ']';
     } else {
         std::string text = "{";
-        std::apply([&text](const auto&... field) { ((text += printed(field) + ' '), ...); },
-                   Fields<T>::of(const_cast<T&>(value)));  // it is only read
+        support::for_each_field(
+            const_cast<T&>(value),  // it is only read
+            [&text](const auto& field) -> void { text += printed(field) + ' '; });
         return text + '}';
     }
 }
