@@ -27,15 +27,15 @@ CORES = len(os.sched_getaffinity(0))
 JOBS = int(os.environ.get("TEST_JOBS", 2 * CORES))
 TIMEOUT = float(os.environ.get("TEST_TIMEOUT", 1800))
 POLL_SECONDS = 0.1
-OWN_NETWORK = Path(__file__).resolve().parent / "support/own_network.sh"
+OWN_NETWORK = Path(__file__).resolve().with_name("support") / "own_network.sh"
 
 # These files run with nothing beside them.
 ALONE = [
     "tests/chaos/processes.cpp",  # a planned restart goes unnoticed only if the replicas keep up
     "tests/cluster/upgrade.cpp",  # the same
-    "tests/cli/disk_space.cpp",  # sets limits relative to the free space of the disk
-    "tests/cli/starts.cpp",  # expects the default ports to be free
 ]
+if subprocess.run([OWN_NETWORK, "true"], capture_output=True).stderr:
+    ALONE.append("tests/cli/starts.cpp")  # expects the default ports to be free
 
 # These files compute in virtual time. They run at the lowest priority, on the CPU time that the others leave.
 COMPUTING = ["tests/simulation/*", "tests/tidy/*", "tests/unit/broker/*", "tests/unit/log/*", "tests/unit/raft/*"]
@@ -44,6 +44,8 @@ COMPUTING = ["tests/simulation/*", "tests/tidy/*", "tests/unit/broker/*", "tests
 LONGEST = [
     "tests/simulation/clusters.cpp",
     "tests/simulation/fleet_random.cpp",
+    "tests/cli/backup.cpp",
+    "tests/cli/disk_space.cpp",
     "tests/cli/examples.cpp",
     "tests/amazon/*",
     "tests/releases/*",
@@ -106,7 +108,7 @@ class File:
         priority = ["nice", "-n", "19"] if matches(self.name, COMPUTING) else []
         with self.log.open("wb") as output:
             self.process = subprocess.Popen(
-                [*priority, OWN_NETWORK, *self.command, f"--source-file={self.name}"],
+                [OWN_NETWORK, *priority, *self.command, f"--source-file={self.name}"],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,

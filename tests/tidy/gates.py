@@ -21,6 +21,7 @@ case "$*" in
     echo '</doctest>' ;;
 *fails*) printf 'failed: a promise\\n1 passed, 1 failed\\n'; exit 1 ;;
 *hangs*) printf 'started: one\\nstarted: an endless case\\n'; exec sleep 600 ;;
+*network*) readlink /proc/self/ns/net >network; echo '2 passed, 0 failed' ;;
 *signals*) touch has-run; echo '2 passed, 0 failed' ;;
 *crashes*) kill -SEGV $$ ;;
 *leaks*) echo '2 passed, 0 failed'; exit 23 ;;
@@ -75,10 +76,15 @@ class Runner(InDirectory):
         return self.execute(sys.executable, ROOT / "tests/run.py", "./program", *options, FILES=files, **variables)
 
     def test_every_file_runs_and_is_counted(self):
-        done = self.run_files("tests/cli/a.cpp tests/simulation/b.cpp tests/cli/disk_space.cpp")
+        done = self.run_files("tests/cli/a.cpp tests/simulation/b.cpp tests/cluster/upgrade.cpp")
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertIn("[3/3] ok tests/cli/disk_space.cpp", done.stdout)
+        self.assertIn("[3/3] ok tests/cluster/upgrade.cpp", done.stdout)
         self.assertTrue(done.stdout.endswith("\n6 passed, 0 failed\n"), done.stdout)
+
+    def test_a_file_has_its_own_network_or_its_log_says_why_not(self):
+        self.assertEqual(self.run_files("tests/network.cpp").returncode, 0)
+        is_shared = (self.directory / "network").read_text().strip() == os.readlink("/proc/self/ns/net")
+        self.assertEqual(is_shared, "can take the ports" in (self.directory / "test-logs/network.cpp.log").read_text())
 
     def test_any_bad_end_fails_the_run(self):
         for name, failed in {"fails": 1, "crashes": 2, "leaks": 1, "skips": 2}.items():
