@@ -122,7 +122,7 @@ struct CertificateReissue final : Command {
         arguments.about(
             "The certificate keeps its names unless --replace is given, and always covers "
             "localhost, the host name, and the addresses in cmq.yaml. It holds up to 100 names "
-            "and is valid for 825 days. Without --name, the command renews it.");
+            "and expires in 818 days. Without --name, the command renews it.");
         arguments
             .optional("directory", directory,
                       "directory with the broker's cmq.yaml, that file itself, or the data "

@@ -417,6 +417,26 @@ TEST_SUITE("cli") {
         CHECK(after_start() == renewed);
     }
 
+    SCENARIO("a renewal keeps the subject and all names of a certificate that a user signed") {
+        const Home home;
+        good(home.cmq({"init", "."}));
+        const auto openssl = [&](const std::string& words) {
+            return good(run({"sh", "-c", tool("openssl") + ' ' + words},
+                            {.directory = home.place("identity")}))
+                .out;
+        };
+        openssl(
+            "req -new -x509 -config /dev/null -key key.pem -CA ca.pem -CAkey ca_key.pem "
+            "-days 3000 -subj /O=Mine/CN=broker -out certificate.pem "
+            "-addext subjectAltName=IP:127.0.0.1,URI:spiffe://a/b");
+        const std::string show = "x509 -in certificate.pem -noout -subject -ext subjectAltName";
+        const auto before = openssl(show);
+        Process broker({cmq_binary(), "serve", "--config", home.place("cmq.yaml"), "--port", "0"},
+                       {.environment = home.environment, .error_file = home.place("broker.log")});
+        home.await_log("broker", "certificate_renewed certificate=listener");
+        CHECK(openssl(show) == before);
+    }
+
     SCENARIO("SIGHUP says which changes wait for a restart") {
         const Home home;
         REQUIRE(home.cmq({"init", "broker"}).status == 0);

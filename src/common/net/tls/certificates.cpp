@@ -225,20 +225,26 @@ Status extend(const Certificate& certificate, X509* issuer, int kind, const std:
     return {};
 }
 
-/// A certificate that cannot sign others, for both ends of a connection. `names` in OpenSSL's
-/// notation.
-Result<Certificate> sign_leaf(const Issuer& issuer, const EVP_PKEY* key, const std::string& name,
-                              const std::string& names, Stamp now) {
+/// A certificate that cannot sign others, for both ends of a connection; not yet signed.
+Result<Certificate> blank_leaf(const Issuer& issuer, const EVP_PKEY* key, const X509_NAME* subject,
+                               Stamp now) {
     // The validity includes its last second (RFC 5280, 4.1.2.5).
     constexpr auto life = certificate_life - clock_slack - std::chrono::seconds{1};
     auto* above = issuer.certificate.get();
-    const auto subject = CMQ_TRY(subject_named(name));
-    auto certificate = CMQ_TRY(blank(key, subject.get(), X509_get_subject_name(above), now, life));
+    auto certificate = CMQ_TRY(blank(key, subject, X509_get_subject_name(above), now, life));
     CMQ_TRY(extend(certificate, above, NID_basic_constraints, "critical,CA:FALSE"));
     CMQ_TRY(extend(certificate, above, NID_key_usage, "critical,digitalSignature"));
     CMQ_TRY(extend(certificate, above, NID_ext_key_usage, "serverAuth,clientAuth"));
     CMQ_TRY(extend(certificate, above, NID_authority_key_identifier, "keyid"));
-    CMQ_TRY(extend(certificate, above, NID_subject_alt_name, names));
+    return certificate;
+}
+
+/// `names` are in OpenSSL's notation.
+Result<Certificate> sign_leaf(const Issuer& issuer, const EVP_PKEY* key, const std::string& name,
+                              const std::string& names, Stamp now) {
+    const auto subject = CMQ_TRY(subject_named(name));
+    auto certificate = CMQ_TRY(blank_leaf(issuer, key, subject.get(), now));
+    CMQ_TRY(extend(certificate, issuer.certificate.get(), NID_subject_alt_name, names));
     CMQ_TRY(sign_certificate(certificate, issuer.key));
     return certificate;
 }
@@ -486,11 +492,15 @@ Result<Identity> issue_certificate(const Identity& authority, const std::vector<
 Result<std::string> reissue_certificate(const Identity& authority, const std::string& chain,
                                         Stamp now) {
     const auto present = CMQ_TRY(read_certificates(chain));
-    const auto names = names_in(chain);
-    if (names.empty()) return fail(Code::invalid, "certificate: no name to issue it for");
+    const auto* old = present.front().get();
+    // A user may have signed it, with kinds of names that cmq does not issue.
+    auto* names = X509_get_ext(old, X509_get_ext_by_NID(old, NID_subject_alt_name, -1));
+    if (!names) return fail(Code::invalid, "certificate: no name to issue it for");
     const auto issuer = CMQ_TRY(read_issuer(authority));
-    const auto* key = X509_get0_pubkey(present.front().get());
-    const auto leaf = CMQ_TRY(sign_leaf(issuer, key, names.front(), alternative_names(names), now));
+    const auto leaf =
+        CMQ_TRY(blank_leaf(issuer, X509_get0_pubkey(old), X509_get_subject_name(old), now));
+    if (X509_add_ext(leaf.get(), names, -1) != 1) return openssl_refuses("to copy the names");
+    CMQ_TRY(sign_certificate(leaf, issuer.key));
     return pem_of(leaf) + authority.certificate;
 }
 
