@@ -125,5 +125,9 @@ int main(int argc, char** argv) {
               << Count::failed << " failed";
     if (Count::skipped > 0) std::cout << ", " << Count::skipped << " skipped";
     std::cout << std::endl;
+    if (Count::passed + Count::failed + Count::skipped == 0) {
+        std::cerr << "no test case was selected" << std::endl;
+        return EXIT_FAILURE;
+    }
     return Count::failed > 0 ? EXIT_FAILURE : EXIT_SUCCESS;
 }

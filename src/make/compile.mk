@@ -22,9 +22,10 @@ folders.base     := src
 # their own main(). The commit changes all the time, and the parser has CLI11.
 alone := src/common/api/newest_format.cpp $(http_client) cmd/main.cpp cmd/commit.cpp src/toolkit/cli/parser.cpp
 # DEBUG=SOURCES compiles those, and the test files of `make only`, alone and for a debugger.
-debugged  := $(if $(filter command,$(origin DEBUG)),$(sort $(DEBUG) $(FILES)))
-$(foreach file,$(debugged),$(if $(wildcard $(filter %.cpp,$(file))),,$(error DEBUG takes .cpp files, and "$(file)" is not one)))
-alone     += $(filter-out $(alone) tests/%,$(debugged))
+debugged  := $(if $(filter command,$(origin DEBUG)),$(sort $(DEBUG:./%=%) $(FILES)))
+$(foreach file,$(debugged),$(if $(wildcard $(filter src/%.cpp cmd/%.cpp $(FILES),$(file))),, \
+    $(error DEBUG takes .cpp files of src/ and cmd/, and "$(file)" is not one)))
+alone     += $(filter-out $(alone) $(FILES),$(debugged))
 objects_of = $(foreach file,$(1),$(BUILD)/$(file:.cpp=)$(if $(filter $(file),$(debugged)),.debug).o)
 
 # Large units make a first build short, and folders a rebuild. So with `auto`, a large unit is compiled by folder from

@@ -38,7 +38,7 @@ printf '%s\n' "$@" | awk -v build="$build" -v name="$name" -v at_once=24 '
         if (!(folder in made)) made[folder] = system("mkdir -p " build "/" folder)
         text = /^tests/ ? read($0) : ""
         has_cases = text ~ /\nTEST_SUITE/ && text !~ /\ntemplate <>/
-        kind = folder (has_cases ? "/cases" : "/")
+        kind = folder (has_cases ? "/cases" : text ~ /\nTEST_SUITE/ ? "/cases_apart" : "/")
         unit = build "/" (name ? name : kind (int(files[kind] / at_once) + 1)) ".cpp"
         files[kind]++
         if (!(unit in texts)) units[++total] = unit
