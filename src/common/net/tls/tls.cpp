@@ -30,7 +30,7 @@ Status set_up_any(SSL_CTX* context) {
         return openssl_refuses("to set up TLS");
     // One missing group fails the whole list, and the provider for FIPS may lack X25519.
     if (SSL_CTX_set1_groups_list(context, key_exchanges) != 1 &&
-        SSL_CTX_set1_groups_list(context, "P-256") != 1)
+        SSL_CTX_set1_groups_list(context, "P-256:P-384:P-521") != 1)
         return openssl_refuses("the key exchange P-256");
     ERR_clear_error();
     SSL_CTX_set_options(
