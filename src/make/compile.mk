@@ -95,6 +95,8 @@ $(call precompile,cases,tests/precompiled.h,$(case_flags),$(sort $(cases) $(sing
 # A compiler touches a gigabyte at random, which is faster in huge pages, and frees many small blocks.
 huge_pages := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=10000:glibc.malloc.top_pad=33554432
 compiler_command = $(huge_pages) $(CCACHE) $(CXX)
+# What clang precompiles has the absolute paths of its headers, so another checkout must not get it from the cache.
+$(BUILD)/precompiled/%.h.gch: private CCACHE := $(if $(is_clang),,$(CCACHE))
 $(BUILD)/precompiled/%.h.gch: src/make/compile.mk
 	@mkdir -p $(@D)
 	$(say) precompile headers: $*
