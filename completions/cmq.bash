@@ -501,6 +501,7 @@ _cmq() {
                 --to-context) _cmq_names context list; return;;
                 --rate) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
+                --retry-for) COMPREPLY=(); return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
@@ -511,7 +512,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--to-context --rate --allow-oversize --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--to-context --rate --allow-oversize --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -520,6 +521,7 @@ _cmq() {
                 --to-context) _cmq_names context list; return;;
                 --from) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
+                --retry-for) COMPREPLY=(); return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
@@ -530,7 +532,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--to-context --from --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--to-context --from --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -542,6 +544,7 @@ _cmq() {
                 --priority) COMPREPLY=(); return;;
                 --attribute) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json ndjson template='; return;;
+                --retry-for) COMPREPLY=(); return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
@@ -558,7 +561,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --delay --at --transaction --results --attempts --redeliveries --ticket --detach --halt --unordered --color --help -h'
+                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --delay --at --transaction --results --attempts --redeliveries --ticket --detach --halt --unordered --await-reader --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -586,10 +589,11 @@ _cmq() {
                 --runtime) _cmq_words 'lambda scf'; return;;
                 --batch-size) COMPREPLY=(); return;;
                 --visibility-timeout) COMPREPLY=(); return;;
+                --retry-for) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --wait --name --drain --follow --until-empty --exec --arg --replace --colsep --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --exact --runtime --lambda-event --sns-event --lambda-timing --batch-size --no-ack --visibility-timeout --color --help -h'
+                _cmq_words '--count --wait --name --drain --follow --until-empty --exec --arg --replace --colsep --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --exact --await-reader --runtime --lambda-event --sns-event --lambda-timing --batch-size --no-ack --visibility-timeout --retry-for --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -597,6 +601,7 @@ _cmq() {
             case "$before" in
                 --halt) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'table wide plain json ndjson template='; return;;
+                --retry-for) COMPREPLY=(); return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
@@ -607,7 +612,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--retry --detach --cancel --delete --halt --unordered --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--retry --detach --cancel --delete --halt --unordered --await-reader --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -814,6 +819,7 @@ _cmq() {
                 --phase) _cmq_words 'ready in-flight inflight delayed deleted all'; return;;
                 --from) COMPREPLY=(); return;;
                 --match) COMPREPLY=(); return;;
+                --retry-for) COMPREPLY=(); return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
@@ -824,13 +830,14 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--phase --from --match --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--phase --from --match --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
         'import')
             case "$before" in
                 --output|-o) _cmq_words 'plain json template='; return;;
+                --retry-for) COMPREPLY=(); return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
@@ -841,7 +848,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -859,10 +866,11 @@ _cmq() {
                 --secret-key-file) _cmq_files -f; return;;
                 --timeout) COMPREPLY=(); return;;
                 --namespace) _cmq_names namespace list; return;;
+                --retry-for) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --follow -f --phase --from --match --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--count --follow -f --phase --from --match --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -906,6 +914,7 @@ _cmq() {
                 --interval) COMPREPLY=(); return;;
                 --count) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'table wide plain ndjson template='; return;;
+                --retry-for) COMPREPLY=(); return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
@@ -916,7 +925,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--interval --count --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--interval --count --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             fi;;
         'expect')
             case "$before" in
@@ -1110,6 +1119,7 @@ _cmq() {
                 --priority) COMPREPLY=(); return;;
                 --attribute) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json ndjson template='; return;;
+                --retry-for) COMPREPLY=(); return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
@@ -1122,7 +1132,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --tag --routing-key --color --help -h'
+                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --tag --routing-key --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1160,10 +1170,11 @@ _cmq() {
                 --secret-key-file) _cmq_files -f; return;;
                 --timeout) COMPREPLY=(); return;;
                 --namespace) _cmq_names namespace list; return;;
+                --retry-for) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --exec --arg --replace --colsep --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --exec --arg --replace --colsep --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
             else
                 COMPREPLY=()
             fi;;
