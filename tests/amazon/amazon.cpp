@@ -82,7 +82,8 @@ TEST_SUITE("amazon") {
     }
 
     SCENARIO("a broker in production takes only what is signed with one of its keys") {
-        passes({"env", "CC=" + c_compiler(), python({"botocore"}), "tests/amazon/signatures.py"});
+        passes({tool("env"), "CC=" + c_compiler(), python({"botocore"}),
+                "tests/amazon/signatures.py"});
     }
 
     SCENARIO("a development broker takes the place of another emulator, but not for web pages") {
