@@ -34,6 +34,9 @@ export PKG_CONFIG PYTHON CC
 compiler := $(shell $(CXX) --version 2>/dev/null | head -n 1)
 machine  := $(shell $(CXX) -dumpmachine 2>/dev/null)
 is_clang := $(findstring clang,$(compiler))
+# conda-forge's libstdc++ is configured for a glibc before 2.30. It would time waits by the wall clock, which can jump.
+steady_waits := $(if $(conda),$(shell $(CXX) -E -include pthread.h -x c++ /dev/null 2>/dev/null | grep -o pthread_cond_clockwait))
+CPPFLAGS += $(if $(steady_waits),-D_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)
 # Whether mold is installed and can link for this compiler: 2.40 cannot for g++ 16. For use in a recipe.
 has_mold  = $(shell echo 'int main() {}' | $(CXX) -fuse-ld=mold -x c++ - -o $@.probe 2>/dev/null && rm $@.probe && echo yes)
 
