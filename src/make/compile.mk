@@ -106,6 +106,8 @@ $(BUILD)/precompiled/%.h.gch: src/make/compile.mk
 
 # g++ 12 sees uninitialised parts of moved-from std::variants and of empty std::optionals that are not there.
 $(foreach folder,$(folders.commands) src/toolkit/cli src/toolkit/flow,$(BUILD)/$(folder)/%.o): private CXXFLAGS += -Wno-maybe-uninitialized
+# tl::expected 1.3 warns of each reply that a test's set-up does not read.
+$(BUILD)/tests/unit/%.o: private CXXFLAGS += $(if $(WERROR),,-Wno-unused-value -Wno-unused-result)
 # The unit tests of a module leave out those helpers that need other modules.
 $(call tests_in,support): private CXXFLAGS += -ffunction-sections -fdata-sections
 
