@@ -421,7 +421,7 @@ TEST_SUITE("cli") {
         const Home home;
         good(home.cmq({"init", "."}));
         const auto openssl = [&](const std::string& words) {
-            return good(run({"sh", "-c", tool("openssl") + ' ' + words},
+            return good(run({"/bin/sh", "-c", tool("openssl") + ' ' + words},
                             {.directory = home.place("identity")}))
                 .out;
         };
