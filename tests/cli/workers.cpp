@@ -661,7 +661,7 @@ TEST_SUITE("cli") {
                 case $body in
                     throw) post error '{"errorType":"Oops","errorMessage":"two\nlines"}' ;;
                     long) post error "$(printf %0127dé 0)" ;;
-                    text) post response hello ;;
+                    text) post response 'batchItemFailures: all' ;;
                     huge) head -c 6291457 /dev/zero | post response @- ;;
                     stream) post response {} -H 'Lambda-Runtime-Function-Response-Mode: streaming' ;;
                     last) post response null; exit 1 ;;
@@ -681,10 +681,11 @@ TEST_SUITE("cli") {
                   "3: exit status 3\n0: exited without a response\n");
     }
 
-    TEST_CASE("a function that returns a list has succeeded") {
-        create_jobs("listing", "a\nb\n", "1");
-        good(run_jobs("listing", {"--runtime=lambda"},
-                      bootstrap("next; post response '[null,{}]'; next")));
+    TEST_CASE("a function that does not mention batchItemFailures has succeeded") {
+        create_jobs("listing", "a\nb\nc\n", "1");
+        good(run_jobs("listing", {"--runtime=lambda", "--drain", "--batch-size=1"},
+                      bootstrap("for one in '[null,{}]' 'all done' '{'; do "
+                                "next; post response \"$one\"; done; next")));
         CHECK(counts_of("listing") == "0 0 0\n");
     }
 
