@@ -1,4 +1,5 @@
 // `cmq receive` takes messages out of a queue.
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -29,6 +30,27 @@ std::string aws_region() {
     for (const char* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})
         if (const char* region = std::getenv(name); region && *region) return region;
     return "us-east-1";
+}
+
+bool is_runnable(const std::string& name) { return check_program(name).has_value(); }
+
+/// Raises the soft limit, with a margin for connections to further nodes. Programs inherit it, and
+/// some slow down with a huge limit, so it does not simply rise to the hard one.
+Status reserve_open_files(std::uint32_t parallel, const JobRules& rules) {
+    // A slot has two connections, two pipes and a process. A function also has a server.
+    const rlim_t each = rules.lambda && rules.lambda->runtime != Runtime::none ? 11 : 5;
+    const rlim_t shared = 64, needed = shared + each * parallel;
+    rlimit limit{};
+    if (parallel == 1 || ::getrlimit(RLIMIT_NOFILE, &limit) != 0) return {};
+    const rlimit raised{std::clamp(3 * needed, limit.rlim_cur, limit.rlim_max), limit.rlim_max};
+    if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
+    if (limit.rlim_cur >= needed) return {};
+    const auto fitting = (std::max(limit.rlim_cur, shared + each) - shared) / each;
+    return fail(Code::invalid,
+                "--parallel " + std::to_string(parallel) + " needs " + std::to_string(needed) +
+                    " open files, but the limit is " + std::to_string(limit.rlim_cur) +
+                    "; raise it (ulimit -n, or LimitNOFILE= in a unit), or use --parallel " +
+                    std::to_string(fitting));
 }
 
 /// The common part of `receive` and `subscribe`: prints messages, or runs a program for each.
@@ -83,6 +105,8 @@ struct Taking : Command {
             .option("--colsep", rules.placeholders.separator,
                     "with --replace, split the body at this regular expression into {1}, {2}, ...")
             .placeholder("REGEX");
+        arguments.flag("--csv", rules.placeholders.is_csv,
+                       "with --replace, read the body as a row of CSV, whose cells may be quoted");
         arguments.flag("--base64", is_base64, "decode bodies that were sent with --base64");
         arguments.flag("--null", has_nuls, "end each body with NUL instead of a newline");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson, Format::raw},
@@ -92,7 +116,7 @@ struct Taking : Command {
 
     Status take_messages(Context& context) {
         name_program();
-        CMQ_TRY(rules.placeholders.check(program_words()));
+        CMQ_TRY(rules.placeholders.check(program_words(), is_runnable));
         if (rules.placeholders.is_on) rules.body_as_argument = true;
         CMQ_TRY(check(context));
         auto form = CMQ_TRY(context.form());
@@ -108,6 +132,7 @@ struct Taking : Command {
                         "--null separates bodies, and JSON needs no separator: leave out --null");
         rules.together = kept_together(context);
         warn_of_braces(context);
+        CMQ_TRY(reserve_open_files(parallel, rules));
         auto options = CMQ_TRY(consumer_options(context));
         const auto output = monitor_standard_output();
         if (output->is_pipe()) options.job_output = output.get();
@@ -160,7 +185,11 @@ private:
     void warn_of_braces(const Context& context) const {
         if (rules.lambda) return;  // {} is a handler's usual response
         auto unfilled = program_words();
-        if (rules.body_as_argument) std::erase(unfilled, "{}");
+        if (rules.body_as_argument) {
+            if (const auto warning = rules.placeholders.code_warning(unfilled))
+                context.err << "cmq: warning: " << *warning << '\n';
+            std::erase(unfilled, "{}");
+        }
         for (const auto& warning : rules.placeholders.warnings(unfilled))
             context.err << "cmq: warning: " << warning << '\n';
     }
@@ -363,8 +392,9 @@ struct Receive final : Taking {
                                         "--no-ack", "--visibility-timeout", "--name"});
         arguments.heading("Printing",
                           {"--output", "--null", "--base64", "--exact", "--await-reader"});
-        arguments.heading("Running a program", {"--parallel", "--arg", "--replace", "--colsep",
-                                                "--job-timeout", "--dead-letter-exit", "--exec"});
+        arguments.heading("Running a program",
+                          {"--parallel", "--arg", "--replace", "--colsep", "--csv", "--job-timeout",
+                           "--dead-letter-exit", "--exec"});
         arguments.heading("Program output", {"--keep-together", "--log", "--output-to"});
         arguments.heading("Serverless functions", {"--runtime", "--lambda-event", "--sns-event",
                                                    "--lambda-timing", "--batch-size"});
@@ -474,9 +504,9 @@ struct Subscribe : Taking {
         show_subscription_defaults(arguments);
         describe_output(arguments);
         arguments.retries("forever");
-        arguments.heading(
-            "Printing or running a program (without NAME)",
-            {"--output", "--null", "--base64", "--arg", "--replace", "--colsep", "--exec"});
+        arguments.heading("Printing or running a program (without NAME)",
+                          {"--output", "--null", "--base64", "--arg", "--replace", "--colsep",
+                           "--csv", "--exec"});
         arguments.example("cmq subscribe news --tag sport",
                           "print messages tagged sport as they are published");
         arguments.example("cmq subscribe news audit --to queue:audit",
@@ -542,7 +572,7 @@ private:
     }
 
     Status check_named(const Context& context, const client::SubscribeOptions& options) const {
-        CMQ_TRY(rules.placeholders.check(words));
+        CMQ_TRY(rules.placeholders.check(words, is_runnable));
         if (program || has_nuls || is_base64 || !words.empty() || rules.body_as_argument ||
             context.has_given(config::setting::output))
             return fail(

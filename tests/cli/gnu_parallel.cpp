@@ -48,6 +48,10 @@ const std::vector<ParallelUse>& parallel_uses() {
         {"call a function of bash", "seq 3", "twice", R"(--arg -- bash -c 'twice "$1"' bash)"},
         {"a table as input", R"(printf 'in/a.txt\tone\nin/b c.txt\ttwo\n')",
          R"(--colsep '\t' cp {1} {2}-{1/})", R"(--replace --colsep '\t' -- cp {1} {2}-{1/})"},
+        {"a path with blanks", "ls in/*.txt", "-q mkdir -p 'My Out/{/}' '{.} (2)'",
+         "--replace -- mkdir -p 'My Out/{/}' '{.} (2)'"},
+        {"an option -c that takes no code", "ls in/*.txt", "wc -c {}", "--replace -- wc -c {}"},
+        {"build a URL", "seq 2", "-q echo 'item?id={}&a=b'", "--replace -- echo 'item?id={}&a=b'"},
         {"columns as arguments", "lines 'a , b c,,d'",
          "--colsep , printf %s:", "--replace --colsep , -- printf %s:"},
         {"nested loops", "lines {red,blue},{S,M}", "echo {2}-{1} ::: red blue ::: S M",
@@ -154,7 +158,7 @@ TEST_SUITE("cli") {
             {"-- perl -ne{}", safe},
             {"-- sed -e s/a/{}/", safe},
             {"-- node --eval={}", safe},
-            {"-- mv {} '{.} copy'", safe},
+            {"-- watch 'cat in/{}'", safe},
             {"-- nice ./ssh host echo {}", "$(cat)"},
             {"-- ./ssh host echo", "$(cat)"},
             {"-- {}", "choose the program"},
@@ -203,5 +207,67 @@ TEST_SUITE("cli") {
         CHECK(partly.status == 10);
         CHECK(partly.out == "b\n");
         CHECK(has(partly.err, "the body has no column 2"));
+    }
+
+    TEST_CASE("an empty cell does not make a job remove the whole directory") {
+        const ReplacingWorker worker;
+        const auto remove = [&](const std::string& options) {
+            return run_among_files(worker.broker,
+                                   "touch out/north out/south; \"$0\" receive q --drain "
+                                   "--replace " +
+                                       options + " -- rm -r out/{1}");
+        };
+        worker.send("north,2025\r\n,\r\n");
+        const auto cleared = remove("--colsep ,");
+        CHECK(cleared.status == 10);
+        CHECK(has(cleared.err, R"(all columns are empty (job ",")"));
+        CHECK(has(cleared.out, "./out\n./out/south\n"));
+        worker.send(",2026\n");
+        const auto strict = remove("--csv");
+        CHECK(strict.status == 1);
+        CHECK(has(strict.err, R"({1} is empty in a path (job ",2026")"));
+        CHECK(has(strict.out, "./out/north\n./out/south\n"));
+        const auto warned = worker.receive("--drain --replace --colsep , -- echo out/{1}");
+        CHECK(warned.out == "out/\n");
+        CHECK(has(warned.err, R"(warning: job ",2026": {1} is empty in the path "out/{1}")"));
+    }
+
+    TEST_CASE("--csv reads quoted cells, and --colsep alone warns of them once") {
+        const ReplacingWorker worker;
+        const std::string rows = "a,\"Paris, day 1\"\r\n\"b\",\"640\"\r\n";
+        worker.send(rows + rows);
+        const auto read = good(worker.receive("--count 2 --replace --csv -- echo {1}:{2}"));
+        CHECK(read.out == "a:Paris, day 1\nb:640\n");
+        CHECK(read.err.empty());
+        const auto kept = good(worker.receive("--count 2 --replace --colsep , -- echo {2}"));
+        CHECK(kept.out == "\"Paris\n\"640\"\n");
+        CHECK(count(kept.err, "add --csv") == 1);
+        CHECK(has(worker.receive("--csv -- echo").err, "--csv needs --replace"));
+    }
+
+    TEST_CASE("--arg warns of a body that becomes code, and runs it") {
+        const ReplacingWorker worker;
+        worker.send("echo a\necho b\n");
+        const auto ran = good(worker.receive("--drain --arg -- sh -c {}"));
+        CHECK(ran.out == "a\nb\n");
+        CHECK(count(ran.err, "could run as code") == 1);
+    }
+
+    TEST_CASE("--parallel gets the open files that it needs, or is refused at the start") {
+        const ReplacingWorker worker;
+        // No job ends before all have started.
+        const auto under = [&](const std::string& limit) {
+            return run_among_files(worker.broker, "ulimit " + limit + R"sh(
+                seq 32 | "$0" send q --lines > /dev/null
+                "$0" receive q --count 32 --parallel 32 --keep-together jobs --job-timeout 1m \
+                    --replace -- sh -c ': > $0; until set out/*; [ $# = 32 ]; do sleep 0.2; done' \
+                    out/{})sh");
+        };
+        good(under("-Sn 64"));
+        good(under("-n 224"));
+        const auto refused = under("-n 223");
+        CHECK(refused.status == 2);
+        CHECK(has(refused.err, "use --parallel 31"));
+        CHECK(worker.receive("-o template={receives}").out == "1\n");
     }
 }

@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
@@ -247,6 +248,10 @@ std::string ChildEnd::reason() const {
 }
 
 Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
+    // A start briefly needs four more descriptors, so only a few happen at once.
+    static std::array<std::mutex, 8> turns;
+    static std::atomic<std::size_t> starts = 0;
+    const std::lock_guard turn(turns[starts++ % turns.size()]);
     Descriptor input;
     if (!options.shares_input) input = CMQ_TRY(readable(options.input));
     PipeEnds output, errors;

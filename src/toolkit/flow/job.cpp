@@ -50,20 +50,6 @@ std::map<std::string, std::string> variables_of(const std::string& queue,
     return variables;
 }
 
-Result<std::vector<std::string>> with_argument(const JobOptions& options,
-                                               const client::Message& message,
-                                               const std::string& body) {
-    auto words = options.words;
-    // A count of our own would give the same number to the jobs of two workers.
-    const auto number = message.job > 0 ? std::to_string(message.job) : message.id;
-    if (options.rules.placeholders.is_on)
-        return options.rules.placeholders.fill(words, {body, number, options.slot});
-    const std::string placeholder = "{}";
-    if (std::count(words.begin() + 1, words.end(), placeholder) == 0) words.push_back(placeholder);
-    std::replace(words.begin() + 1, words.end(), placeholder, body);
-    return words;
-}
-
 JobRun not_run(const std::string& reason) {
     return {{.status = status_not_run}, {JobFailure{reason, reason}}};
 }
@@ -116,9 +102,14 @@ Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
     if (!is_argument) {
         child.input = *std::move(body);
     } else if (body->find('\0') == std::string::npos) {
-        auto words = with_argument(options_, message, *body);
-        if (!words) return not_run(words.error().message);
-        child.words = *std::move(words);
+        // A count of our own would give the same number to the jobs of two workers.
+        const auto number = message.job > 0 ? std::to_string(message.job) : message.id;
+        auto filled = options_.rules.placeholders.fill(child.words, {*body, number, options_.slot});
+        if (!filled) return not_run(filled.error().message);
+        if (!filled->advice.empty()) environment_.progress.say_news("warning: " + filled->advice);
+        if (!filled->warning.empty())
+            environment_.progress.say("warning: job " + job_name(message) + ": " + filled->warning);
+        child.words = std::move(filled->words);
     } else {
         return not_run("the body has a NUL byte, so it cannot be an argument");
     }

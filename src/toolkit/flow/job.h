@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "cli/placeholders.h"
+#include "cli/replace/placeholders.h"
 #include "client/messages.h"
 #include "flow/child.h"
 #include "flow/environment.h"

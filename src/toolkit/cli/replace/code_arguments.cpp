@@ -1,0 +1,83 @@
+#include "cli/replace/code_arguments.h"
+
+#include <re2/re2.h>
+
+namespace cmq::cmd {
+namespace {
+
+// A `line` is a command up to a placeholder, with NUL before each word.
+
+/// Only the program counts, not a later word: the gzip of `flock gzip -c` is a file.
+bool takes_data_after(const std::string& line, const std::string& option) {
+    static const std::string folder = R"(\0([^\0=]*/)?)";
+    static const std::string start = "^(" + folder + "(env|nice|nohup|sudo|time|timeout)" +
+                                     R"((\0(-n|-?\d[\w.]*|\w+=[^\0]*))*)*)" + folder;
+    static const RE2 with_c(
+        start + R"(((\w+-)*(gcc|g\+\+|clang|clang\+\+)(-[\d.]+)?|cc|c\+\+|)"
+                R"(g(un)?zip|b(un)?zip2|(un)?(xz|zstd|lz4)|tar|(md5|sha\d+|ck)sum|curl|wget|)"
+                R"([ef]?grep|cut|diff|du|head|ls|od|sort|stat|tail|touch|uniq|wc)\0)",
+        RE2::Latin1);
+    static const RE2 with_e(start + R"(([ef]?grep|cat|curl|diff|echo|readlink|realpath|test|xz)\0)",
+                            RE2::Latin1);
+    return RE2::PartialMatch(line, option == "c" ? with_c : with_e);
+}
+
+/// Returns whether the placeholder is the value of -c or -e. Only for known interpreters does that
+/// include forms such as `bash -lc` and `sh -c --`.
+bool follows_code_option(const std::string& line) {
+    static const RE2 letter(R"(\0-([ce])(\0[^\0]*)?$)", RE2::Latin1);
+    static const RE2 name(R"(\0--(eval|command)[\0=][^\0]*$)", RE2::Latin1);
+    static const std::string options = R"((-\w*o\0\w+\0|-[^\0]*\0)*)";
+    static const RE2 combined(
+        R"([\0/]((a|ba|da|k|z|c|tc|fi)?sh|su|perl|python|ruby|node)[\d.]*\0)" + options +
+            R"(-\w*[ceE]\w*(\0)" + options + R"()?[^\0]*$)",
+        RE2::Latin1);
+    std::string option;
+    return (RE2::PartialMatch(line, letter, &option) && !takes_data_after(line, option)) ||
+           RE2::PartialMatch(line, name) || RE2::PartialMatch(line, combined);
+}
+
+bool is_url_shape(const std::string& shape) {
+    static const RE2 characters(R"([\0\pL\pM\pN_./=:?&%#+,@~\[\]-]*)");
+    static const RE2 scheme_or_query(R"(^[^&]*(\w://|\?[\0\w.\[\]-]+=))");
+    return RE2::FullMatch(shape, characters) && RE2::PartialMatch(shape, scheme_or_query);
+}
+
+/// Only its first word tells "gzip in/{}" from "My Out/{}".
+bool is_path_shape(std::string shape, const IsProgram& is_program) {
+    static const RE2 option(R"(^[\w-]+=)"), characters(R"(([\0\pL\pM\pN_./:,) -]| \()*)");
+    static const RE2 path(R"(^\0|^[^\0]*/)");
+    static const RE2 command(R"(^( |s/|(\.|cd|eval|exec|source) )| (-[^ ]|\.*/))");
+    RE2::Replace(&shape, option, "");
+    const auto first = shape.substr(0, shape.find(' '));
+    return RE2::FullMatch(shape, characters) && RE2::PartialMatch(shape, path) &&
+           !RE2::PartialMatch(shape, command) &&
+           (first.find('\0') != first.npos || !is_program(first));
+}
+
+}  // namespace
+
+std::optional<std::string> danger_of_position(std::span<const std::string> before,
+                                              std::string_view start) {
+    if (before.empty()) return "the body would choose the program";
+    std::string line(1, '\0');
+    for (const auto& word : before) line += word + '\0';
+    if (RE2::PartialMatch(line, R"([\0/]ssh\0)"))
+        return "ssh would run the body as shell code; leave out --replace and --arg, and read "
+               R"x(standard input: ssh HOST '... "$(cat)" ...')x";
+    if (!follows_code_option(line.append(start))) return {};
+    return "after an option such as -c or -e, the body could run as code; pass it to a script as "
+           "an argument: " +
+           std::string(safe_shell_form);
+}
+
+bool is_plain_shape(const std::string& shape) {
+    static const RE2 plain(R"([\0\pL\pM\pN_./=:-]*)");
+    return RE2::FullMatch(shape, plain);
+}
+
+bool is_data_shape(const std::string& shape, const IsProgram& is_program) {
+    return is_plain_shape(shape) || is_url_shape(shape) || is_path_shape(shape, is_program);
+}
+
+}  // namespace cmq::cmd

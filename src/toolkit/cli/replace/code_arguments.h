@@ -1,0 +1,31 @@
+// cli/replace/code_arguments.h: guesses whether a program will run an argument as code.
+//
+// Nothing can know that of every program, so these rules catch only the common mistakes.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace cmq::cmd {
+
+inline constexpr auto safe_shell_form = R"(sh -c '... "$1" ...' sh {})";
+
+/// Returns whether this machine can run a program of that name or path.
+using IsProgram = std::function<bool(const std::string&)>;
+
+/// Returns why a body could run as code, with advice, if it follows the words `before` and then the
+/// `start` of its own argument.
+std::optional<std::string> danger_of_position(std::span<const std::string> before,
+                                              std::string_view start);
+
+// A `shape` is an argument with NUL for each byte of its placeholders.
+
+/// Returns whether it has only letters, digits and _./=:- around its placeholders.
+bool is_plain_shape(const std::string& shape);
+/// Returns whether it is plain, a URL, or a path with blanks that does not read as a command.
+bool is_data_shape(const std::string& shape, const IsProgram& is_program);
+
+}  // namespace cmq::cmd

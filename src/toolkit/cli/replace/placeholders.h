@@ -1,0 +1,44 @@
+// cli/replace/placeholders.h: fills GNU parallel's placeholders, such as {.}, in arguments.
+//
+// Nothing is quoted, so a placeholder is refused where its argument may be code.
+// The values are checked too, because an empty one turns out/{1} into the whole directory.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "cli/replace/code_arguments.h"
+
+namespace cmq::cmd {
+
+/// In all functions, `words` are the program and its arguments.
+struct Placeholders {
+    struct Job {
+        std::string body, number;
+        std::uint64_t slot = 1;
+    };
+    struct Filled {
+        std::vector<std::string> words{};
+        std::string warning{};  // about this job; may be empty
+        std::string advice{};   // about the options, so the same for many jobs; may be empty
+    };
+
+    bool is_on = false;  // false: only an argument that is exactly {} is filled, as for --arg
+    std::optional<std::string> separator{};  // of columns; a regular expression
+    bool is_csv = false;
+
+    bool has_columns() const { return separator || is_csv; }
+    /// errors  invalid: a bad separator, or a placeholder that cannot be filled safely.
+    Status check(const std::vector<std::string>& words, const IsProgram& is_program) const;
+    /// Returns a warning for each argument with a placeholder that stays as it is.
+    std::vector<std::string> warnings(const std::vector<std::string>& words) const;
+    /// Returns a warning if `fill` makes the body an argument that could run as code.
+    std::optional<std::string> code_warning(const std::vector<std::string>& words) const;
+    /// `words` must have passed `check`. errors  invalid: the job must not run with this body.
+    Result<Filled> fill(const std::vector<std::string>& words, const Job& job) const;
+};
+
+}  // namespace cmq::cmd

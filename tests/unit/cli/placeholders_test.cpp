@@ -1,0 +1,142 @@
+#include "cli/replace/placeholders.h"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "cli/replace/columns.h"
+
+namespace {
+
+using cmq::cmd::Placeholders;
+
+/// Splits at blanks. A ^ stands for a blank inside an argument.
+std::vector<std::string> command_of(const std::string& line) {
+    std::vector<std::string> words;
+    for (const auto word : cmq::split(line, ' '))
+        std::ranges::replace(words.emplace_back(word), '^', ' ');
+    return words;
+}
+
+bool can_replace_in(const std::string& line) {
+    const auto is_program = [](const std::string& name) {
+        return name == "test" || name == "./run";
+    };
+    return Placeholders{true}.check(command_of(line), is_program).has_value();
+}
+
+/// Returns the arguments in brackets and then any warnings, or the error.
+std::string filling_of(const Placeholders& rules, const std::string& word,
+                       const std::string& body) {
+    const auto filled = rules.fill({word}, {body, "1"});
+    if (!filled) return filled.error().message;
+    std::string text;
+    for (const auto& one : filled->words) text += '[' + one + ']';
+    return text + filled->warning + filled->advice;
+}
+
+}  // namespace
+
+TEST_SUITE("unit/cli") {
+    TEST_CASE("where a body could be code, --replace refuses and --arg warns") {
+        const auto check = [](const std::string& program, bool is_data) {
+            for (const auto* wrapper : {"", "/bin/", "nice -n 5 ", "timeout 5s env A=/bin/gcc "})
+                for (const auto* end : {"", " {}", " {} x"}) {
+                    const auto line = wrapper + program + end;
+                    INFO(line);
+                    CHECK(can_replace_in(line) == is_data);
+                    CHECK(Placeholders{}.code_warning(command_of(line)).has_value() != is_data);
+                }
+        };
+        for (const auto* data :
+             {"gcc -O2 -c", "aarch64-linux-gnu-g++-12 -c", "gzip -c", "unxz -c", "sha256sum -c",
+              "wget -c", "grep -c", "grep -e", "test -e", "sh -c script sh", "jq -c ."})
+            check(data, true);
+        for (const auto* code :
+             {"sh -c", "bash -lc", "psql -c", "flock l -c", "flock gzip -c", "sudo -u gzip psql -c",
+              "wget -e", "jq -c", "sed -e", "unknown -c", "gzip2 -c", "gzip/run -c",
+              "gzip --command", "node --eval", "ssh host gzip -c"})
+            check(code, false);
+    }
+
+    TEST_CASE("--replace fills URLs and paths with blanks, but no script") {
+        for (const std::string data :
+             {"item?id={}", "https://me@[::1]/~a%20b/{}?c=d,e&f={#}#g", "--url=http://h/?{}",
+              "My^Out/{/}", "--to=My^Out/{}", "{.}^copy", "{//}/Été,^1^-^2/{/}", "out/{.}^(2).jpg",
+              "./test^data/{}", "./Copy^of^{}"}) {
+            INFO(data);
+            CHECK(can_replace_in("tool " + data));
+            CHECK_FALSE(can_replace_in("sh -c " + data));
+        }
+        for (const std::string code :
+             {"echo^{}",         "test^data/{}",  "^test^a/{}",     "./run^{}",
+              "--with=./run^{}", "cd^in/{}",      "other^-r^in/{}", "other^/in/{}",
+              "other^{}^out/",   "drop^table^{}", "s/a^b/{}/",      "a/{};b",
+              "a/{}|b",          "a/{}&b",        "a/{}>b",         "$a/{}",
+              "f(a/{})",         "'a/{}'",        "a?{}:b",         "get^http://h/?a={}",
+              "http://h/{};b",   "a/\n{}"}) {
+            INFO(code);
+            CHECK_FALSE(can_replace_in("tool " + code));
+        }
+        CHECK(Placeholders{true}.warnings({"cp", "My Out/{1}/{}"}).size() == 1);
+    }
+
+    TEST_CASE("an empty row fails, and an empty value in a path warns, or fails under --csv") {
+        const Placeholders loose{true, ","}, csv{true, {}, true};
+        for (const auto& rules : {loose, csv}) {
+            for (const auto* row : {",", " ,\t,\r", " "})
+                CHECK(filling_of(rules, "{}", row) == "all columns are empty");
+            CHECK(filling_of(rules, "{}", "a,") == "[a][]");
+            for (const std::string start : {"", "--title=", "http://h/a?b="})
+                CHECK(filling_of(rules, start + "{2}", "a,") == '[' + start + ']');
+        }
+        CHECK(filling_of(csv, "{}", R"("","")") == "all columns are empty");
+        for (const std::string path : {"out/{2}", "{2}/x", "{1}{2}", "{2}.png", "x.{2}",
+                                       "--to=a/b{2}", "{1/}", "http://h/{2}?a=b"}) {
+            INFO(path);
+            CHECK(filling_of(loose, path, "a/,").ends_with("is empty in the path \"" + path + '"'));
+            CHECK(filling_of(csv, path, "a/,").ends_with("is empty in a path"));
+            CHECK(filling_of(csv, path, "a,b").ends_with(']'));
+        }
+        CHECK(filling_of({true}, "out/{.}", ".rc").starts_with("[out/]{.} is empty"));
+    }
+
+    TEST_CASE("--csv reads back any quoted cells, with any separator") {
+        const std::vector<std::string> cells{"",   "a",     " a ",    ",;\t",
+                                             "\"", "\",\"", "a\r\nb", "\xff"};
+        const auto in_cell = [](const std::string& cell) {
+            std::string text = "\"";
+            for (const char c : cell) text.append(c == '"' ? 2 : 1, c);
+            return text + '"';
+        };
+        for (const std::string separator : {",", ";", "\t", " "})
+            for (const auto& first : cells)
+                for (const auto& last : cells) {
+                    auto row = in_cell(first);
+                    row.append(separator).append(separator).append(in_cell(last));
+                    INFO(row);
+                    const auto read = split_columns(row, separator, cmq::cmd::CellQuotes::csv);
+                    REQUIRE(read);
+                    CHECK(*read == std::vector<std::string>{first, "", last});
+                }
+    }
+
+    TEST_CASE("--csv names what is wrong with a row") {
+        const std::vector<std::pair<std::string, std::string>> rows{
+            {R"( a , "b" ,)", "[a][b][]"},
+            {R"(a,"b)", "column 2 has no closing quote"},
+            {R"("a"")", "column 1 has no closing quote"},
+            {R"(a",b)", "column 1 has a quote, but is not quoted"},
+            {R"("a";"b")", "column 1 has text after its closing quote"},
+            {"a;1,5", "[a;1][5]--csv splits at commas"}};
+        for (const auto& row : rows)
+            CHECK(filling_of({true, {}, true}, "{}", row.first).substr(0, row.second.size()) ==
+                  row.second);
+        CHECK(filling_of({true, {}, true}, "{2}", "a;b").ends_with("add --colsep"));
+        CHECK(filling_of({true, ";", true}, "{}", R"(a,b;"c;")") == "[a,b][c;]");
+    }
+}
