@@ -8,6 +8,7 @@
 #include "api/consumers.h"
 #include "api/diagnosis.h"
 #include "api/fields.h"
+#include "api/outcomes.h"
 #include "api/results.h"
 #include "api/scale_rows.h"
 #include "api/tenant_requests.h"
@@ -63,6 +64,7 @@ void fields(auto& visit, Extends<QueueView> auto& queue) {
     visit({14, Since{10}}, "retryMsgNum", queue.retrying);
     visit({15, Since{14}}, "sentMsgNum", queue.sent);
     visit({17, Since{15}}, "dropList", queue.drops);
+    visit({18, Since{17}}, "generation", queue.generation);
     if (visit.has("undecidedMsgNum", queue.transactions.has_value()))
         visit({13, Since{8}}, "undecidedMsgNum", queue.undecided);
     visit({12, Since{6}}, "transactionPolicy", queue.transactions);
@@ -231,9 +233,23 @@ void fields(auto& visit, Extends<ConsumerView> auto& view) {
     visit(8, "lastSeenTimeMs", view.last_seen);
 }
 
+void fields(auto& visit, Extends<LeaseOutcome> auto& lease) {
+    visit(1, "outcome", lease.outcome, Shown::if_set);
+    visit(2, "retryDelaySeconds", lease.delay, Shown::if_set);
+    visit(3, "deadLetterQueueName", lease.dead_letters, Shown::if_set);
+    visit(4, "leaseEndedBy", lease.ended_by, Shown::if_set);
+}
+
+void fields(auto& visit, Extends<HealthyWorker> auto& worker) {
+    visit(1, "workerId", worker.id, Shown::digits);
+    visit(2, "busy", worker.is_busy);
+}
+
 void fields(auto& visit, Extends<ConsumerList> auto& list) {
     visit(1, "consumerList", list.consumers);
     visit(2, "unattributedMsgNum", list.unattributed);
+    visit({3, Since{17}}, "tracksWorkers", list.tracks_workers, Shown::if_set);
+    visit({4, Since{17}}, "healthyWorkerList", list.healthy_workers, Shown::if_set);
 }
 
 /// These follow the fields that a peeked message shares with a received one.
@@ -252,11 +268,25 @@ void fields(auto& visit, Extends<TicketCounts> auto& counts) {
     visit({7, Since{16}}, "storedBytes", counts.bytes, Shown::if_set);
     visit({8, Since{16}}, "ageSeconds", counts.age, Shown::if_set);
     visit({9, Since{16}}, "inputEnded", counts.is_complete, Shown::if_set);
+    visit({10, Since{17}}, "haltAfter", counts.halt_after, Shown::if_set);
+    visit({11, Since{17}}, "failedJobNum", counts.failed, Shown::if_set);
+    visit({12, Since{17}}, "cancelledJobNum", counts.cancelled, Shown::if_set);
+    visit({13, Since{17}}, "halted", counts.is_halted, Shown::if_set);
+    visit({14, Since{17}}, "printed", counts.is_printed, Shown::if_set);
+    visit({15, Since{17}}, "unchangedSeconds", counts.unchanged_for);
 }
 
 void fields(auto& visit, Extends<TicketList> auto& list) {
     visit(1, "ticketList", list.tickets);
     visit(2, "nextSequence", list.next);
+    visit({3, Since{17}}, "canHalt", list.can_halt, Shown::if_set);
+}
+
+void fields(auto& visit, Extends<RemainingDeadLetter> auto& letter) {
+    visit(1, "job", letter.job);
+    visit(2, "msgId", letter.id, Shown::digits);
+    visit(3, "queueName", letter.queue);
+    visit(4, "reason", letter.reason);
 }
 
 void fields(auto& visit, Extends<Moved> auto& moved) {
@@ -265,6 +295,9 @@ void fields(auto& visit, Extends<Moved> auto& moved) {
     visit("pendingMsgNum", moved.pending, Shown::if_set);
     visit(3, "nextSequence", moved.next);
     visit(4, "fullQueueName", moved.full, Shown::if_set);
+    visit({5, Since{17}}, "uncommittedMsgNum", moved.uncommitted, Shown::if_set);
+    visit({6, Since{17}}, "removedDeadLetterNum", moved.removed_dead_letters, Shown::if_set);
+    visit({7, Since{17}}, "remainingDeadLetterList", moved.remaining, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<RewindPeeked> auto& peeked) {

@@ -44,10 +44,35 @@ struct ConsumerView {
     Stamp last_seen{};
 };
 
+/// A worker is a consumer that names itself with a random id, so that a message it has failed goes
+/// to another one (broker/apply/withholding.h). 0: the consumer is no worker.
+using WorkerId = Id<struct WorkerTag>;
+
+/// How a worker's runs have ended; lower is better. Values are stored.
+enum class Standing : std::uint8_t {
+    succeeding = 0,
+    untried = 1,
+    failing = 2,  // It has had only failures, or three different messages have failed in a row.
+    broken = 6,   // Both are true.
+};
+
+struct Worker {
+    WorkerId id{};
+    Standing standing = Standing::untried;
+};
+
+/// An active worker that is succeeding or untried.
+struct HealthyWorker {
+    std::uint64_t id = 0;
+    bool is_busy = false;  // It holds a message, or has just finished one.
+};
+
 /// The state fills in only `id` and `held`, and the leader the rest.
 struct ConsumerList {
     std::vector<ConsumerView> consumers{};  // those that hold most come first
     std::uint64_t unattributed = 0;         // messages in flight that none of them holds
+    bool tracks_workers = false;            // true since version 18
+    std::vector<HealthyWorker> healthy_workers{};
 };
 
 }  // namespace cmq::broker

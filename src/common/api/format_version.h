@@ -59,6 +59,12 @@
 //         a hold on the clock
 //         the burst of a rate
 //         EditMessage; ReleaseSelected::attempts
+//         accepted findings; the question PeekLoss; JobRun::is_open; ChangeVisibility::needs_lease
+//         webhooks remember their former secrets, and namespaces their former names
+//     18  outcome_format: answers say how a lease ended; a retry goes to another worker
+//         tickets halt, are renewed only by a change, and are open to a temporary key's parent
+//         a retry removes a job's dead letter, and a redriven job rejoins its ticket
+//         the dead letter of an undecided transaction has a reason of its own
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -82,7 +88,7 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{17};
+inline constexpr FormatVersion latest_format{18};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
@@ -104,6 +110,7 @@ inline constexpr FormatVersion tenant_format{14};
 inline constexpr FormatVersion shard_format{15};
 inline constexpr FormatVersion ledger_format{16};
 inline constexpr FormatVersion successor_format{17};
+inline constexpr FormatVersion outcome_format{18};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).

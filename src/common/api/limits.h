@@ -57,7 +57,8 @@ inline constexpr std::int64_t transaction_retention = 1'296'000;  // s; of undec
 
 inline constexpr Range job_attempts{1, max_receives.most, 3};  // without a dead-letter queue
 inline constexpr Range job_redeliveries{0, 100, 0};
-inline constexpr std::int64_t result_retention = 86'400;  // s, from the last change of a ticket
+inline constexpr Range halt_failures{0, 1'000'000'000, 0};  // 0: the ticket never halts
+inline constexpr std::int64_t result_retention = 86'400;    // s, from the last change of a ticket
 inline constexpr std::uint64_t result_page_max = 256;
 inline constexpr std::size_t body_start_bytes = 48;  // of a job, kept with its result
 /// Per namespace. Each queue that has transactions takes the place of one.

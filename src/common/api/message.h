@@ -94,6 +94,7 @@ struct ReportWanted {
     std::uint32_t output_bytes_max = 0;
     std::uint32_t attempts_max = 0;  // 0: the queue's dead-letter policy decides
     std::uint64_t job = 0;           // its position under its ticket, from 1; 0: it has no ticket
+    bool is_redriven = false;  // Its sender may have gone, so the worker also prints the output.
 };
 
 struct Delivery {

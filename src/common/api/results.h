@@ -52,6 +52,11 @@ struct JobResult {
     std::uint32_t redeliveries_max = 0, redeliveries = 0;
     bool is_cancelled = false;  // while it ran, so it gets no further attempt
     bool lacks_output = false;  // the quota had no room for the output and errors of `run`
+    // Since version 18:
+    bool is_counted_failure = false;  // It was added to TicketCounts::failed.
+    bool is_redriven = false;
+    std::string dead_letters{};  // the queue to which its latest dead letter went; empty: none
+    std::optional<std::uint64_t> dead_letter{};  // its sequence there; nothing: it is not known
 };
 
 /// Of all jobs of a ticket.
@@ -66,11 +71,18 @@ struct TicketCounts {
     std::uint64_t bytes = 0;
     std::int64_t age = 0;      // s
     bool is_complete = false;  // the input of a named ticket has ended
+    // Since version 18:
+    std::uint64_t halt_after = 0;             // so many failures; 0: never
+    std::uint64_t failed = 0, cancelled = 0;  // since the last retry began; cut output is a failure
+    bool is_halted = false;
+    bool is_printed = false;  // A sender has printed all results since the last change.
+    std::optional<std::int64_t> unchanged_for{};  // s; nothing: version 18 is not in force
 };
 
 struct TicketList {
     std::vector<TicketCounts> tickets{};
     std::optional<std::uint64_t> next{};  // ask again from here; nothing: that was all
+    bool can_halt = false;                // true since version 18
 };
 
 }  // namespace cmq::broker

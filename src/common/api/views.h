@@ -27,6 +27,8 @@ struct QueueView {
     std::optional<DropCounts> drops{};       // nothing: the queue has no ledger yet
     std::vector<ShardId> unlisted_shards{};  // that did not answer, and may have more `sources`
     std::uint64_t undeleted() const { return ready + in_flight + delayed; }
+    std::optional<std::uint64_t>
+        generation{};  // changes with each rewind; nothing: an older leader
 };
 
 struct QueueCounts {
@@ -95,6 +97,14 @@ struct SubscriptionRoute {
 };
 
 /// What MoveMessages, RedriveSelected, DeleteSelected or ReleaseSelected did.
+/// The dead letter of a job that was retried, which the retry did not remove.
+struct RemainingDeadLetter {
+    std::uint64_t job = 0;  // from 1
+    std::uint64_t id = 0;   // of the message
+    std::string queue{};
+    std::string reason{};  // edited, leased, moved, otherShard, olderRelease or forbidden
+};
+
 struct Moved {
     std::uint64_t count = 0;
     std::uint64_t left_alone = 0;         // they were no dead letters, or their old queue is gone
@@ -102,6 +112,10 @@ struct Moved {
     std::string full{};                   // the queue that has no room for the next one
     /// Those of `count` that are not known to have reached another shard. The asked node sets it.
     std::uint64_t pending = 0;
+    // Since version 18:
+    std::uint64_t uncommitted = 0;  // those of `count` whose transaction was never committed
+    std::uint64_t removed_dead_letters = 0;  // by the retry of a ticket
+    std::vector<RemainingDeadLetter> remaining{};
 };
 
 struct RewindPeeked {

@@ -316,6 +316,7 @@ struct PutFields {
     void operator()(const ChangeTicket& command) const {
         tag(tag_change_ticket).text(command.queue).text(command.ticket);
         out.u8(static_cast<std::uint8_t>(command.operation)).varint(command.after);
+        if (command.traits().format >= outcome_format) FieldWriter{out}.put(command.halt_after);
     }
     void operator()(const DeliverOutbox& command) const {
         FieldWriter{tag(tag_deliver_outbox).text(command.queue).varint(command.outbox)}.put(
@@ -361,12 +362,15 @@ struct Put : PutFields {
             put(out.text(send.ticket).varint(send.attempts), send.follows);
         if (version >= successor_format)
             put(out.varint(send.redeliveries).varint(send.first_job), send.lines);
+        if (version >= outcome_format) FieldWriter{out}.put(send.halt_after);
     }
     void operator()(const Receive& receive) const {
         tag(tag_receive).text(receive.queue).varint(receive.count);
-        if (receive.visibility_timeout != 0 || receive.sqs_rules)
-            out.zigzag(receive.visibility_timeout);
-        if (receive.sqs_rules) out.varint(receive.attempt);
+        if (version >= transaction_format) out.zigzag(receive.visibility_timeout);
+        if (version == sqs_format) out.varint(receive.attempt);
+        if (version < outcome_format) return;
+        FieldWriter{out}.put(receive.worker);
+        FieldWriter{out}.put(receive.peers);
     }
     void operator()(const DeleteMessages& command) const {
         put(tag(tag_delete_messages).text(command.queue), command.handles);
@@ -575,6 +579,7 @@ Status get_send(Decoder& in, FormatVersion version, Send& send,
         send.first_job = in.varint();
         send.lines = get_handles(in);
     }
+    if (version >= outcome_format) FieldReader{in}.get(send.halt_after);
     return {};
 }
 
@@ -583,8 +588,11 @@ void get_receive(Decoder& in, FormatVersion version, Receive& receive) {
     // More than fits is far out of range anyhow, and stays so.
     receive.count = static_cast<std::uint32_t>(std::min<std::uint64_t>(in.varint(), UINT32_MAX));
     if (version >= transaction_format) receive.visibility_timeout = in.zigzag();
-    receive.sqs_rules = version >= sqs_format;
+    receive.sqs_rules = version == sqs_format;
     if (receive.sqs_rules) receive.attempt = in.varint();
+    if (version < outcome_format) return;
+    FieldReader{in}.get(receive.worker);
+    FieldReader{in}.get(receive.peers);
 }
 
 void get_delete_messages(Decoder& in, FormatVersion version, DeleteMessages& command,
@@ -814,6 +822,12 @@ Action get_attributes(Decoder& in, FormatVersion version) {
     return command;
 }
 
+Action get_change_ticket(Decoder& in, FormatVersion version) {
+    ChangeTicket command{in.text(), in.text(), TicketOperation{in.u8()}, in.varint()};
+    if (version >= outcome_format) FieldReader{in}.get(command.halt_after);
+    return command;
+}
+
 Action get_unreceive(Decoder& in) {
     Unreceive command;
     command.queue = in.text();
@@ -963,8 +977,7 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
         case tag_edit_message:
             return get_edit(in);
         case tag_change_ticket:
-            return Action{
-                ChangeTicket{in.text(), in.text(), TicketOperation{in.u8()}, in.varint()}};
+            return get_change_ticket(in, version);
         case tag_add_schedule:
             return get_add_schedule(in);
         case tag_remove_schedule:

@@ -152,7 +152,8 @@ struct Send {
     // Since version 17:
     std::uint32_t redeliveries = 0;  // so many deliveries without a report do not count as attempts
     std::uint64_t first_job = 0;  // of a named ticket, from 1. Jobs that it has are only compared
-    std::vector<std::uint64_t> lines{};  // one for each body; none: the numbers of the jobs
+    std::vector<std::uint64_t> lines{};         // one for each body; none: the numbers of the jobs
+    std::optional<std::uint64_t> halt_after{};  // as in ChangeTicket
 
     /// Most callers need only one of the traits.
     [[gnu::always_inline]] Traits traits() const {
@@ -162,12 +163,13 @@ struct Send {
         const bool is_for_jobs = at != Stamp{} || properties.priority != 0;
         const bool is_for_ledger = !ticket.empty() || attempts > 0 || !follows.empty();
         const bool is_for_batches = redeliveries > 0 || first_job > 0 || !lines.empty();
-        const auto format = is_for_batches  ? successor_format
-                            : is_for_ledger ? ledger_format
-                            : is_for_jobs   ? jobs_format
-                            : is_for_sqs    ? sqs_format
-                            : is_plain      ? oldest_format
-                                            : topic_format;
+        const auto format = halt_after       ? outcome_format
+                            : is_for_batches ? successor_format
+                            : is_for_ledger  ? ledger_format
+                            : is_for_jobs    ? jobs_format
+                            : is_for_sqs     ? sqs_format
+                            : is_plain       ? oldest_format
+                                             : topic_format;
         const auto repetition =
             dedup_id.empty() && first_job == 0 ? Repetition::harmful : Repetition::no_effect;
         return Traits(format, repetition, Issuer::client, Cost::send, Effect::enqueues, queue,
@@ -188,9 +190,13 @@ struct Receive {
     /// handles, while they are in flight and for dedup_seconds at most.
     std::uint64_t attempt = 0;
     ConsumerId holder = 0;  // not in the log: the leader sets it just before apply
+    // Since version 18, and not with `sqs_rules`. The leader fills in all but the worker's id.
+    Worker worker{};
+    std::vector<Worker> peers{};  // the best of the other active workers
 
     Traits traits() const {
-        const auto format = sqs_rules                 ? sqs_format
+        const auto format = worker.id != WorkerId{}   ? outcome_format
+                            : sqs_rules               ? sqs_format
                             : visibility_timeout != 0 ? transaction_format
                                                       : oldest_format;
         return Traits(format, Repetition::harmless, Issuer::client, Cost::receive, Effect::other,
@@ -253,20 +259,33 @@ struct DeleteResults {
                       Effect::other, queue, no_payload, Verb::send);
     }
 };
-enum class TicketOperation : std::uint8_t { end_input, retry, cancel, remove };
-inline constexpr auto ticket_operation_names =
-    std::to_array<std::string_view>({"endInput", "retry", "cancel", "delete"});
+enum class TicketOperation : std::uint8_t {
+    end_input,
+    retry,
+    cancel,
+    remove,
+    // Since version 18:
+    set_halt,
+    mark_printed,
+    restart
+};
+inline constexpr auto ticket_operation_names = std::to_array<std::string_view>(
+    {"endInput", "retry", "cancel", "delete", "setHalt", "markPrinted", "restart"});
 /// Ours: acts on a bounded number of a ticket's jobs. The reply is Moved. Since version 17.
 struct ChangeTicket {
     std::string_view queue{}, ticket{};
     TicketOperation operation = TicketOperation::end_input;
     std::uint64_t after = 0;  // it begins after this job, or the input ends there
+    /// The ticket halts after so many failures; 0: never; nothing: as before. Since version 18.
+    std::optional<std::uint64_t> halt_after{};
 
     Traits traits() const {
         const bool retries = operation == TicketOperation::retry;
-        return Traits(successor_format, retries ? Repetition::harmful : Repetition::no_effect,
-                      Issuer::client, Cost::control, retries ? Effect::uses_ids : Effect::other,
-                      queue, no_payload,
+        const bool is_new = halt_after || (operation >= TicketOperation::set_halt &&
+                                           operation <= TicketOperation::restart);
+        return Traits(is_new ? outcome_format : successor_format,
+                      retries ? Repetition::harmful : Repetition::no_effect, Issuer::client,
+                      Cost::control, retries ? Effect::uses_ids : Effect::other, queue, no_payload,
                       retries ? Needs(Verb::send) : Needs(Verb::send).or_else(Verb::manage));
     }
 };
@@ -416,6 +435,7 @@ struct RunSchedule {
     }
 };
 /// Undoes receives whose answer could not be delivered: the messages' receive counts go down again.
+/// Since version 18, the reply is VisibilityChanged, about the last handle.
 struct Unreceive {
     std::string_view queue;
     std::vector<std::uint64_t> handles;

@@ -14,6 +14,7 @@
 #include "api/activity.h"
 #include "api/cluster.h"
 #include "api/consumers.h"
+#include "api/outcomes.h"
 #include "api/refusal.h"
 #include "api/traffic.h"
 #include "api/views.h"
@@ -39,12 +40,14 @@ struct Received {
     std::vector<Delivery> deliveries;  // at least one
 };
 struct Deleted {
-    std::vector<std::uint64_t> failed;  // as given, in order; of EndTransactions: message ids
-    ConsumerId holder = 0;              // of the last deleted message; it stays at the leader
+    std::vector<std::uint64_t> failed;     // as given, in order; of EndTransactions: message ids
+    ConsumerId holder = 0;                 // of the last deleted message; it stays at the leader
+    std::vector<LeaseOutcome> outcomes{};  // one for each failed handle; since version 18
 };
 struct VisibilityChanged {
     Stamp next_visible;
     ConsumerId holder = 0;  // as in Deleted
+    LeaseOutcome lease{};
 };
 
 struct AttributesSet {

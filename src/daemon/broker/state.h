@@ -117,7 +117,8 @@ public:
 
     /// How many messages a receive could be given at the state's clock, as far as the queue's pause
     /// and limits allow; 0 when the queue is gone.
-    std::uint64_t ready(QueueId queue) const;
+    /// With `receive`, it leaves out the messages that are withheld from its worker.
+    std::uint64_t ready(QueueId queue, const Receive* receive = nullptr) const;
 
     /// How many messages an encoded publish adds at most: its bodies times the topic's
     /// subscriptions. Applying it takes time in proportion. 0 for all other commands.

@@ -12,6 +12,7 @@
 #include <type_traits>
 #include <vector>
 
+#include "api/consumers.h"
 #include "api/results.h"
 #include "base/bytes.h"
 #include "broker/rotation.h"
@@ -187,6 +188,10 @@ auto successor_members(MaybeConst<JobResult> auto& v) {
     return std::tie(v.line, v.digest, v.redeliveries_max, v.redeliveries, v.is_cancelled,
                     v.lacks_output);
 }
+auto outcome_members(MaybeConst<JobResult> auto& v) {
+    return std::tie(v.is_counted_failure, v.is_redriven, v.dead_letters, v.dead_letter);
+}
+auto members(MaybeConst<Worker> auto& v) { return std::tie(v.id, v.standing); }
 
 // Fields that `ledger_format` has added to older structs. Unless all have their defaults, they
 // precede the others, after a number with which none of these structs can begin.
@@ -198,8 +203,9 @@ auto ledger_members(MaybeConst<Usage> auto& v) {
     return std::tie(v.subscriptions, v.schedules, v.delayed);
 }
 
-// The same for `successor_format` and `successor_members`, which come first.
+// The same for `successor_members` and `outcome_members`. The newest come first.
 inline constexpr std::uint64_t successor_members_mark = ledger_members_mark + 1;
+inline constexpr std::uint64_t outcome_members_mark = ledger_members_mark + 2;
 
 /// Encodes numbers, texts, containers, and structs that have `members`.
 struct FieldWriter {
@@ -245,6 +251,12 @@ struct FieldWriter {
             out.u8(static_cast<std::uint8_t>(value));
         } else {
             const auto put_each = [this](const auto&... each) { (this->put(each), ...); };
+            if constexpr (requires { outcome_members(value); }) {
+                if (const T plain{}; outcome_members(value) != outcome_members(plain)) {
+                    put(outcome_members_mark);
+                    std::apply(put_each, outcome_members(value));
+                }
+            }
             if constexpr (requires { successor_members(value); }) {
                 if (const T plain{}; successor_members(value) != successor_members(plain)) {
                     put(successor_members_mark);
@@ -305,6 +317,12 @@ struct FieldReader {
             value = static_cast<T>(in.u8());
         } else {
             const auto get_each = [this](auto&... each) { (this->get(each), ...); };
+            if constexpr (requires { outcome_members(value); }) {
+                if (auto ahead = in; ahead.varint() == outcome_members_mark) {
+                    in = ahead;
+                    std::apply(get_each, outcome_members(value));
+                }
+            }
             if constexpr (requires { successor_members(value); }) {
                 if (auto ahead = in; ahead.varint() == successor_members_mark) {
                     in = ahead;

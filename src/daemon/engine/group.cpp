@@ -398,6 +398,7 @@ void Group::apply(const raft::Entry& entry) {
 /// Passes the outcome of a command to the request that waits for it. Followers have none.
 void Group::settle(raft::Index index, const broker::Command& command, Origin&& origin,
                    broker::Outcome&& outcome) {
+    receives_.note_worker(command, outcome);
     if (origin.waiter) {
         if (const auto* received = outcome ? std::get_if<broker::Received>(&*outcome) : nullptr)
             backpressure_.received(*origin.waiter, received->deliveries.size(), context_.now());

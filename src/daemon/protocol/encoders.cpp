@@ -142,6 +142,7 @@ void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const br
         json.count("maxOutputSize", wanted->output_bytes_max)
             .count("maxAttempts", wanted->attempts_max);
     if (delivery.report && delivery.report->job > 0) json.count("jobNumber", delivery.report->job);
+    if (delivery.report && delivery.report->is_redriven) json.truth("redriven", true);
 }
 
 /// Names the end of the present phase by what happens then.
@@ -375,7 +376,9 @@ void messages(JsonWriter& json, const broker::Answer& answer, const EncodeOption
 
 void next_visible_time(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
     const auto* changed = std::get_if<broker::VisibilityChanged>(&*answer.outcome);
-    if (changed) json.number("nextVisibleTime", seconds_of(changed->next_visible));
+    if (!changed) return;
+    json.number("nextVisibleTime", seconds_of(changed->next_visible));
+    JsonFields(json).write(changed->lease);
 }
 
 void deleted_count(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {

@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "protocol/action_table.h"
 #include "protocol/decoding.h"
+#include "protocol/field_writer.h"
 #include "protocol/v3.h"
 #include "wire/form_content.h"
 
@@ -101,21 +102,21 @@ Decoded<broker::SharedLabel> consumer_label_in(const Fields& fields, std::string
 /// the request, so one pass over both finds them as the client wrote them. Text that is not a
 /// handle is 0 there.
 void write_failed(JsonWriter& json, const char* parameter,
-                  const std::vector<std::string_view>& asked,
-                  const std::vector<std::uint64_t>& failed) {
+                  const std::vector<std::string_view>& asked, const broker::Deleted& deleted) {
     const bool is_handle = std::string_view(parameter) == "receiptHandle";
     const auto error = wire_error(broker::Refusal{
         is_handle ? broker::Reason::handle_invalid : broker::Reason::message_missing, {}});
     json.begin_list("errorList");
-    auto next = failed.begin();
+    std::size_t next = 0;
     for (const auto text : asked) {
-        if (next == failed.end()) break;
-        if (handle_of(text) != *next) continue;
+        if (next == deleted.failed.size()) break;
+        if (handle_of(text) != deleted.failed[next]) continue;
         json.begin_object()
             .number("code", error.code)
             .text("message", error.message())
-            .text(parameter, to_utf8_lossy(text))
-            .end_object();
+            .text(parameter, to_utf8_lossy(text));
+        if (next < deleted.outcomes.size()) JsonFields(json).write(deleted.outcomes[next]);
+        json.end_object();
         ++next;
     }
     json.end_list();
@@ -124,10 +125,14 @@ void write_failed(JsonWriter& json, const char* parameter,
 std::string encode_deleted(const Requested& asked, const broker::Deleted& deleted,
                            std::string_view request_id) {
     const bool ends = asked.action->decode == in::confirm_transaction;
-    if (!ends && asked.action->decode != in::batch_delete_message)
-        return encode_error({wire_error(broker::Refusal{broker::Reason::handle_invalid, {}}),
-                             asked.client_request_id},
-                            request_id);
+    if (!ends && asked.action->decode != in::batch_delete_message) {
+        JsonWriter json;
+        begin_envelope(json, asked.client_request_id,
+                       wire_error(broker::Refusal{broker::Reason::handle_invalid, {}}), request_id);
+        if (!deleted.outcomes.empty()) JsonFields(json).write(deleted.outcomes.front());
+        json.end_object();
+        return json.take();
+    }
     const auto* parameter = ends ? "msgId" : "receiptHandle";
     const auto items =
         Fields(*asked.parameters).list(parameter).value_or(std::vector<std::string_view>{});
@@ -135,7 +140,7 @@ std::string encode_deleted(const Requested& asked, const broker::Deleted& delete
         ends ? transaction_error(deleted, items.size()) : batch_delete_error(deleted, items.size());
     JsonWriter json;
     begin_envelope(json, asked.client_request_id, error, request_id);
-    write_failed(json, parameter, items, deleted.failed);
+    write_failed(json, parameter, items, deleted);
     json.end_object();
     return json.take();
 }

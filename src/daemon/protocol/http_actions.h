@@ -95,9 +95,10 @@ struct Call {
     /// Points into Requested::parameters and the request.
     std::variant<broker::Command, broker::Query, RouteQuery, ClusterCall, InjectFault> what;
     std::optional<std::chrono::seconds> polling_wait{};  // of a receive; nothing: the queue's
-    bool for_development = false;  // refused unless the broker runs in development
-    std::uint32_t next_count = 0;  // of a delete: it also receives up to so many messages
-    broker::SharedLabel label{};   // of a call that receives
+    bool for_development = false;    // refused unless the broker runs in development
+    std::uint32_t next_count = 0;    // of a delete: it also receives up to so many messages
+    broker::SharedLabel label{};     // of a call that receives
+    broker::WorkerId next_worker{};  // goes with `next_count`
 };
 
 /// Of a large request with an unknown key id, long values are cut: `verify` refuses it anyway.

@@ -73,6 +73,18 @@ Decoded<std::string_view> any_ticket_of(const Fields& fields) {
     return broker::is_ticket_name(ticket) ? ticket : ticket_of(fields);
 }
 
+Decoded<std::optional<std::uint64_t>> halt_after_of(const Fields& fields) {
+    return std::optional<std::uint64_t>(
+        CMQ_TRY(within(fields, "haltAfter", broker::halt_failures)));
+}
+
+Decoded<broker::WorkerId> worker_id_of(const Fields& fields) {
+    const auto text = fields.find("workerId");
+    if (!text) return broker::WorkerId{};
+    if (const auto id = handle_of(*text); id != 0) return broker::WorkerId{id};
+    return refuse(Row::out_of_range, "workerId");
+}
+
 /// Ours: `output` and `stderr` may have any bytes.
 Decoded<std::optional<broker::Report>> report_of(const Fields& fields) {
     const auto status = CMQ_TRY(within(fields, "exitStatus", {0, 255, 0}));
@@ -115,6 +127,7 @@ Decoded<Call> send(const Fields& fields, broker::Namespace space, Bodies how_man
         send.redeliveries = static_cast<std::uint32_t>(redeliveries.value_or(0));
         const auto attempts = CMQ_TRY(within(fields, "maxAttempts", broker::job_attempts));
         send.attempts = static_cast<std::uint32_t>(attempts.value_or(broker::job_attempts.usual));
+        send.halt_after = CMQ_TRY(halt_after_of(fields));
     }
     send.dedup_id = CMQ_TRY(dedup_id_of(fields));
     send.bodies = CMQ_TRY(bodies_of(fields, how_many));
@@ -129,7 +142,9 @@ Decoded<Call> receive(const Fields& fields, broker::Namespace space, std::uint32
     const auto wait = CMQ_TRY(within(fields, "pollingWaitSeconds", broker::polling_wait));
     constexpr broker::Range timeouts{0, broker::visibility_timeout.most, 0};
     const auto timeout = CMQ_TRY(within(fields, "visibilityTimeout", timeouts)).value_or(0);
-    auto call = call_of(place.space, broker::Action{broker::Receive{place.queue, count, timeout}});
+    broker::Receive command{place.queue, count, timeout};
+    command.worker.id = CMQ_TRY(worker_id_of(fields));
+    auto call = call_of(place.space, broker::Action{std::move(command)});
     if (wait) call.polling_wait = std::chrono::seconds{*wait};
     return call;
 }
@@ -143,6 +158,7 @@ Decoded<Call> deletion(const Fields& fields, broker::Namespace space,
         return refuse(Row::batch_size, "receiptHandle");
     auto call = call_of(space, broker::Action{std::move(command)});
     call.next_count = static_cast<std::uint32_t>(next.value_or(0));
+    if (next) call.next_worker = CMQ_TRY(worker_id_of(fields));
     return call;
 }
 
@@ -435,6 +451,8 @@ Decoded<Call> change_ticket(const Fields& fields, broker::Namespace space) {
     const auto* name = std::ranges::find(names, operation);
     if (name == names.end()) return refuse(Row::out_of_range, "operation");
     command.operation = static_cast<broker::TicketOperation>(name - names.begin());
+    if (operation == "setHalt") CMQ_TRY(fields.required("haltAfter"));
+    command.halt_after = CMQ_TRY(halt_after_of(fields));
     return call_of(space, broker::Action{command});
 }
 

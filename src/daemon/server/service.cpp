@@ -274,6 +274,15 @@ void fit_to_format(broker::Action& action, const auto& router) {
     if (move && router.format() < broker::ledger_format) move->allows_oversize = false;
     auto* release = std::get_if<broker::ReleaseSelected>(&action);
     if (release && router.format() < broker::successor_format) release->attempts.clear();
+    const auto lacks_outcomes = [&router] { return router.format() < broker::outcome_format; };
+    auto* receive = std::get_if<broker::Receive>(&action);
+    if (receive && receive->worker.id != broker::WorkerId{} && lacks_outcomes())
+        receive->worker = {};
+    const auto fit_halt = [&](auto* command) {
+        if (command && command->halt_after && lacks_outcomes()) command->halt_after.reset();
+    };
+    fit_halt(std::get_if<broker::Send>(&action));
+    fit_halt(std::get_if<broker::ChangeTicket>(&action));
 }
 
 /// Returns null unless `call` changes a subscription's URL to one that ends in `redacted`.
@@ -524,7 +533,7 @@ void Service::submit(const Shared& exchange, protocol::Call&& call) {
         return describe_activity(exchange);
     // An older leader gets the request as it came, and only deletes.
     if (call.next_count > 0 && router.format() >= broker::call_format)
-        return delete_and_receive(exchange, call.next_count);
+        return delete_and_receive(exchange, call.next_count, call.next_worker);
     if (exchange->is_receive()) {
         if (!exchange->may_poll())
             return refuse(*exchange, protocol::wire_error({broker::Reason::throttled, {}}),
@@ -558,10 +567,13 @@ void Service::describe_activity(const Shared& exchange) {
 }
 
 /// The delete goes first: if it is refused at once, nothing is received.
-void Service::delete_and_receive(const Shared& deletion, std::uint32_t count) {
+void Service::delete_and_receive(const Shared& deletion, std::uint32_t count,
+                                 broker::WorkerId worker) {
     const auto call = deletion->call();
     const auto& command = std::get<broker::Command>(call->what);
-    const broker::Receive receive{std::get<broker::DeleteMessages>(command.action).queue, count};
+    const broker::Receive receive{.queue = std::get<broker::DeleteMessages>(command.action).queue,
+                                  .count = count,
+                                  .worker = {worker}};
     const auto answers = std::make_shared<AnswerPair>();
     deletion->request->answers = answers;
     router.ask(deletion, deletion->session.get());

@@ -173,7 +173,7 @@ private:
     void begin(const Shared& exchange, protocol::Call&& call);
     void submit(const Shared& exchange, protocol::Call&& call);
     bool answer_here(const Shared& exchange, const protocol::Call& call);
-    void delete_and_receive(const Shared& deletion, std::uint32_t count);
+    void delete_and_receive(const Shared& deletion, std::uint32_t count, broker::WorkerId worker);
     void describe_activity(const Shared& exchange);
     bool submit_about_shards(const Shared& exchange, const protocol::Call& call);
     void log_refusal(const Exchange& exchange, const protocol::WireError& error) const;

@@ -6,6 +6,7 @@
 #include "broker/apply/apply_results.h"
 #include "broker/apply/core.h"
 #include "broker/apply/steering.h"
+#include "broker/apply/withholding.h"
 
 namespace cmq::broker {
 namespace {
@@ -42,7 +43,7 @@ void remember_attempt(Core& core, Queue& queue, std::uint64_t attempt, const Lea
 
 struct Taken {
     Leased leased{};
-    bool is_cut_short = false;  // by the allowance, or the limit on dead letters of one command
+    bool is_cut_short = false;  // by the allowance, withheld messages, or the budget of a command
 };
 
 Taken take_among(Core& core, Queue& queue, const std::vector<std::uint64_t>& sequences,
@@ -58,18 +59,18 @@ Taken take_among(Core& core, Queue& queue, const std::vector<std::uint64_t>& seq
         held = lease_chosen(core.store, queue, sequence, core.clock, rules);
         if (held) taken.leased.push_back(held);
     }
-    take_permits(core, queue, std::ssize(taken.leased));
     return taken;
 }
 
 /// Leases messages for a receive, and moves the exhausted ones in their way to the dead-letter
 /// queue.
-Taken take_messages(Core& core, Queue& queue, Receive receive, Stamp now) {
+Taken take_offered(Core& core, Queue& queue, Receive receive, Stamp now) {
     receive.count =
         static_cast<std::uint32_t>(std::min<std::int64_t>(receive.count, allowance(queue, now)));
     if (receive.count == 0) return {.is_cut_short = true};
-    if (const auto some = deliverable_beyond_quota(core, queue))
-        return take_among(core, queue, *some, receive);
+    const auto [only, withheld] = choose_messages(core, queue, receive);
+    if (only) return take_among(core, queue, *only, receive);
+    for (auto* held : withheld) withhold(core.store, queue, *held);
     const bool is_sqs = receive.sqs_rules && core.format >= amazon_format;
     const auto allowed = std::max(core.due_budget, batch.most);
     DeadLettering dead_lettering{
@@ -77,13 +78,46 @@ Taken take_messages(Core& core, Queue& queue, Receive receive, Stamp now) {
         allowed};
     auto leased = lease_some(core.store, queue, receive, is_sqs ? LeaseRules::sqs : LeaseRules::cmq,
                              dead_lettering, now);
-    take_permits(core, queue, std::ssize(leased));
+    for (auto* held : withheld) restore_withheld(core.store, queue, *held);
     core.due_budget -= allowed - dead_lettering.budget;
     if (dead_lettering.budget < allowed) {
         core.wake(queue);  // receives that wait go on with what is left
         core.look_at_ages(queue);
     }
-    return {leased, dead_lettering.budget <= 0};
+    return {leased,
+            dead_lettering.budget <= 0 || (!withheld.empty() && !is_at_cap(core.store, queue))};
+}
+
+/// The same, but cancels the jobs of halted tickets that the ticks have not reached yet.
+Taken take_messages(Core& core, Queue& queue, const Receive& receive, Stamp now) {
+    auto taken = take_offered(core, queue, receive, now);
+    while (queue.attributes.results && !taken.leased.empty()) {
+        for (auto* held : std::exchange(taken.leased, {})) {
+            if (is_halted_job(core, queue, *held)) {
+                --held->receives;
+                --core.due_budget;
+                cancel_held_job(core, queue, *held);
+            } else {
+                taken.leased.push_back(held);
+            }
+        }
+        if (!taken.leased.empty()) break;
+        if (core.due_budget <= 0) return {.is_cut_short = true};
+        taken = take_offered(core, queue, receive, now);
+    }
+    take_permits(core, queue, std::ssize(taken.leased));
+    return taken;
+}
+
+/// Returns what became of the lease of a handle that is no longer valid.
+LeaseOutcome outcome_of_ended(const Core& core, Queue& queue, std::uint64_t handle) {
+    const auto lease = queue.handles->lease(handle);
+    if (!lease || *lease >= queue.next_lease) return {outcomes::not_held};
+    const auto& known = core.ended_leases.outcomes;
+    if (const auto found = known.find({queue.id(), *lease}); found != known.end())
+        return found->second;
+    const bool is_gone = *lease >= queue.first_recorded_lease && !find_received(queue, handle);
+    return {is_gone ? outcomes::gone : outcomes::not_held};
 }
 
 /// Returns the message that `handle` lets a delete remove; null: there is none.
@@ -128,7 +162,41 @@ void note_release(Core& core, const Context& context, const Queue& queue, Held& 
     held.errors = std::make_unique<const std::string>(change.report->errors);
 }
 
+LeaseOutcome release_lease(Core& core, const Context& context, Queue& queue, Held& held,
+                           const ChangeVisibility& change) {
+    note_release(core, context, queue, held, change);
+    if (const auto lease = held.lease;
+        change.dead_letter && dead_letter(core, queue, held, context.now)) {
+        auto outcome = dead_letter_outcome(core, queue);
+        record_lease_end(core, queue, lease, lease_ends::release, outcome);
+        return outcome;
+    }
+    std::optional<seconds> wait;
+    if (change.delay) wait = seconds{*change.delay};
+    auto outcome = core.come_back(queue, held, context.now, Happening::released, wait);
+    if (!change.dead_letter || outcome.outcome == outcomes::failed) return outcome;
+    return {outcomes::waiting_for_room, outcome.delay, queue.attributes.dead_letters};
+}
+
+LeaseOutcome if_in_force(const Core& core, LeaseOutcome outcome) {
+    return core.format >= outcome_format ? std::move(outcome) : LeaseOutcome{};
+}
+
 }  // namespace
+
+void record_lease_end(Core& core, const Queue& queue, std::uint64_t lease, const char* ended_by,
+                      LeaseOutcome outcome) {
+    constexpr std::size_t recorded_max = 10'000;
+    auto& [known, order] = core.ended_leases;
+    outcome.ended_by = ended_by;
+    if (known.insert_or_assign({queue.id(), lease}, std::move(outcome)).second)
+        order.emplace_back(queue.id(), lease);
+    if (order.size() <= recorded_max) return;
+    if (auto* its = core.find(order.front().first))
+        its->first_recorded_lease = std::max(its->first_recorded_lease, order.front().second + 1);
+    known.erase(order.front());
+    order.pop_front();
+}
 
 Leased leased_by(Queue& queue, std::uint64_t attempt, Stamp now) {
     if (attempt == 0 || !queue.dedup.sends) return {};
@@ -173,6 +241,8 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
             context.now + seconds(std::max(hides_for, needs_time ? visibility_timeout.least : 0));
         if (held->until != until) extend(core.store, queue, *held, until);
         held->holder = receive.holder;
+        if (!is_repeated && (held->workers || receive.worker.id != WorkerId{}))
+            note_worker(*held, receive.worker.id);
         received.deliveries.push_back(delivery(core.store, queue, *held));
         received.deliveries.back().report = report_wanted(core, queue, *held);
         // Working off a backlog is load, too. Newer messages still count from their sends.
@@ -182,6 +252,8 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
             core.track(queue, held->stored.id, Happening::received, "receive ", held->receives);
     }
     if (queue.attributes.fifo && !received.deliveries.empty()) core.wake(queue);
+    // What was promised to this receive may be left for others.
+    if (!receive.peers.empty() && !queue.held.failed_by_workers().empty()) core.wake(queue);
     core.reschedule(queue);
     if (!received.deliveries.empty()) return received;
     if (taken.is_cut_short) return refuse(Reason::no_message);
@@ -205,6 +277,8 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
         auto* held = find_deletable(queue, command, handle, context.now);
         if (held == nullptr) {
             deleted.failed.push_back(handle);
+            if (core.format >= outcome_format)
+                deleted.outcomes.push_back(outcome_of_ended(core, queue, handle));
         } else {
             deleted.holder = held->holder;
             core.track(queue, held->stored.id, Happening::deleted);
@@ -258,37 +332,40 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
             core.track(queue, id, Happening::extended, "until ",
                        to_rfc3339(core.store.time.wall(until)));
         core.reschedule(queue);
-        return VisibilityChanged{until, holder};
+        return VisibilityChanged{until, holder, if_in_force(core, {outcomes::extended})};
     }
-    std::optional<seconds> wait;
-    if (change.delay) wait = seconds{*change.delay};
     const auto sequence = held->sequence();
-    note_release(core, context, queue, *held, change);
-    if (!change.dead_letter || !dead_letter(core, queue, *held, context.now))
-        core.come_back(queue, *held, context.now, Happening::released, wait);
+    auto outcome = release_lease(core, context, queue, *held, change);
     if (core.format >= burial_format) core.look_at_ages(queue);
     held = queue.held.find(sequence);  // null: that was its last attempt
     if (held && held->phase == HeldPhase::delayed) until = held->until;
     core.wake(queue);
     core.reschedule(queue);
-    return VisibilityChanged{until, holder};
+    return VisibilityChanged{until, holder, if_in_force(core, std::move(outcome))};
 }
 
 Outcome on(Core& core, const Context& context, const Unreceive& command) {
     const auto reached = core.reach(context, command.queue);
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
+    const auto* outcome = outcomes::not_held;
     for (const auto handle : command.handles) {
         // If the lease has ended meanwhile, the receive counts: the message may be in flight again.
         auto* held = find_leased(queue, handle, context.now);
+        outcome = outcomes::not_held;
         if (held == nullptr) continue;
         core.track(queue, held->stored.id, Happening::unheard);
+        const bool is_halted = is_halted_job(core, queue, *held);
+        outcome = is_halted ? outcomes::cancelled : outcomes::retry;
+        record_lease_end(core, queue, held->lease, lease_ends::take_back, {outcome});
         take_back(core.store, queue, *held);
+        if (is_halted) cancel_held_job(core, queue, *held);
         if (core.format >= burial_format) core.look_at_ages(queue);
         core.wake(queue);
     }
     core.reschedule(queue);
-    return Done{};
+    if (core.format < outcome_format) return Done{};
+    return VisibilityChanged{context.now, 0, {outcome}};
 }
 
 }  // namespace cmq::broker

@@ -83,8 +83,11 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
         origin.reason = *held.reason;
     else if (core.format >= jobs_format && held.receives == held.earlier)
         origin.reason = "max age";
+    if (core.format >= outcome_format && queue.role == QueueRole::transactions)
+        origin.reason = uncommitted_reason;
     if (held.errors) origin.errors = *held.errors;
     if (held.receives == 0) note_attempt(core, queue, held, origin.reason);
+    note_dead_letter(core, queue, held, *to);
     conclude_job(core, queue, held, JobOutcome::failed);
     core.move(queue, held, *to, now, std::make_shared<const Origin>(std::move(origin)));
     if (was_full) core.feed(queue);
@@ -216,6 +219,8 @@ tl::expected<Moved, Refusal> drain_outboxes(Core& core, Queue& queue, Queue& to,
             }
             auto& held = *take_ready(core.store, *outbox, *first);
             core.track(queue, held.stored.id, Happening::redriven, "to ", destination_of(to));
+            const auto& block = core.store.blocks.get(outbox->id(), *first / block_messages);
+            if (is_uncommitted(block.origin(*first).get())) ++moved.uncommitted;
             core.move(*outbox, held, to, core.clock);
             core.shards.outboxes.note_change();
         }
@@ -279,6 +284,16 @@ void note_failure(Core& core, const Queue& queue, Held& held, std::string_view r
 
 bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now) {
     return bury(core, queue, held, now, times_received(held));
+}
+
+LeaseOutcome dead_letter_outcome(Core& core, const Queue& queue) {
+    const auto& target = dead_letter_queue_of(core, queue);
+    const bool is_here = core.find(space_of(queue.space, Kind::queue), target) != nullptr;
+    return {is_here ? outcomes::dead_lettered : outcomes::in_transit, 0, target};
+}
+
+bool is_uncommitted(const Origin* origin) {
+    return origin != nullptr && origin->reason == uncommitted_reason;
 }
 
 void note_expiry_rule(Core& core, Queue& queue) {
@@ -363,16 +378,18 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
     const auto known = block.admission(sequence);
     const Admission admission{known.extra_bytes, known.publisher};
     conclude_job(*this, from, held, JobOutcome::moved);
+    note_moved_letter(*this, from, held, to);
     track(to, held.stored.id, Happening::arrived, "from ", destination_of(from));
-    put(*this, to,
-        {1,
-         {held.stored.body, id, now},
-         id.value - held.stored.id.value,
-         member ? member->grouping() : Grouping{},
-         std::move(origin),
-         block.extent(sequence)->copy,
-         {&size, sizes},
-         admission});
+    Arrival arrival{1,
+                    {held.stored.body, id, now},
+                    id.value - held.stored.id.value,
+                    member ? member->grouping() : Grouping{},
+                    std::move(origin),
+                    block.extent(sequence)->copy,
+                    {&size, sizes},
+                    admission};
+    if (from.role == QueueRole::queue || is_outbox(from)) rejoin_ticket(*this, to, arrival);
+    put(*this, to, arrival);
     finish(store, from, held, Ending::moved);
     auto* subscription = topics.subscription(to.id());
     if (!subscription || subscription->protocol != Protocol::queue) return;
@@ -380,9 +397,15 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
     attend_later(*subscription);
 }
 
-void Core::come_back(Queue& queue, Held& held, Stamp at, Happening why,
-                     std::optional<seconds> wait) {
-    if (fail_if_exhausted(*this, queue, held)) return;
+LeaseOutcome Core::come_back(Queue& queue, Held& held, Stamp at, Happening why,
+                             std::optional<seconds> wait) {
+    const auto lease = held.lease;
+    const auto ended = [&, was_leased = held.phase == HeldPhase::leased](LeaseOutcome outcome) {
+        const auto* by = why == Happening::lapsed ? lease_ends::timeout : lease_ends::release;
+        if (was_leased) record_lease_end(*this, queue, lease, by, outcome);
+        return outcome;
+    };
+    if (fail_if_exhausted(*this, queue, held)) return ended({outcomes::failed});
     const bool is_dead = is_spent(queue, held) && !queue.attributes.sqs_redrive;
     const auto pause = wait.value_or(retry_pause(queue, held));
     if (is_dead || pause.count() == 0)
@@ -390,17 +413,20 @@ void Core::come_back(Queue& queue, Held& held, Stamp at, Happening why,
     else
         track(queue, held.stored.id, why, "comes again after ",
               static_cast<std::uint64_t>(pause.count()), " s");
-    if (is_dead && bury(*this, queue, held, clock, times_received(held))) return;
+    if (is_dead && bury(*this, queue, held, clock, times_received(held)))
+        return ended(dead_letter_outcome(*this, queue));
     if (is_dead && format >= burial_format) {
         store.flush.touch(queue);
         queue.due.age = std::min(queue.due.age, clock + move_pause);
     }
-    const auto lease = held.lease;
     if (held.sqs_lease && format >= ledger_format)
         requeue(store, queue, held, at + pause, why == Happening::lapsed);
     broker::come_back(store, queue, held, at, pause);
     if (format >= sqs_format && queue.role == QueueRole::queue)
         queue.held.keep_lease(held, lease);  // for DeleteMessages::may_be_late
+    if (!is_spent(queue, held)) return ended({outcomes::retry, pause.count()});
+    return ended({is_dead ? outcomes::waiting_for_room : outcomes::at_next_receive, pause.count(),
+                  queue.attributes.dead_letters});
 }
 
 void Core::fire_waking(Queue& queue, Stamp now, std::int64_t& budget) {
@@ -606,6 +632,7 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         }
         redrive_to(core, queue, *held, *to, origin);
         ++moved.count;
+        if (is_uncommitted(origin.get())) ++moved.uncommitted;
     }
     if (next_block(queue, sequence / block_messages) && sequence < queue.next)
         moved.next = sequence;
@@ -724,6 +751,7 @@ Outcome on(Core& core, const Context& context, const RedriveSelected& command) {
         }
         redrive_to(core, queue, take_selected(core.store, queue, selected), *to, origin);
         ++moved.count;
+        if (is_uncommitted(origin.get())) ++moved.uncommitted;
     }
     after_removal(core, queue, was_full);
     return moved;

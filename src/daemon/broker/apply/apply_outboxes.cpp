@@ -1,4 +1,5 @@
 #include "broker/apply/apply_outboxes.h"
+#include "broker/apply/apply_results.h"
 
 #include <algorithm>
 #include <bit>
@@ -351,6 +352,7 @@ void take_parcel(Core& core, Queue& target, const Parcel& parcel, const Stored& 
             Origin{message.origin_queue, core.store.time.at_wall(message.origin_born),
                    message.origin_receives, message.origin_reason, message.origin_errors});
     if (parcel.is_new()) return put_with_delay(core, target, arrival);
+    rejoin_ticket(core, target, arrival);
     put(core, target, arrival);
 }
 
@@ -651,6 +653,7 @@ Moved conclude_move(Core& core, Queue& source, const TargetCapacities& targets) 
             const auto first = first_ready(core.store, *outbox);
             if (!first) break;
             auto origin = origin_at(core, *outbox, *first);
+            if (is_uncommitted(origin.get())) ++result.uncommitted;
             core.move(*outbox, *take_ready(core.store, *outbox, *first), source, core.clock,
                       std::move(origin));
         }

@@ -13,6 +13,7 @@
 #include "api/results.h"
 #include "base/hash.h"
 #include "base/result.h"
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/quotas.h"
 
@@ -51,9 +52,22 @@ std::string ticket_owner_for(const Core& core, const Context& context) {
     return row != nullptr ? row->key.series() : std::string(context.key);
 }
 
+/// Returns the series of the key that made the temporary key `id`; empty: there is none.
+std::string parent_series_of(const Core& core, std::string_view id) {
+    const auto* row = core.format >= outcome_format ? core.tenants.find_key(id) : nullptr;
+    if (row == nullptr) return {};
+    const auto* parent = core.tenants.find_key(row->key.parent);
+    return parent != nullptr ? parent->key.series() : row->key.parent;
+}
+
+/// A ticket from before version 18 has a parent only as long as its temporary key exists.
 bool may_name_ticket(const Core& core, const Context& context, const Queue& queue,
                      const Queue& ticket) {
-    return ticket.jobs.owner == ticket_owner_for(core, context) ||
+    const auto caller = ticket_owner_for(core, context);
+    const auto& jobs = ticket.jobs;
+    const bool is_parent = !caller.empty() && (caller == jobs.control.parent ||
+                                               caller == parent_series_of(core, jobs.owner));
+    return caller == jobs.owner || is_parent ||
            permits(rights_of(core, context), Verb::manage, queue.name);
 }
 
@@ -97,6 +111,7 @@ Queue& make_ticket(Core& core, const Context& context, const Queue& queue, std::
     core.set_attributes(ticket, attributes);
     ticket.created = core.clock;
     ticket.jobs.owner = ticket_owner_for(core, context);
+    ticket.jobs.control.parent = parent_series_of(core, context.key);
     ticket.due.age = core.clock + ticket_retention(&queue, ticket);
     core.reschedule(ticket);
     return ticket;
@@ -107,11 +122,26 @@ void renew_ticket(Core& core, Queue& ticket) {
     CMQ_CHECK(ticket.role == QueueRole::ticket);
     core.store.flush.touch(ticket);
     ticket.modified = core.clock;
+    ticket.jobs.control.is_printed = false;
+}
+
+/// Sets the two numbers that decide whether `ticket` is halted, and starts or stops cancelling.
+void update_halt(Core& core, Queue& ticket, std::uint64_t limit, std::uint64_t failed) {
+    core.store.flush.touch(ticket);
+    auto& control = ticket.jobs.control;
+    const bool was_halted = control.is_halted();
+    control.halt_after = limit;
+    control.failed = failed;
+    if (control.is_halted() == was_halted) return;
+    control.cancel_from = was_halted ? std::nullopt : std::optional(ticket.floors.retention);
+    core.reschedule(ticket);
 }
 
 void end_ticket(Core& core, Queue& ticket, Ending ending) {
     CMQ_CHECK(ticket.role == QueueRole::ticket);
     raise_floor(core.store, ticket, ticket.next, core.clock, ending);
+    core.store.flush.touch(ticket);
+    ticket.jobs.control.cancel_from.reset();
     core.end(ticket, core.clock);
 }
 
@@ -122,6 +152,8 @@ struct TicketEntry {
 
     JobResult& result() const { return block.results.at(place - block.base()); }
     Selected job() const { return {Sequence{result().sequence}, block.stored(place).id}; }
+    /// Somebody has asked for a redriven job in particular, so a halt spares it.
+    bool is_halted() const { return ticket.jobs.control.is_halted() && !result().is_redriven; }
 };
 
 TicketEntry entry_at(Core& core, Queue& ticket, std::uint64_t place) {
@@ -202,8 +234,74 @@ void append_named(Core& core, Queue& ticket, const Arrival& jobs) {
     }
 }
 
+/// Returns the job of a named ticket that has the message `id`, if it has ended badly. A message
+/// keeps its id wherever it has been.
+std::optional<TicketEntry> find_bad_job(Core& core, Queue& queue, MessageId id) {
+    for (auto* ticket : tickets_of(core, queue)) {
+        if (!keeps_inputs(*ticket) || count_jobs(*ticket) <= ticket->jobs.succeeded) continue;
+        const auto place = find_message(core.store, *ticket, ticket->floors, id);
+        const auto entry = place ? result_entry(core, *ticket, *place / 2) : std::nullopt;
+        if (!entry) continue;
+        if (has_succeeded(entry->result()) || is_unfinished(core, queue, *entry)) break;
+        return entry;
+    }
+    return std::nullopt;
+}
+
+/// Makes a job pending again, as the next message of `queue`. Returns the Admission for that.
+Admission reopen_job(Core& core, const Queue& queue, const TicketEntry& entry, BodyAt input,
+                     Admission admission) {
+    auto& ticket = entry.ticket;
+    auto& result = entry.result();
+    renew_ticket(core, ticket);
+    replace_body(core.store, ticket, entry.place, input, 0);
+    if (result.outcome != JobOutcome::pending && ticket.jobs.finished > 0) --ticket.jobs.finished;
+    ticket.jobs.last = queue.next;
+    ticket.jobs.ended_prefix = std::min(ticket.jobs.ended_prefix, entry.place / 2);
+    result = {.sequence = queue.next,
+              .body_start = result.body_start,
+              .attempts_max = result.attempts_max,
+              .line = result.line,
+              .digest = result.digest,
+              .redeliveries_max = result.redeliveries_max,
+              .dead_letters = result.dead_letters,
+              .dead_letter = result.dead_letter};
+    admission.ticket = ticket.id();
+    admission.ticket_offset = queue.next - entry.place / 2;
+    return admission;
+}
+
+/// Removes the dead letter of a job, and counts it in `changed`. Returns why it remains, or may
+/// remain; null: none is left.
+const char* remove_dead_letter(Core& core, const Rights& rights, const Queue& queue,
+                               const JobResult& result, const Stored& input, Moved& changed) {
+    if (result.dead_letters.empty()) {
+        const bool is_old = result.outcome == JobOutcome::failed && !result.is_counted_failure;
+        return is_old && !queue.attributes.dead_letters.empty() ? "olderRelease" : nullptr;
+    }
+    if (!may_exist(core, queue.space, result.dead_letters)) return nullptr;
+    auto* target = core.find(queue.space, result.dead_letters);
+    if (!target) return "otherShard";
+    if (!result.dead_letter) return "moved";
+    const auto sequence = *result.dead_letter;
+    const Selected letter{{sequence}, input.id};
+    if (!is_there(core.store, *target, letter)) return nullptr;
+    if (!permits(rights, Verb::receive, target->name)) return "forbidden";
+    const auto& block = core.store.blocks.get(target->id(), sequence / block_messages);
+    if (block.stored(sequence).body != input.body) return "edited";
+    auto& held = take_selected(core.store, *target, letter);
+    if (held.phase == HeldPhase::leased && held.until > core.clock) return "leased";
+    const bool was_full = !has_room(*target, 1);
+    core.track(*target, input.id, Happening::deleted, "its job is retried");
+    finish(core.store, *target, held, Ending::deleted);
+    after_removal(core, *target, was_full);
+    ++changed.removed_dead_letters;
+    return nullptr;
+}
+
 /// Returns whether the job had ended badly, and is queued again. Clients see its old id.
-tl::expected<bool, Refusal> retry_job(Core& core, Queue& queue, const TicketEntry& entry) {
+tl::expected<bool, Refusal> retry_job(Core& core, const Rights& rights, Queue& queue,
+                                      const TicketEntry& entry, Moved& changed) {
     auto& result = entry.result();
     const auto input = input_entry(core, entry);
     if (!input || has_succeeded(result) || is_unfinished(core, queue, entry)) return false;
@@ -214,21 +312,15 @@ tl::expected<bool, Refusal> retry_job(Core& core, Queue& queue, const TicketEntr
     if (!takes(queue, grouping)) return refuse(Reason::queue_full);
     if (!quota_allows_bytes(core, queue.space, size))
         return refuse(Reason::queue_full, std::string(quota_field));
-    renew_ticket(core, ticket);
     const auto stored = block.stored(place);
-    replace_body(core.store, ticket, entry.place, stored.body, 0);
-    if (result.outcome != JobOutcome::pending && ticket.jobs.finished > 0) --ticket.jobs.finished;
-    ticket.jobs.last = queue.next;
-    ticket.jobs.ended_prefix = std::min(ticket.jobs.ended_prefix, place / 2);
-    result = {.sequence = queue.next,
-              .body_start = result.body_start,
-              .attempts_max = result.attempts_max,
-              .line = result.line,
-              .digest = result.digest,
-              .redeliveries_max = result.redeliveries_max};
-    auto admission = block.admission(place);
-    admission.ticket = ticket.id();
-    admission.ticket_offset = queue.next - place / 2;
+    if (core.format >= outcome_format) {
+        if (const auto* reason = remove_dead_letter(core, rights, queue, result, stored, changed))
+            changed.remaining.push_back(
+                {place / 2 + 1, stored.id.value,
+                 result.dead_letters.empty() ? queue.attributes.dead_letters : result.dead_letters,
+                 reason});
+    }
+    const auto admission = reopen_job(core, queue, entry, stored.body, block.admission(place));
     const auto id = core.next_id(1);
     core.track(queue, stored.id, Happening::arrived, "from ticket ", own_name_of(ticket));
     put(core, queue,
@@ -252,11 +344,7 @@ bool cancel_job(Core& core, Queue& queue, const TicketEntry& entry, TicketOperat
         entry.result().is_cancelled = true;
         return false;
     }
-    const bool was_full = !has_room(queue, 1);
-    core.track(queue, held.stored.id, Happening::cancelled);
-    conclude_job(core, queue, held, JobOutcome::cancelled);
-    finish(core.store, queue, held, Ending::deleted);
-    after_removal(core, queue, was_full);
+    cancel_held_job(core, queue, held);
     return true;
 }
 
@@ -269,23 +357,92 @@ Outcome complete_ticket(Core& core, const Context& context, const Queue& queue, 
         ticket = &make_ticket(core, context, queue, command.ticket);
     }
     if (count_jobs(*ticket) != command.after) return refuse_position(count_jobs(*ticket));
+    if (core.format >= outcome_format && ticket->jobs.is_complete) return Moved{};
     renew_ticket(core, *ticket);
     ticket->jobs.is_complete = true;
     return Moved{};
 }
 
+/// Returns `counts` with the members that are new in version 18.
+TicketCounts with_control(const Core& core, const Queue& ticket, Stamp now, TicketCounts counts) {
+    if (core.format < outcome_format) return counts;
+    const auto& control = ticket.jobs.control;
+    counts.halt_after = control.halt_after;
+    counts.failed = control.failed;
+    counts.cancelled = control.cancelled;
+    counts.is_halted = control.is_halted();
+    counts.is_printed = control.is_printed;
+    counts.unchanged_for = std::chrono::floor<std::chrono::seconds>(now - ticket.modified).count();
+    return counts;
+}
+
 TicketCounts describe_ticket(Core& core, Queue& queue, const Queue& ticket, Stamp now) {
     const auto jobs = count_jobs(ticket);
     const auto age = std::chrono::floor<std::chrono::seconds>(now - ticket.created);
-    return {jobs,
-            may_have_jobs(core, &queue, ticket) ? ticket.jobs.finished : jobs,
-            ticket.jobs.succeeded,
-            ticket.floors.retention,
-            std::string(own_name_of(ticket)),
-            ticket.jobs.owner,
-            ticket.stored_bytes(),
-            age.count(),
-            ticket.jobs.is_complete};
+    return with_control(
+        core, ticket, now,
+        {jobs, may_have_jobs(core, &queue, ticket) ? ticket.jobs.finished : jobs,
+         ticket.jobs.succeeded, ticket.floors.retention, std::string(own_name_of(ticket)),
+         ticket.jobs.owner, ticket.stored_bytes(), age.count(), ticket.jobs.is_complete});
+}
+
+Moved mark_as_printed(Core& core, Queue& queue, Queue& ticket, std::uint64_t printed) {
+    const auto counts = describe_ticket(core, queue, ticket, core.clock);
+    if (printed != counts.jobs || counts.finished < counts.jobs ||
+        !(counts.is_complete || counts.is_halted))
+        return {};
+    core.store.flush.touch(ticket);
+    ticket.jobs.control.is_printed = true;
+    return {1};
+}
+
+/// Needs a ticket without unfinished jobs.
+void delete_ticket(Core& core, Queue& queue, Queue& ticket) {
+    end_ticket(core, ticket, Ending::deleted);
+    sweep(core.store, ticket, core.clock, core.due_at_once());  // frees its bytes at once
+    after_removal(core, queue, false);
+}
+
+/// Retries, cancels or removes a bounded number of jobs.
+Outcome change_jobs(Core& core, const Context& context, Queue& queue, Queue& ticket,
+                    const ChangeTicket& command) {
+    const auto operation = command.operation;
+    const auto rights = rights_of(core, context);
+    const auto jobs = count_jobs(ticket);
+    auto job = std::min(std::max(command.after, ticket.floors.retention), jobs);
+    Moved changed;
+    for (const auto end = std::min(jobs, job + jobs_per_command); job < end; ++job) {
+        const auto entry = result_entry(core, ticket, job);
+        if (!entry) continue;
+        const auto is_changed = operation == TicketOperation::retry
+                                    ? retry_job(core, rights, queue, *entry, changed)
+                                    : cancel_job(core, queue, *entry, operation);
+        if (!is_changed && changed.count == 0) return tl::unexpected(is_changed.error());
+        if (!is_changed) break;  // The next request gets the refusal.
+        changed.count += *is_changed ? 1 : 0;
+    }
+    if (job < jobs) {
+        changed.next = job;
+    } else if (operation == TicketOperation::remove) {
+        delete_ticket(core, queue, ticket);
+    }
+    return changed;
+}
+
+/// A halt must first cancel all its jobs, or they would run ahead of those that are retried.
+Outcome retry_ticket(Core& core, const Context& context, Queue& queue, Queue& ticket,
+                     const ChangeTicket& command) {
+    auto& control = ticket.jobs.control;
+    if (command.after > 0)
+        return control.is_halted() ? Moved{} : change_jobs(core, context, queue, ticket, command);
+    if (control.cancel_from) {
+        cancel_halted_jobs(core, ticket, core.due_at_once());
+        return Moved{.next = 0};
+    }
+    auto changed = CMQ_TRY(change_jobs(core, context, queue, ticket, command));
+    update_halt(core, ticket, command.halt_after.value_or(control.halt_after), 0);
+    control.cancelled = 0;
+    return changed;
 }
 
 /// Collects results up to the size of an answer.
@@ -381,6 +538,11 @@ Admission add_jobs(Core& core, const Context& context, const Queue& queue, const
     admission.ticket_offset = queue.next - job;
     renew_ticket(core, ticket);
     ticket.jobs.is_complete = false;
+    set_halt_limit(core, queue, send);
+    if (auto& control = ticket.jobs.control; control.is_halted() && !control.cancel_from) {
+        control.cancel_from = job;
+        core.reschedule(ticket);
+    }
     const bool is_named = keeps_inputs(ticket);
     if (is_named)
         append_named(core, ticket, jobs);
@@ -410,8 +572,9 @@ std::optional<ReportWanted> report_wanted(Core& core, const Queue& queue, const 
     const auto most =
         queue.attributes.dead_letters.empty() ? result.attempts_max + result.redeliveries : 0;
     return ReportWanted{static_cast<std::uint32_t>(queue.attributes.max_message_bytes),
-                        result.is_cancelled ? 1 : most,
-                        entry->place / (keeps_inputs(entry->ticket) ? 2 : 1) + 1};
+                        result.is_cancelled || entry->is_halted() ? 1 : most,
+                        entry->place / (keeps_inputs(entry->ticket) ? 2 : 1) + 1,
+                        result.is_redriven};
 }
 
 std::optional<Refusal> admit_report(Core& core, const std::optional<Report>& report) {
@@ -465,6 +628,12 @@ void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome
     ++entry->ticket.jobs.finished;
     if (has_succeeded(result)) ++entry->ticket.jobs.succeeded;
     if (has_quota) entry->ticket.jobs.ended_prefix = skip_finished(core, queue, entry->ticket);
+    if (core.format < outcome_format) return;
+    auto& control = entry->ticket.jobs.control;
+    if (outcome == JobOutcome::cancelled) ++control.cancelled;
+    result.is_counted_failure = outcome <= JobOutcome::failed && !has_succeeded(result);
+    if (result.is_counted_failure)
+        update_halt(core, entry->ticket, control.halt_after, control.failed + 1);
 }
 
 bool fail_if_exhausted(Core& core, Queue& queue, Held& held) {
@@ -482,6 +651,84 @@ bool fail_if_exhausted(Core& core, Queue& queue, Held& held) {
     finish(core.store, queue, held, Ending::final_answer, Fate::deleted);
     if (was_full) core.feed(queue);
     return true;
+}
+
+void note_dead_letter(Core& core, const Queue& queue, const Held& held, const Queue& to) {
+    if (core.format < outcome_format) return;
+    const auto entry = pending_entry(core, queue, held);
+    if (!entry || !keeps_inputs(entry->ticket)) return;
+    core.store.flush.touch(entry->block);
+    entry->result().dead_letters = destination_of(to);
+    entry->result().dead_letter = is_outbox(to) ? std::nullopt : std::optional(to.next);
+}
+
+void note_moved_letter(Core& core, const Queue& from, const Held& held, const Queue& to) {
+    if (core.format < outcome_format) return;
+    const auto sequence = held.sequence();
+    const auto origin =
+        core.store.blocks.get(from.id(), sequence / block_messages).origin(sequence);
+    auto* queue = origin ? core.find(from.space, origin->queue) : nullptr;
+    const auto entry = queue ? find_bad_job(core, *queue, held.stored.id) : std::nullopt;
+    if (!entry) return;
+    auto& result = entry->result();
+    if (result.dead_letters != from.name || result.dead_letter != sequence) return;
+    core.store.flush.touch(entry->block);
+    result.dead_letters = destination_of(to);
+    result.dead_letter.reset();
+}
+
+void rejoin_ticket(Core& core, Queue& queue, Arrival& arrival) {
+    if (core.format < outcome_format || arrival.origin) return;
+    const auto entry = find_bad_job(core, queue, {arrival.first.id.value - arrival.earlier});
+    if (!entry) return;
+    auto& result = entry->result();
+    const auto& control = entry->ticket.jobs.control;
+    if (result.is_counted_failure && control.failed > 0 && !control.cancel_from)
+        update_halt(core, entry->ticket, control.halt_after, control.failed - 1);
+    if (const auto input = input_entry(core, *entry))
+        replace_body(core.store, entry->ticket, input->place, arrival.first.body, arrival.sizes[0]);
+    arrival.admission = reopen_job(core, queue, *entry, arrival.first.body, arrival.admission);
+    result.is_redriven = true;
+    if (!result.dead_letter) result.dead_letters.clear();  // This is the one that moved.
+}
+
+void set_halt_limit(Core& core, const Queue& queue, const Send& send) {
+    if (!send.halt_after) return;
+    if (auto* ticket = find_ticket(core, queue, send.ticket))
+        update_halt(core, *ticket, *send.halt_after, ticket->jobs.control.failed);
+}
+
+bool is_halted_job(Core& core, const Queue& queue, const Held& held) {
+    if (core.format < outcome_format) return false;
+    const auto entry = pending_entry(core, queue, held);
+    return entry && entry->is_halted();
+}
+
+void cancel_held_job(Core& core, Queue& queue, Held& held) {
+    const bool was_full = !has_room(queue, 1);
+    core.track(queue, held.stored.id, Happening::cancelled);
+    conclude_job(core, queue, held, JobOutcome::cancelled);
+    finish(core.store, queue, held, Ending::deleted);
+    after_removal(core, queue, was_full);
+}
+
+std::int64_t cancel_halted_jobs(Core& core, Queue& ticket, std::int64_t budget) {
+    constexpr std::int64_t job_cost = 2;  // It changes the ticket and the queue.
+    auto& from = ticket.jobs.control.cancel_from;
+    if (!from) return budget;
+    core.store.flush.touch(ticket);
+    auto* queue = queue_of_ticket(core, ticket);
+    const auto end = queue != nullptr ? count_jobs(ticket) : 0;
+    auto job = std::max(*from, ticket.floors.retention);
+    for (; job < end && budget > 0; ++job, budget -= job_cost) {
+        const auto entry = result_entry(core, ticket, job);
+        if (!entry || !entry->is_halted() || !is_unfinished(core, *queue, *entry)) continue;
+        auto& held = take_selected(core.store, *queue, entry->job());
+        if (held.phase != HeldPhase::leased) cancel_held_job(core, *queue, held);
+    }
+    from = job < end ? std::optional(job) : std::nullopt;
+    core.reschedule(ticket);
+    return std::max<std::int64_t>(budget, 0);
 }
 
 std::optional<std::vector<std::uint64_t>> deliverable_beyond_quota(Core& core, Queue& queue) {
@@ -565,7 +812,10 @@ Outcome on(Core& core, const Context& context, const DeleteResults& command) {
     auto* ticket = find_ticket(core, **queue, command.ticket);
     if (!ticket || keeps_inputs(*ticket)) return Done{};
     if (result_quota(core, **queue)) after_removal(core, **queue, false);
-    renew_ticket(core, *ticket);
+    if (core.format < outcome_format ||
+        std::min(command.through, ticket->next) > ticket->floors.retention)
+        renew_ticket(core, *ticket);
+    core.store.flush.touch(*ticket);
     raise_floor(core.store, *ticket, std::min(command.through, ticket->next), context.now,
                 Ending::deleted);
     sweep(core.store, *ticket, context.now, core.due_at_once());  // frees their bytes at once
@@ -578,39 +828,31 @@ Outcome on(Core& core, const Context& context, const ChangeTicket& command) {
     using enum TicketOperation;
     auto& queue = *CMQ_TRY(core.reach(context, command.queue));
     const auto operation = command.operation;
-    if (operation > remove) return refuse(Reason::out_of_range, "operation");
-    if (operation <= retry && !is_ticket_name(command.ticket))
+    if (operation > restart) return refuse(Reason::out_of_range, "operation");
+    if (operation != retry && command.halt_after.has_value() != (operation == set_halt))
+        return refuse(Reason::out_of_range, "haltAfter");
+    if ((operation <= retry || operation >= mark_printed) && !is_ticket_name(command.ticket))
         return refuse(Reason::out_of_range, "ticket: only a named ticket keeps its inputs");
     auto* ticket = CMQ_TRY(open_ticket(core, context, queue, command.ticket));
     if (operation == end_input) return complete_ticket(core, context, queue, ticket, command);
+    if (operation == restart) {
+        if (!ticket || !ticket->jobs.control.is_printed) return Moved{};
+        delete_ticket(core, queue, *ticket);
+        return Moved{1};
+    }
     if (!ticket) return refuse(Reason::ticket_missing);
-    const auto jobs = count_jobs(*ticket);
-    auto job = std::min(std::max(command.after, ticket->floors.retention), jobs);
-    Moved changed;
-    for (const auto end = std::min(jobs, job + jobs_per_command); job < end; ++job) {
-        const auto entry = result_entry(core, *ticket, job);
-        if (!entry) continue;
-        const auto is_changed = operation == retry ? retry_job(core, queue, *entry)
-                                                   : cancel_job(core, queue, *entry, operation);
-        if (!is_changed && changed.count == 0) return tl::unexpected(is_changed.error());
-        if (!is_changed) break;  // The next request gets the refusal.
-        changed.count += *is_changed ? 1 : 0;
-    }
-    if (job < jobs) {
-        changed.next = job;
-    } else if (operation == remove) {
-        end_ticket(core, *ticket, Ending::deleted);
-        sweep(core.store, *ticket, context.now, core.due_at_once());  // frees its bytes at once
-        after_removal(core, queue, false);
-    }
-    return changed;
+    if (operation == mark_printed) return mark_as_printed(core, queue, *ticket, command.after);
+    if (operation == retry) return retry_ticket(core, context, queue, *ticket, command);
+    if (operation != set_halt) return change_jobs(core, context, queue, *ticket, command);
+    update_halt(core, *ticket, command.halt_after.value_or(0), ticket->jobs.control.failed);
+    return Moved{};
 }
 
 Outcome on(Core& core, const Context& context, const ListTickets& question) {
     auto& queue = *CMQ_TRY(core.look_up(context.space, question.queue));
     auto tickets = tickets_of(core, queue);
     std::ranges::sort(tickets, {}, &Queue::id);
-    TicketList list;
+    TicketList list{.can_halt = core.format >= outcome_format};
     for (const auto* ticket : tickets) {
         if (ticket->id().value < question.from || !may_name_ticket(core, context, queue, *ticket))
             continue;
@@ -639,14 +881,15 @@ Outcome on(Core& core, const Context& context, const ReadTicket& question) {
     return std::move(builder.page);
 }
 
-Outcome read_results(Core& core, Namespace space, const GetResults& question) {
+Outcome read_results(Core& core, Namespace space, const GetResults& question, Stamp now) {
     const auto queue = core.look_up(space, question.queue);
     if (!queue) return tl::unexpected(queue.error());
     auto* ticket = find_ticket(core, **queue, question.ticket);
     if (!ticket || keeps_inputs(*ticket)) return refuse(Reason::ticket_missing);
     ResultPageBuilder builder{core, **queue, *ticket};
-    builder.page.ticket = {ticket->next, ticket->jobs.finished, ticket->jobs.succeeded,
-                           ticket->floors.retention};
+    builder.page.ticket = with_control(
+        core, *ticket, now,
+        {ticket->next, ticket->jobs.finished, ticket->jobs.succeeded, ticket->floors.retention});
     builder.add_in_order(0);
     builder.page.lost_jobs.clear();  // Its clients tell them from the numbers of the others.
     return std::move(builder.page);

@@ -10,8 +10,9 @@
 // command that ends the job sets its outcome, once. All functions here ignore a message that is not
 // a job with a pending entry.
 //
-// A named ticket has two entries for each job: its input, which never changes, and then its result.
-// Its floor does not rise. A retry queues the input again and makes the result pending again.
+// A named ticket has two entries for each job: its input, and then its result. Its floor does not
+// rise. A retry queues the input again and makes the result pending again. A redrive does the same
+// with the dead letter, whose body becomes the input.
 #pragma once
 
 #include <cstdint>
@@ -47,6 +48,21 @@ void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome
 /// Returns whether it did.
 bool fail_if_exhausted(Core& core, Queue& queue, Held& held);
 
+/// Call it before `held` becomes the next message of `to`, so that a retry finds it there.
+void note_dead_letter(Core& core, const Queue& queue, const Held& held, const Queue& to);
+/// Call it before any message moves on. A retry no longer removes such a dead letter, but names it.
+void note_moved_letter(Core& core, const Queue& from, const Held& held, const Queue& to);
+/// Call it before a moved message is appended to `queue`. If a named ticket has it as a job that
+/// ended badly, this makes the job pending again, and sets Arrival::admission.
+void rejoin_ticket(Core& core, Queue& queue, Arrival& arrival);
+
+void set_halt_limit(Core& core, const Queue& queue, const Send& send);
+/// Whether `held` must not be delivered, because its ticket has halted.
+bool is_halted_job(Core& core, const Queue& queue, const Held& held);
+void cancel_held_job(Core& core, Queue& queue, Held& held);
+/// Goes on cancelling the waiting jobs, if `ticket` has halted. Returns what is left of `budget`.
+std::int64_t cancel_halted_jobs(Core& core, Queue& ticket, std::int64_t budget);
+
 /// Returns the ready messages that may go out while the namespace is beyond its quota of bytes: the
 /// oldest one, and the first unfinished job of each ticket. Nothing: this rule does not apply.
 std::optional<std::vector<std::uint64_t>> deliverable_beyond_quota(Core& core, Queue& queue);
@@ -63,6 +79,6 @@ Outcome on(Core& core, const Context& context, const DeleteResults& command);
 Outcome on(Core& core, const Context& context, const ChangeTicket& command);
 Outcome on(Core& core, const Context& context, const ReadTicket& question);
 Outcome on(Core& core, const Context& context, const ListTickets& question);
-Outcome read_results(Core& core, Namespace space, const GetResults& question);
+Outcome read_results(Core& core, Namespace space, const GetResults& question, Stamp now);
 
 }  // namespace cmq::broker

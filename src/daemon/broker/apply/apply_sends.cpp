@@ -716,7 +716,10 @@ Outcome on(Core& core, const Context& context, const Send& send) {
     if (!has_predecessors(queue, send, context.now))
         return refuse(Reason::out_of_range, std::string(follows_field));
     const auto skipped = known_jobs + taken_before(core, queue, send.stream);
-    if (skipped == send.bodies.size()) return Sent{{}, 0, true};
+    if (skipped == send.bodies.size()) {
+        set_halt_limit(core, queue, send);
+        return Sent{{}, 0, true};
+    }
     if (auto refusal = check_room(core, queue, send, wait, send.bodies.size() - known_jobs))
         return tl::unexpected(std::move(*refusal));
     if (!quota_allows_bytes(core, queue.space, size_of_send(send, skipped)))

@@ -69,6 +69,7 @@ Stamp due_of(const Queue& queue, FormatVersion format) {
     if (const auto waking = queue.held.first_waking()) due = std::min(due, waking->first);
     if (!queue.ended) due = std::min({due, queue.due.attend, queue.throttle.opens});
     if (queue.swept.regroup_from != Group::none) due = std::min(due, queue.due.sweep);
+    if (queue.jobs.control.cancel_from) due = std::min(due, queue.modified);  // at once
     return due;
 }
 
@@ -345,6 +346,7 @@ std::int64_t keep_house(Core& core, Queue& queue, Stamp now, std::int64_t budget
         budget = queue.groups->catch_up(core.store, queue, budget);
         core.wake(queue);  // what was swept may have held up others
     }
+    budget = cancel_halted_jobs(core, queue, budget);
     if (queue.due.age <= now && queue.role == QueueRole::ticket) expire_ticket(core, queue, now);
     if (!queue.ended && queue.due.age <= now) budget = core.bury_due(queue, now, budget);
     budget = dead_letter_expired(core, queue, now, budget);
@@ -385,24 +387,25 @@ bool is_reordering(Queue& queue) {
     return is_ranked(queue.attributes) && queue.tally.ready() > 0 && !queue.groups->offer(queue);
 }
 
-std::uint64_t Core::ready(QueueId id) {
+std::uint64_t Core::ready(QueueId id, std::uint64_t withheld) {
     auto* queue = find(id);
     if (queue == nullptr || queue->is_foreign) return 0;
     const auto allowed = static_cast<std::uint64_t>(allowance(*queue, clock));
     if (allowed == 0 || is_reordering(*queue)) return 0;
     if (const auto some = deliverable_beyond_quota(*this, *queue))
         return std::min<std::uint64_t>(allowed, some->size());
+    const auto offered = [&](std::uint64_t count) {
+        return std::min(allowed, count - std::min(count, withheld));
+    };
     if (queue->attributes.fifo)
         return queue->swept.regroup_from == Group::none
-                   ? std::min<std::uint64_t>(allowed,
-                                             queue->groups->count_free(queue->floors.retention))
+                   ? offered(queue->groups->count_free(queue->floors.retention))
                    : 0;
     const auto waking = queue->held.first_waking();
     const bool may_unblock = waking && waking->first <= clock;
     if (queue->is_blocked() && !may_unblock) return 0;
     const bool quiet = clock < queue->due.retention && (!waking || clock < waking->first);
-    return std::min(allowed,
-                    quiet ? queue->tally.ready() : view_at(store, *queue, clock).tally.ready());
+    return offered(quiet ? queue->tally.ready() : view_at(store, *queue, clock).tally.ready());
 }
 
 }  // namespace cmq::broker

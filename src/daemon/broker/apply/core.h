@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -91,6 +92,13 @@ struct HoldRecord {
     std::map<QueueId, Leases> leases{};
 };
 
+/// How the latest leases ended that no delete ended. It is not stored, and no rule reads it.
+struct EndedLeases {
+    using Lease = std::pair<QueueId, std::uint64_t>;
+    std::map<Lease, LeaseOutcome> outcomes{};
+    std::deque<Lease> order{};  // oldest first
+};
+
 /// Pause between attempts to move messages that wait for room in another queue.
 inline constexpr std::chrono::seconds move_pause{10};
 
@@ -131,8 +139,8 @@ struct Core {
     /// Ends a lease at `at`. The message becomes a dead letter if it was received too often; else
     /// it is ready again after `wait` (nothing: the queue's retry delay). `why` is for the track.
     /// With Attributes::sqs_redrive it always comes back, and the next receive moves it.
-    void come_back(Queue& queue, Held& held, Stamp at, Happening why,
-                   std::optional<std::chrono::seconds> wait = {});
+    LeaseOutcome come_back(Queue& queue, Held& held, Stamp at, Happening why,
+                           std::optional<std::chrono::seconds> wait = {});
     /// Where messages for `queue` wait for the end of their transactions; null: none ever did.
     Queue* undecided(const Queue& queue);
     /// Gives that queue the attributes that follow from `queue` and `changes`. Creates it if
@@ -164,7 +172,7 @@ struct Core {
     void tick(Stamp now);
     std::int64_t due_at_once() const;  // the budget of one command for what is due
 
-    std::uint64_t ready(QueueId id);
+    std::uint64_t ready(QueueId id, std::uint64_t withheld = 0);  // without so many ready ones
     Status load();
     Row row() const;  // of the state itself
     std::uint64_t hash() const;
@@ -199,6 +207,7 @@ struct Core {
     std::uint64_t dead_letters = 0;  // since this state was loaded
     Tracing tracing;
     std::optional<HoldRecord> hold;
+    EndedLeases ended_leases;
 
 private:
     static std::string text_of(std::string_view text) { return std::string(text); }
@@ -297,6 +306,12 @@ void note_failure(Core& core, const Queue& queue, Held& held, std::string_view r
 /// Moves `held`, in any phase, to the dead-letter queue with the reason that was noted last.
 /// Returns false, and changes nothing, if there is no such queue or it has no room.
 bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now);
+/// Returns the outcome for a message that has just become a dead letter of `queue`.
+LeaseOutcome dead_letter_outcome(Core& core, const Queue& queue);
+bool is_uncommitted(const Origin* origin);  // `origin` may be null
+/// Adds to Core::ended_leases. `ended_by` is one of `lease_ends`.
+void record_lease_end(Core& core, const Queue& queue, std::uint64_t lease, const char* ended_by,
+                      LeaseOutcome outcome);
 /// Sets Queue::keeps_expired: expired messages become dead letters in a subscription that has a
 /// queue for them, and in a queue with a maximum age. Call it whenever that may have changed.
 void note_expiry_rule(Core& core, Queue& queue);

@@ -38,6 +38,7 @@ void summarize_counters(const Queue& queue, Encoder& out) {
         out.text(queue.jobs.owner)
             .u8(queue.jobs.is_complete ? 1 : 0)
             .varint(queue.jobs.ended_prefix);
+    if (queue.jobs.control != TicketControl{}) queue.jobs.control.encode(out);
 }
 
 }  // namespace

@@ -821,8 +821,8 @@ Outcome on(Core& core, Namespace space, Stamp, const ProbeTargets& question) {
     return probed;
 }
 
-Outcome on(Core& core, Namespace space, Stamp, const GetResults& question) {
-    return read_results(core, space, question);
+Outcome on(Core& core, Namespace space, Stamp now, const GetResults& question) {
+    return read_results(core, space, question, now);
 }
 
 Outcome on(Core& core, Namespace space, Stamp now, const DescribeActivity&) {

@@ -52,6 +52,11 @@ std::optional<Refusal> ShardView::objection_to(Namespace space, std::string_view
     return core_->shards.objection_to(space, name);
 }
 
+bool ShardView::is_leased(QueueId queue, Handle handle) const {
+    auto* found = core_->find(queue);
+    return found != nullptr && find_leased(*found, handle.value, core_->clock) != nullptr;
+}
+
 DirectoryCopy ShardView::directory() const {
     const auto& core = *core_;
     const auto& nodes = core.directory;

@@ -12,6 +12,7 @@
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
+#include "broker/apply/withholding.h"
 #include "broker/codec.h"
 #include "broker/shards/shard_view.h"
 
@@ -224,7 +225,14 @@ std::optional<Attributes> State::attributes(QueueId queue) const {
     return found->attributes;
 }
 
-std::uint64_t State::ready(QueueId queue) const { return parts_->core.ready(queue); }
+std::uint64_t State::ready(QueueId queue, const Receive* receive) const {
+    auto& core = parts_->core;
+    auto* found = receive ? core.find(queue) : nullptr;
+    if (found == nullptr) return core.ready(queue);
+    const auto choice = choose_messages(core, *found, *receive);
+    if (choice.only) return std::min<std::uint64_t>(choice.only->size(), core.ready(queue));
+    return core.ready(queue, choice.withheld.size());
+}
 
 std::uint64_t State::fan_out_of(std::string_view command) const {
     if (!is_publish(command)) return 0;

@@ -17,6 +17,8 @@ bool continues(const Extent& last, const Extent& next) {
 }
 
 FormatVersion format_of_results(const std::vector<JobResult>& results) {
+    for (const JobResult plain; const auto& result : results)
+        if (outcome_members(result) != outcome_members(plain)) return outcome_format;
     const auto is_plain = [plain = JobResult{}](const JobResult& result) {
         return successor_members(result) == successor_members(plain) &&
                !result.run.value_or(JobRun{}).is_open;

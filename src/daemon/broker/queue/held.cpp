@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "broker/tenant_fields.h"
+
 namespace cmq::broker {
 
 Tally Held::tally() const {
@@ -16,6 +18,7 @@ Tally Held::tally() const {
 std::string Held::encoded() const {
     std::string bytes;
     Encoder out(bytes);
+    if (workers) FieldWriter{out.u8(byte_of(outcome_format))}.put(*workers);
     if (errors || requeued) {  // A row without them follows.
         out.u8(byte_of(ledger_format)).u8(errors ? 1 : 0);
         if (errors) out.text(*errors);
@@ -45,6 +48,12 @@ std::string Held::encoded() const {
 bool Held::decode(std::string_view bytes) {
     Decoder in(bytes);
     auto version = in.u8();
+    if (version == byte_of(outcome_format)) {
+        workers = std::make_unique<std::vector<WorkerId>>();
+        FieldReader{in}.get(*workers);
+        if (workers->empty() || workers->size() > remembered_workers_max) return false;
+        version = in.u8();
+    }
     if (version == byte_of(ledger_format)) {
         if (in.u8() != 0) errors = std::make_unique<const std::string>(in.text());
         if (in.u8() != 0)
@@ -223,6 +232,7 @@ void HeldSet::link(Held& held) {
     by_time_.add(held.phase, held.receives,
                  {is_ready ? held.eligible : held.until, held.sequence()}, held.requeued.get());
     if (held.lease != 0) by_lease_.emplace_hint(by_lease_.end(), held.lease, &held);
+    if (is_ready && held.workers) failed_by_workers_.insert(held.sequence());
 }
 
 void HeldSet::unlink(Held& held) {
@@ -231,6 +241,7 @@ void HeldSet::unlink(Held& held) {
     by_time_.remove(held.phase, held.receives,
                     {is_ready ? held.eligible : held.until, held.sequence()}, held.requeued.get());
     if (held.lease != 0) by_lease_.erase(held.lease);
+    if (is_ready && held.workers) failed_by_workers_.erase(held.sequence());
 }
 
 Held* HeldSet::load(Flush& flush, const Row& row) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "api/consumers.h"
@@ -24,6 +25,7 @@ struct Totals {
 
 /// How many earlier leases of a message keep a handle that deletes it (Held::earlier_leases).
 inline constexpr std::size_t earlier_leases_max = 8;
+inline constexpr std::size_t remembered_workers_max = 8;  // in Held::workers
 
 class Held final : public Record {
     friend class HeldSet;
@@ -71,6 +73,9 @@ public:
     /// Its position since an SQS lease ended; null: the original one. It must not change while the
     /// message is ready. Since version 16.
     std::unique_ptr<const LinePosition> requeued;
+    /// Who made its latest receives, from the first one by a worker on; null: no worker did. It
+    /// must not change while the message is ready. Since version 18.
+    std::unique_ptr<std::vector<WorkerId>> workers;
 };
 
 /// The held messages of one queue. All changes go through here, to keep the indexes by sequence, by
@@ -83,6 +88,8 @@ public:
 
     const std::map<std::uint64_t, Held>& by_sequence() const { return by_sequence_; }
     const std::map<std::uint64_t, Held*>& by_lease() const { return by_lease_; }
+    /// The sequences of the ready messages that have Held::workers.
+    const std::set<std::uint64_t>& failed_by_workers() const { return failed_by_workers_; }
     Held* find(std::uint64_t sequence);
     Held* find_lease(std::uint64_t lease);
     Held* find_earlier_lease(std::uint64_t lease);
@@ -128,6 +135,7 @@ private:
     std::map<std::uint64_t, Held> by_sequence_;
     std::map<std::uint64_t, Held*> by_lease_;  // a growing hash table would block everybody
     std::map<std::uint64_t, Held*> by_earlier_lease_;
+    std::set<std::uint64_t> failed_by_workers_;
     HeldByTime by_time_;
 };
 

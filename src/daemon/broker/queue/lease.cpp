@@ -296,7 +296,27 @@ void give_back(Store& store, Queue& queue, Held& held) {
         queue.groups->look_again(store, queue, held.sequence());
 }
 
+void withhold(Store& store, Queue& queue, Held& held) {
+    const auto number = held.lease;
+    retry_at(store, queue, held, held.until);
+    queue.held.keep_lease(held, number);
+    if (!queue.attributes.fifo) return;
+    if (held.is_busy()) queue.groups->hold(store, queue, held.sequence());
+    queue.groups->look_again(store, queue, held.sequence());
+}
+
+void restore_withheld(Store& store, Queue& queue, Held& held) {
+    const auto number = held.lease;
+    give_back(store, queue, held);
+    queue.held.keep_lease(held, number);
+}
+
 void take_back(Store& store, Queue& queue, Held& held) {
+    if (held.workers && held.phase == HeldPhase::leased) {
+        store.flush.touch(held);
+        held.workers->pop_back();
+        if (held.workers->empty()) held.workers.reset();
+    }
     give_back(store, queue, held);
     --held.receives;
     if (held.receives == held.earlier) held.first_received.reset();

@@ -88,6 +88,10 @@ void resume(Store& store, Queue& queue, Held& held, Stamp until);
 
 /// Ends the lease, or the delay: the message is ready, at its place.
 void give_back(Store& store, Queue& queue, Held& held);
+/// Takes a ready message that was received before out of the line, until `restore_withheld`. Both
+/// calls belong to one command.
+void withhold(Store& store, Queue& queue, Held& held);
+void restore_withheld(Store& store, Queue& queue, Held& held);
 /// Undoes a receive: its count goes down again.
 void take_back(Store& store, Queue& queue, Held& held);
 /// Makes the message ready again at `until`, at its old place. The receive counts.

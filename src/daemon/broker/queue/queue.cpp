@@ -3,11 +3,18 @@
 #include <algorithm>
 
 #include "base/result.h"
+#include "broker/tenant_fields.h"
 
 namespace cmq::broker {
 namespace {
 constexpr FormatVersion with_first_dedup{2};
 }  // namespace
+
+auto members(MaybeConst<TicketControl> auto& v) {
+    return std::tie(v.halt_after, v.failed, v.cancelled, v.cancel_from, v.is_printed, v.parent);
+}
+
+void TicketControl::encode(Encoder& out) const { FieldWriter{out}.put(*this); }
 
 void Queue::set_name(Namespace in, std::string_view text) {
     space = in;
@@ -55,12 +62,13 @@ std::string Queue::encoded() const {
     std::string bytes;
     Encoder out(bytes);
     const auto version =
-        std::max(version_of(attributes), jobs.needs_successor_format() ? successor_format
-                                         : ledger                      ? ledger_format
-                                         : limit_needs_repair          ? digest_format
-                                         : is_new()                    ? topic_format
-                                         : dedup.first > 0             ? with_first_dedup
-                                                                       : oldest_format);
+        std::max(version_of(attributes), jobs.control != TicketControl{} ? outcome_format
+                                         : jobs.needs_successor_format() ? successor_format
+                                         : ledger                        ? ledger_format
+                                         : limit_needs_repair            ? digest_format
+                                         : is_new()                      ? topic_format
+                                         : dedup.first > 0               ? with_first_dedup
+                                                                         : oldest_format);
     out.u8(byte_of(version)).varint(space.value).text(name);
     encode_fixed(attributes, oldest_format, oldest_format, out);
     out.zigzag(milliseconds_of(created)).zigzag(milliseconds_of(modified)).u8(ended ? 1 : 0);
@@ -84,6 +92,7 @@ std::string Queue::encoded() const {
         out.varint(jobs.finished).varint(jobs.succeeded).varint(jobs.last);
     if (version >= successor_format)
         out.text(jobs.owner).u8(jobs.is_complete ? 1 : 0).varint(jobs.ended_prefix);
+    if (version >= outcome_format) jobs.control.encode(out);
     return bytes;
 }
 
@@ -104,7 +113,7 @@ bool Queue::decode(std::string_view bytes) {
     modified = stamp_of(in.zigzag());
     ended = in.u8() != 0;
     next = in.varint();
-    next_lease = in.varint();
+    first_recorded_lease = next_lease = in.varint();
     dedup.next = in.varint();
     cursor = in.varint();
     floors.retention = in.varint();
@@ -137,8 +146,9 @@ bool Queue::decode(std::string_view bytes) {
         jobs.is_complete = in.u8() != 0;
         jobs.ended_prefix = in.varint();
     }
+    if (version >= outcome_format.value) FieldReader{in}.get(jobs.control);
     make_groups();
-    return can_read_row(version, std::max(successor_format, queue_table.newest())) && in.done();
+    return can_read_row(version, std::max(outcome_format, queue_table.newest())) && in.done();
 }
 
 }  // namespace cmq::broker

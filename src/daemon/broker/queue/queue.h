@@ -72,6 +72,18 @@ struct DedupIds {
     std::unique_ptr<Dedup> sends;  // not in the row; made when first needed
 };
 
+/// What a ticket also knows since version 18.
+struct TicketControl {
+    std::uint64_t halt_after = 0, failed = 0, cancelled = 0;  // as in TicketCounts
+    std::optional<std::uint64_t> cancel_from{};  // A halt has yet to cancel the jobs from here on.
+    bool is_printed = false;
+    std::string parent{};  // KeyDefinition::series of the key that made its temporary owner
+
+    bool is_halted() const { return halt_after > 0 && failed >= halt_after; }
+    void encode(Encoder& out) const;
+    friend bool operator==(const TicketControl&, const TicketControl&) = default;
+};
+
 /// What a ticket knows of its jobs (apply/apply_results.h). Since version 16.
 struct TicketJobs {
     std::uint64_t finished = 0, succeeded = 0;  // as in TicketCounts
@@ -80,6 +92,7 @@ struct TicketJobs {
     std::string owner{};  // as in TicketCounts
     bool is_complete = false;
     std::uint64_t ended_prefix = 0;  // at least so many jobs at its start have ended
+    TicketControl control{};
 
     bool needs_successor_format() const {
         return !owner.empty() || is_complete || ended_prefix > 0;
@@ -139,7 +152,8 @@ public:
 
     // Not in the row.
     QueueRole role = QueueRole::queue;
-    bool woken = false;                // is in Core::woken
+    std::uint64_t first_recorded_lease = 0;  // Core::ended_leases may lack earlier ones.
+    bool woken = false;                      // is in Core::woken
     std::uint64_t clearing_bytes = 0;  // what it held when it was emptied, until that is swept
     bool is_foreign = false;           // then nothing is due; see apply/apply_shards.h
     bool keeps_expired = false;        // until they are dead letters; see note_expiry_rule

@@ -35,6 +35,8 @@ public:
     /// holds back.
     std::vector<OutboxView> busy_outboxes() const;
 
+    bool is_leased(QueueId queue, Handle handle) const;
+
     // These look at every key or every queue.
     DirectoryCopy directory() const;
     std::vector<QueueTraffic> traffic() const;  // by id, with the queues that a split has frozen

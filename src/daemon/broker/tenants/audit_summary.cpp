@@ -204,7 +204,10 @@ struct Summarize {
         return of_moves("MoveMessages", command.queue, command.to);
     }
     Summary operator()(const ChangeTicket& command) const {
-        if (command.operation == TicketOperation::end_input) return std::nullopt;
+        using enum TicketOperation;
+        if (command.operation == end_input || command.operation == mark_printed ||
+            (command.operation == restart && std::get<Moved>(reply).count == 0))
+            return std::nullopt;
         AuditDetail detail;
         detail.text("operation",
                     ticket_operation_names.at(static_cast<std::size_t>(command.operation)));

@@ -138,6 +138,11 @@ auto members(is<broker::TrackLine> auto& r) { return std::tie(r.index, r.number,
 // The members that follow those since `ledger_answers`.
 auto ledger_members(is<broker::ShardState> auto& r) { return std::tie(r.usage); }
 
+// And those since `outcome_answers`.
+auto lease_members(is<broker::Deleted> auto& r) { return std::tie(r.outcomes); }
+auto lease_members(is<broker::VisibilityChanged> auto& r) { return std::tie(r.lease); }
+auto lease_members(is<broker::ReportWanted> auto& r) { return std::tie(r.is_redriven); }
+
 /// Writes or reads the listed fields of one struct (api/fields.h), in the order of their positions.
 template <class Codec, class Pointer>
 class ListedFields {
@@ -320,6 +325,9 @@ private:
         if constexpr (requires { successor_members(all); }) {
             if (version_ >= successor_answers) put_each(successor_members(all));
         }
+        if constexpr (requires { lease_members(all); }) {
+            if (version_ >= outcome_answers) put_each(lease_members(all));
+        }
     }
     void put_each(const auto& tied) {
         std::apply([&](const auto&... each) { (put(each), ...); }, tied);
@@ -476,6 +484,9 @@ private:
         }
         if constexpr (requires { successor_members(all); }) {
             if (version_ >= successor_answers) get_each(successor_members(all));
+        }
+        if constexpr (requires { lease_members(all); }) {
+            if (version_ >= outcome_answers) get_each(lease_members(all));
         }
     }
     void get_each(const auto& tied) {

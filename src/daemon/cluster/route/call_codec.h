@@ -27,6 +27,7 @@
 //     15  dropped messages by reason; results of jobs; holders and blocked messages; parent keys
 //     16  the origins and successors of keys
 //         the number of a delivered job; the incidents of a held clock
+//     17  outcomes of leases; healthy workers; halted tickets; dead letters that a retry leaves
 //
 // An older leader must be able to read a call. So a member that only shards use ends the call, and
 // is left out unless it is set.
@@ -47,8 +48,8 @@ namespace cmq::cluster {
 using AnswerVersion = Id<struct AnswerVersionTag>;
 inline constexpr AnswerVersion first_answers{5}, tagged_answers{10}, amazon_answers{11};
 inline constexpr AnswerVersion tenant_answers{12}, shard_answers{13}, console_answers{14};
-inline constexpr AnswerVersion ledger_answers{15}, successor_answers{16};
-inline constexpr AnswerVersion newest_answers = successor_answers;
+inline constexpr AnswerVersion ledger_answers{15}, successor_answers{16}, outcome_answers{17};
+inline constexpr AnswerVersion newest_answers = outcome_answers;
 
 struct WaitingCall {
     Call call;

@@ -112,6 +112,7 @@ private:
         if (answer.outcome) {
             const auto& rest = std::get<broker::Moved>(*answer.outcome);
             moved_.count -= std::min(moved_.count, rest.count);
+            moved_.uncommitted -= std::min(moved_.uncommitted, rest.uncommitted);
             moved_.pending = std::min(moved_.count, rest.left_alone);
             if (!rest.full.empty()) moved_.full = rest.full;
             if (rest.left_alone > 0 && ports_.clock->steady() < deadline_) return conclude_later();

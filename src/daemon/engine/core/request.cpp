@@ -14,6 +14,7 @@ Request request_of(const broker::Command& command, std::optional<std::chrono::se
                     .caller = std::string(command.caller),
                     .visibility_timeout = receive->visibility_timeout,
                     .attempt = receive->attempt,
+                    .worker = receive->worker.id,
                     .count = receive->count,
                     .sqs_rules = receive->sqs_rules};
     constexpr std::size_t usual_head_bytes = 128, length_bytes = 3;

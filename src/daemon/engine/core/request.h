@@ -53,8 +53,9 @@ struct Poll {
     std::optional<std::chrono::seconds> wait;  // nothing: as the queue's attribute says
     std::optional<Steady> asked{};             // when its client asked; nothing: now
     std::string caller{};                      // as in broker::Command
-    std::int64_t visibility_timeout = 0;       // these four as in broker::Receive
+    std::int64_t visibility_timeout = 0;       // these five as in broker::Receive
     std::uint64_t attempt = 0;
+    broker::WorkerId worker{};
     std::uint32_t count = 1;
     bool sqs_rules = false;
     bool relayed = false;            // by another node, which can ask elsewhere

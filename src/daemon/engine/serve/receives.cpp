@@ -16,6 +16,7 @@ namespace {
 constexpr std::chrono::seconds damage_patience{5};
 /// How long a consumer may take between two receives before it counts as gone.
 constexpr std::chrono::seconds consumer_gap_max{2};
+constexpr std::chrono::milliseconds review_pause{250};  // See Receives::withholding_.
 
 /// Points into `poll`.
 broker::Receive receive_of(const Poll& poll) {
@@ -30,6 +31,21 @@ std::optional<broker::Answer> objection_to(const broker::State& state, const Pol
 }
 
 }  // namespace
+
+broker::Receive Receives::receive_for(const Waiter& waiter) const {
+    auto receive = receive_of(waiter.poll);
+    receive.worker.id = waiter.poll.worker;
+    if (receive.worker.id != broker::WorkerId{})
+        workers_.complete(waiter.queue, receive, group_.now());
+    return receive;
+}
+
+std::uint64_t Receives::ready_for(const Waiter& waiter) const {
+    const auto ready = group_.state.ready(waiter.queue);
+    if (ready == 0 || waiter.poll.worker == broker::WorkerId{}) return ready;
+    const auto receive = receive_for(waiter);
+    return group_.state.ready(waiter.queue, &receive);
+}
 
 void Receives::submit(Poll&& poll, Ticket ticket, Continuation&& done) {
     const auto refuse = [&](broker::Reason reason) { commands_.refuse(done, reason); };
@@ -48,11 +64,13 @@ void Receives::submit(Poll&& poll, Ticket ticket, Continuation&& done) {
                         state.attributes(*queue).value_or(broker::Attributes{}).polling_wait};
     const bool begins_anew = group_.options.planted == Planted::polls_begin_anew;
     const auto deadline = (begins_anew ? group_.now() : *poll.asked) + wait;
+    if (group_.formats.in_force() < broker::outcome_format) poll.worker = {};
     Waiter waiter{ticket, std::move(poll), *queue, deadline, std::move(done)};
+    workers_.note_poll(waiter, group_.now());
     const auto due = state.next_due();
     // Or, in any queue, a delay or a lease is over, but it takes a log entry to end it.
     const bool may_get_one =
-        state.ready(*queue) > waiting_.promised(*queue) || (due && *due <= group_.time.now());
+        ready_for(waiter) > waiting_.promised(*queue) || (due && *due <= group_.time.now());
     // Receives that are parked already come first. One that keeps a temporary subscription alive
     // goes through the log even without a message, and so does one that is repeated.
     if ((may_get_one && !waiting_.has(*queue)) ||
@@ -61,10 +79,11 @@ void Receives::submit(Poll&& poll, Ticket ticket, Continuation&& done) {
     const bool is_over = deadline <= group_.now();
     // Promised messages may be left over: a receive may get another one, or leadership may be lost.
     // So only the log can say "no message" then.
-    const bool all_promised = is_over && state.ready(*queue) > 0;
+    const bool all_promised = is_over && ready_for(waiter) > 0;
     if (all_promised) return enqueue(std::move(waiter));
     if (is_over) return say_empty(std::move(waiter));
     waiting_.park(std::move(waiter));
+    if (!workers_.empty()) wake(*queue);  // Messages may be withheld from it, or from those ahead.
 }
 
 void Receives::cancel(Ticket ticket) {
@@ -107,8 +126,11 @@ Continuation Receives::naming_consumers(const broker::Query& query, Continuation
         if (!answer.outcome) return done(std::move(answer));
         if (auto* page = std::get_if<broker::Peeked>(&*answer.outcome))
             table_.name_holders(id, *page);
-        if (auto* list = std::get_if<broker::ConsumerList>(&*answer.outcome))
+        if (auto* list = std::get_if<broker::ConsumerList>(&*answer.outcome)) {
             table_.complete(id, *list, waiting_, group_.clock.wall());
+            list->tracks_workers = group_.formats.in_force() >= broker::outcome_format;
+            list->healthy_workers = workers_.healthy(id, group_.now());
+        }
         done(std::move(answer));
     };
 }
@@ -176,10 +198,11 @@ void Receives::note_consumer(broker::QueueId queue) {
 }
 
 void Receives::enqueue(Waiter&& waiter) {
+    workers_.note_poll(waiter, group_.now());
     waiting_.promise(waiter.queue, waiter.poll.count);
     Origin origin{{}, std::move(waiter), 0};
     const auto& poll = origin.waiter->poll;
-    commands_.enqueue(broker::Command{poll.space, receive_of(poll), poll.caller},
+    commands_.enqueue(broker::Command{poll.space, receive_for(*origin.waiter), poll.caller},
                       std::move(origin));
 }
 
@@ -354,8 +377,27 @@ void Receives::wake(broker::QueueId queue) {
     }
     // Each of them is promised one message at least.
     const auto ready = group_.state.ready(queue);
-    while (waiting_.has(queue) && ready > waiting_.promised(queue))
-        enqueue(waiting_.take_first(queue));
+    std::set<broker::WorkerId> passed;
+    const auto& line = waiting_.of(queue);  // It ends with its last receive.
+    auto next = line.begin();
+    for (auto left = line.size(); left > 0 && ready > waiting_.promised(queue); --left) {
+        const auto& waiter = *next++;
+        const auto worker = waiter.poll.worker;
+        if (worker != broker::WorkerId{} &&
+            (passed.contains(worker) || ready_for(waiter) <= waiting_.promised(queue))) {
+            passed.insert(worker);
+        } else if (auto taken = waiting_.take(waiter.ticket)) {
+            enqueue(*std::move(taken));
+        }
+    }
+    if (passed.empty()) return;
+    if (withholding_.empty()) next_review_ = group_.now() + review_pause;
+    withholding_.insert(queue);
+}
+
+std::optional<Steady> Receives::next_deadline() const {
+    const auto next = waiting_.next_deadline();
+    return withholding_.empty() ? next : std::min(next.value_or(next_review_), next_review_);
 }
 
 void Receives::lose_lead() {
@@ -375,6 +417,11 @@ void Receives::stop(const Waiter& waiter) {
 
 /// While the log waits nobody knows whether a message is due.
 void Receives::expire() {
+    if (!withholding_.empty() && next_review_ <= group_.now()) {
+        next_review_ = group_.now() + review_pause;
+        if (!group_.disk.stops_log())
+            for (const auto queue : std::exchange(withholding_, {})) wake(queue);
+    }
     for (auto& waiter : waiting_.take_expired(group_.now())) {
         if (group_.disk.stops_log()) {
             commands_.refuse(waiter.done, broker::Reason::disk_low);
@@ -386,6 +433,7 @@ void Receives::expire() {
 
 /// Another node may lead by now, and have messages that this one does not know.
 void Receives::say_empty(Waiter waiter) {
+    workers_.note_poll(waiter, group_.now());
     table_.note(waiter, ConsumerTable::Holding::unchanged, group_.clock.wall());
     note_consumer(waiter.queue);
     consensus_.confirm_lead(
@@ -398,7 +446,7 @@ void Receives::say_empty(Waiter waiter, bool led) {
         return waiter.done(*objection);
     if (!group_.state.attributes(waiter.queue))
         return commands_.refuse(waiter.done, broker::Reason::queue_missing);
-    if (group_.state.ready(waiter.queue) > 0) return enqueue(std::move(waiter));
+    if (ready_for(waiter) > 0) return enqueue(std::move(waiter));
     commands_.refuse(waiter.done, broker::Reason::no_message);
 }
 

@@ -8,12 +8,14 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <unordered_map>
 #include <vector>
 
 #include "engine/serve/commands.h"
 #include "engine/serve/consumers.h"
 #include "engine/serve/waiting.h"
+#include "engine/serve/workers.h"
 
 namespace cmq::engine {
 
@@ -37,7 +39,7 @@ public:
     /// After an entry: messages may have come.
     void wake();
     void expire();
-    std::optional<Steady> next_deadline() const { return waiting_.next_deadline(); }
+    std::optional<Steady> next_deadline() const;
     std::size_t parked() const { return waiting_.size(); }
     /// For an answer to broker::CountQueues: adds how many receives are parked for each queue.
     Continuation counting(Continuation done) const;
@@ -52,11 +54,19 @@ public:
     Continuation adding_facts(Continuation done) const;
     /// A client's command was applied. After a delete or a release its next receive is expected.
     void note_consumer(const broker::Command& command, const broker::Outcome& outcome);
+    /// Every replica calls it for each command that it has applied.
+    void note_worker(const broker::Command& command, const broker::Outcome& outcome) {
+        const auto* receive = std::get_if<broker::Receive>(&command.action);
+        if (outcome && (receive ? receive->worker.id != broker::WorkerId{} : !workers_.empty()))
+            workers_.note_applied(command, *outcome, group_.now());
+    }
 
     void lose_lead();  // what is parked here is held until the next leader is known
     void stop();       // this node does
 
 private:
+    broker::Receive receive_for(const Waiter& waiter) const;  // points into `waiter`
+    std::uint64_t ready_for(const Waiter& waiter) const;
     void enqueue(Waiter&& waiter);  // for the next commit, not in the line of those that are parked
     void give_back(const Waiter& waiter, const broker::Outcome& outcome);
     Continuation give_what_fits(Waiter&& waiter);
@@ -79,6 +89,11 @@ private:
     Bodies& bodies_;
     Waiting waiting_;
     ConsumerTable table_;
+    WorkerTable workers_{group_.state, waiting_};
+    /// The queues that withhold messages from a parked receive. No log entry tells that a worker
+    /// has gone, so they are woken at `next_review_`.
+    std::set<broker::QueueId> withholding_;
+    Steady next_review_{};
     /// What receives at this node have found damaged on every replica.
     struct Damage {
         std::vector<broker::MessageId> hidden{};  // the latest, up to selected_max

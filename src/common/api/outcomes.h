@@ -1,0 +1,41 @@
+// api/outcomes.h: what became of a message whose lease was ended or extended.
+//
+// The names are texts, so that a node or a client can pass on one that it does not know.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace cmq::broker {
+
+namespace outcomes {
+inline constexpr auto extended = "extended";
+inline constexpr auto retry = "retry";
+inline constexpr auto dead_lettered = "deadLettered";
+inline constexpr auto in_transit = "deadLetterInTransit";  // to another shard
+inline constexpr auto at_next_receive = "deadLetterAtNextReceive";
+inline constexpr auto waiting_for_room = "waitingForRoom";  // It is retried meanwhile.
+inline constexpr auto failed = "failed";                    // A job ended without a dead letter.
+inline constexpr auto cancelled = "cancelled";              // The job's ticket has halted.
+inline constexpr auto gone = "gone";                        // It left its queue during the lease.
+inline constexpr auto not_held = "notHeld";                 // Nothing more is known.
+}  // namespace outcomes
+
+namespace lease_ends {
+inline constexpr auto release = "release";
+inline constexpr auto timeout = "timeout";
+inline constexpr auto take_back = "takeBack";  // The receive was undone.
+}  // namespace lease_ends
+
+struct LeaseOutcome {
+    std::string outcome{};       // one of `outcomes`; empty before version 18
+    std::int64_t delay = 0;      // s from the end of the lease until the message is ready
+    std::string dead_letters{};  // the queue to which it has gone, or will go
+    std::string ended_by{};      // one of `lease_ends`, if the lease had ended before the request
+    friend bool operator==(const LeaseOutcome&, const LeaseOutcome&) = default;
+};
+
+/// The Origin::reason of a message whose transaction was never decided. Since version 18.
+inline constexpr auto uncommitted_reason = "uncommitted transaction";
+
+}  // namespace cmq::broker

@@ -1,0 +1,155 @@
+#include "engine/serve/workers.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+
+#include "broker/shards/shard_view.h"
+
+namespace cmq::engine {
+namespace {
+
+constexpr std::chrono::seconds worker_gap_max{2};  // between two requests of one that holds nothing
+/// A worker that has neither begun nor ended a job for this long may hang, so nobody waits for it.
+constexpr std::chrono::minutes worker_stall_max{5};
+constexpr std::size_t failure_streak = 3;
+/// It is one more than a message remembers, so a peer that has not had it is never left out.
+constexpr std::size_t logged_peers_max = 9;
+
+}  // namespace
+
+broker::Standing WorkerTable::Known::standing() const {
+    using broker::Standing;
+    if (failed.size() == failure_streak)
+        return has_succeeded ? Standing::failing : Standing::broken;
+    if (has_succeeded) return Standing::succeeding;
+    return failed.empty() ? Standing::untried : Standing::failing;
+}
+
+WorkerTable::Known& WorkerTable::note_seen(broker::QueueId queue, broker::WorkerId worker,
+                                           Steady now) {
+    prune(now);
+    auto& workers = queues_[queue].workers;
+    if (workers.size() == broker::queue_consumers_max && !workers.contains(worker))
+        workers.erase(
+            std::ranges::min_element(workers, {}, [](const auto& one) { return one.second.seen; }));
+    auto& known = workers[worker];
+    known.seen = now;
+    return known;
+}
+
+void WorkerTable::note_poll(const Waiter& waiter, Steady now) {
+    if (waiter.poll.worker != broker::WorkerId{}) note_seen(waiter.queue, waiter.poll.worker, now);
+}
+
+void WorkerTable::note_applied(const broker::Command& command, const broker::Reply& reply,
+                               Steady now) {
+    using namespace broker;
+    const auto& action = command.action;
+    if (!holds<Receive, DeleteMessages, ChangeVisibility, Unreceive>(action)) return;
+    const auto id = state_.find(command.space, traits_of(action).target);
+    if (!id) return;
+    if (const auto* receive = std::get_if<Receive>(&action)) {
+        note_seen(*id, receive->worker.id, now).progressed = now;
+        const auto wall = state_.time().wall(state_.clock());
+        for (const auto& one : std::get<broker::Received>(reply).deliveries)
+            queues_[*id].leases[one.handle.value] = {receive->worker.id, one.id,
+                                                     now + (one.next_visible - wall)};
+        return;
+    }
+    prune(now);
+    const auto found = queues_.find(*id);
+    if (found == queues_.end()) return;
+    auto& queue = found->second;
+    if (const auto* deletion = std::get_if<DeleteMessages>(&action)) {
+        const bool has_failed = deletion->report && deletion->report->run.status != 0;
+        for (const auto handle : deletion->handles)
+            end_run(queue, handle, has_failed ? Run::failed : Run::succeeded, now);
+    } else if (const auto* undo = std::get_if<Unreceive>(&action)) {
+        for (const auto handle : undo->handles) end_run(queue, handle, Run::undone, now);
+    } else if (const auto& change = std::get<ChangeVisibility>(action); change.timeout == 0) {
+        end_run(queue, change.handle, Run::failed, now);
+    } else if (const auto lease = queue.leases.find(change.handle); lease != queue.leases.end()) {
+        lease->second.end = now + std::chrono::seconds{change.timeout};
+    }
+}
+
+void WorkerTable::end_run(OfQueue& queue, std::uint64_t handle, Run run, Steady now) {
+    const auto lease = queue.leases.extract(handle);
+    const auto found = lease ? queue.workers.find(lease.mapped().worker) : queue.workers.end();
+    if (found == queue.workers.end() || run == Run::undone) return;
+    auto& known = found->second;
+    known.seen = known.progressed = now;
+    if (run == Run::succeeded) {
+        known.has_succeeded = true;
+        known.failed.clear();
+    } else if (known.failed.size() < failure_streak) {
+        known.failed.insert(lease.mapped().message);
+    }
+}
+
+/// A lease must hold by both clocks, as that of the state may stand still or jump.
+std::vector<WorkerTable::Active> WorkerTable::active(broker::QueueId queue, Steady now) const {
+    const auto found = queues_.find(queue);
+    if (found == queues_.end()) return {};
+    std::set<broker::WorkerId> holding, parked;
+    for (const auto& [handle, lease] : found->second.leases)
+        if (now < lease.end && !holding.contains(lease.worker) &&
+            state_.shard().is_leased(queue, {handle}))
+            holding.insert(lease.worker);
+    for (const auto& waiter : waiting_.of(queue)) parked.insert(waiter.poll.worker);
+    std::vector<Active> all;
+    for (const auto& [id, known] : found->second.workers) {
+        const bool is_busy =
+            known.progressed != Steady{} &&
+            now < known.progressed + (holding.contains(id) ? worker_stall_max : worker_gap_max);
+        if (is_busy || parked.contains(id) || now < known.seen + worker_gap_max)
+            all.push_back({{id, known.standing()}, is_busy});
+    }
+    std::ranges::stable_sort(all, {}, [](const Active& one) { return one.worker.standing; });
+    return all;
+}
+
+void WorkerTable::complete(broker::QueueId queue, broker::Receive& receive, Steady now) const {
+    const auto found = queues_.find(queue);
+    if (found == queues_.end() || found->second.workers.size() < 2) return;
+    const auto all = active(queue, now);
+    const auto own =
+        std::ranges::find(all, receive.worker.id, [](const Active& one) { return one.worker.id; });
+    if (own == all.end()) return;
+    receive.worker = own->worker;
+    for (auto [peer, is_busy] : all) {
+        if (peer.id == receive.worker.id || receive.peers.size() == logged_peers_max) continue;
+        // A first job that has not failed yet is a better sign than no job at all.
+        if (is_busy && !own->is_busy && peer.standing == broker::Standing::untried)
+            peer.standing = broker::Standing::succeeding;
+        receive.peers.push_back(peer);
+    }
+}
+
+std::vector<broker::HealthyWorker> WorkerTable::healthy(broker::QueueId queue, Steady now) const {
+    std::vector<broker::HealthyWorker> found;
+    for (const auto& [worker, is_busy] : active(queue, now))
+        if (worker.standing < broker::Standing::failing)
+            found.push_back({worker.id.value, is_busy});
+    return found;
+}
+
+void WorkerTable::prune(Steady now) {
+    if (now < next_pruning_) return;
+    next_pruning_ = now + std::chrono::minutes{1};
+    for (auto at = queues_.begin(); at != queues_.end();) {
+        auto& queue = at->second;
+        std::erase_if(queue.leases, [&](const auto& one) {
+            return !state_.shard().is_leased(at->first, {one.first});
+        });
+        std::set<broker::WorkerId> holding;
+        for (const auto& [handle, lease] : queue.leases) holding.insert(lease.worker);
+        std::erase_if(queue.workers, [&](const auto& one) {
+            return one.second.seen + worker_stall_max < now && !holding.contains(one.first);
+        });
+        at = queue.workers.empty() ? queues_.erase(at) : std::next(at);
+    }
+}
+
+}  // namespace cmq::engine

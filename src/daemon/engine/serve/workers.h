@@ -1,0 +1,64 @@
+// engine/serve/workers.h: which workers of a queue are active, and how their jobs end (M23a).
+//
+// This is soft state in real time. Every replica derives it from the commands that it applies, so
+// a new leader knows who is busy. The leader writes its verdict into each worker's receive.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "broker/state.h"
+#include "engine/serve/waiting.h"
+
+namespace cmq::engine {
+
+class WorkerTable {
+public:
+    WorkerTable(const broker::State& state, const Waiting& waiting)
+        : state_(state), waiting_(waiting) {}
+
+    bool empty() const { return queues_.empty(); }
+    /// Notes a sign of life, if `waiter` is a worker's receive.
+    void note_poll(const Waiter& waiter, Steady now);
+    void note_applied(const broker::Command& command, const broker::Reply& reply, Steady now);
+
+    /// Fills in the standing of Receive::worker, and its peers.
+    void complete(broker::QueueId queue, broker::Receive& receive, Steady now) const;
+    std::vector<broker::HealthyWorker> healthy(broker::QueueId queue, Steady now) const;
+
+private:
+    struct Known {
+        Steady seen{}, progressed{};  // Progress is the start or the end of a job.
+        bool has_succeeded = false;
+        std::set<broker::MessageId> failed{};  // since its last success; only the first few
+        broker::Standing standing() const;
+    };
+    struct Lease {
+        broker::WorkerId worker{};
+        broker::MessageId message{};
+        Steady end{};
+    };
+    struct OfQueue {
+        std::map<broker::WorkerId, Known> workers{};
+        std::map<std::uint64_t, Lease> leases{};  // by handle
+    };
+    enum class Run { succeeded, failed, undone };
+    struct Active {
+        broker::Worker worker{};
+        bool is_busy = false;
+    };
+
+    Known& note_seen(broker::QueueId queue, broker::WorkerId worker, Steady now);
+    static void end_run(OfQueue& queue, std::uint64_t handle, Run run, Steady now);
+    std::vector<Active> active(broker::QueueId queue, Steady now) const;  // the best first
+    void prune(Steady now);
+
+    const broker::State& state_;
+    const Waiting& waiting_;
+    std::map<broker::QueueId, OfQueue> queues_;
+    Steady next_pruning_{};
+};
+
+}  // namespace cmq::engine
