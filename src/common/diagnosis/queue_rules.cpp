@@ -40,7 +40,7 @@ std::string add_dead_letter_queue(const Report& report, const QueueFacts& queue)
            "   # a dead letter gives up the order, if the queue keeps one";
 }
 
-/// A dead letter does not record whether it was committed, so its source decides.
+/// The facts do not say whether a dead letter was committed, so its source decides.
 std::string redrive_of(const Report& report, const QueueFacts& queue) {
     const auto has_source = [&queue](const auto& shard) {
         return std::ranges::any_of(shard.second.queues, [&queue](const QueueFacts& one) {
