@@ -13,6 +13,7 @@
 #include "cli/errors.h"
 #include "cli/input.h"
 #include "cli/interrupt.h"
+#include "cli/outcome_text.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
 #include "flow/selection.h"
@@ -95,7 +96,14 @@ Result<std::vector<FailedHandle>> ByHandle::ask_for_all(client::Client& client,
             for (const auto& handle : all.subspan(at)) failed.push_back({handle, answer.error()});
             return failed;
         }
-        failed.insert(failed.end(), answer->begin(), answer->end());
+        for (auto& one : *answer) {
+            if (!one.lease.ended_by.empty())
+                one.error.message += one.lease.ended_by == broker::lease_ends::timeout
+                                         ? "; its lease expired"
+                                         : "; it was released";
+            if (is_known(one.lease)) one.error.message += "; " + outcome_text(one.lease);
+            failed.push_back(std::move(one));
+        }
     }
     return failed;
 }
@@ -243,6 +251,10 @@ struct Release final : Command {
             "message is neither in flight nor waiting for a retry. In both cases it is 10 if other "
             "messages were released. A release always counts as an attempt, so after the last "
             "attempt the message becomes a dead letter.");
+        arguments.about(
+            "For a receipt handle, a line on standard error says if the message waits for the "
+            "queue's retry delay, has become a dead letter, or stays because the dead-letter queue "
+            "is full.");
         arguments.option(
             "--delay", delay,
             "redeliver after this delay, instead of immediately or after the queue's --retry-delay",
@@ -267,17 +279,20 @@ struct Release final : Command {
         }
         return giving_back.run(
             context,
-            [this](client::Client& client, auto handles) {
-                return release(client, handles.front());
+            [&](client::Client& client, auto handles) {
+                return release(context, client, handles.front());
             },
             [this, which](client::Client& client, auto messages) {
                 return client.release_selected(giving_back.action.queue, messages, delay, which);
             });
     }
 
-    Result<std::vector<FailedHandle>> release(client::Client& client,
+    Result<std::vector<FailedHandle>> release(Context& context, client::Client& client,
                                               const std::string& handle) const {
         const auto released = client.release(giving_back.action.queue, handle, delay);
+        if (released && (!final_outcome_text(*released).empty() || (!delay && released->delay > 0)))
+            context.err << "cmq: handle " << printable(handle) << ": " << outcome_text(*released)
+                        << '\n';
         if (released) return std::vector<FailedHandle>{};
         if (!is_about_handle(released.error())) return tl::unexpected(released.error());
         return std::vector<FailedHandle>{{handle, released.error()}};

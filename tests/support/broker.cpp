@@ -11,8 +11,8 @@
 #include "tests/support/readiness.h"
 
 namespace cmq::support {
-Broker::Broker(std::filesystem::path data, Environment environment)
-    : data_(std::move(data)), own_environment_(std::move(environment)) {
+Broker::Broker(std::filesystem::path data, Environment environment, std::string binary)
+    : data_(std::move(data)), binary_(std::move(binary)), own_environment_(std::move(environment)) {
     if (data_.empty()) data_ = directory_.path() / "data";
     std::filesystem::create_directory(directory_.path() / "work");
     start();
@@ -42,8 +42,8 @@ void Broker::start() {
     options.error_file = directory_.path() / "log";
     options.inherited = ready.descriptor();
     process_ = std::make_unique<Process>(
-        std::vector<std::string>{cmq_binary(), "serve", "--dev", "--data", data_.string(), "--port",
-                                 "0", "--port-file", port_file.string(), "--ready-fd",
+        std::vector<std::string>{binary_, "serve", "--dev", "--data", data_.string(), "--port", "0",
+                                 "--port-file", port_file.string(), "--ready-fd",
                                  std::to_string(ready.descriptor()), "--verbose"},
         options);
     if (!ready.wait()) throw std::runtime_error("the broker did not come up: " + log());

@@ -17,7 +17,8 @@ public:
     using Environment = std::map<std::string, std::string>;
     /// Ready when it returns; its data there, or in its own directory. `environment` is also that
     /// of its clients.
-    explicit Broker(std::filesystem::path data = {}, Environment environment = {});
+    explicit Broker(std::filesystem::path data = {}, Environment environment = {},
+                    std::string binary = cmq_binary());
     Broker(const Broker&) = delete;
     Broker& operator=(const Broker&) = delete;
     /// Stops what still runs: one that does not end well fails the test, or the whole run when
@@ -49,6 +50,7 @@ private:
 
     TemporaryDirectory directory_;
     std::filesystem::path data_;
+    std::string binary_;  // of the broker, not of its clients
     std::unique_ptr<Process> process_;
     Environment own_environment_, environment_;
     std::string https_, http_;

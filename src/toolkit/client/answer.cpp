@@ -224,6 +224,7 @@ Result<Message> message_of(const Json& fields) {
     message.output_bytes_max = CMQ_TRY(count(fields, "maxOutputSize"));
     message.attempts_max = CMQ_TRY(count(fields, "maxAttempts"));
     if (has(fields, "jobNumber")) message.job = CMQ_TRY(count(fields, "jobNumber"));
+    message.is_redriven = is_true(fields, "redriven");
     return message;
 }
 
@@ -475,7 +476,8 @@ Result<NotDeleted> not_deleted_of(const Json& fields) {
     const auto code = static_cast<int>(CMQ_TRY(number(fields, "code")));
     const auto message = CMQ_TRY(free_text(fields, "message"));
     const auto* name = has(fields, "msgId") ? "msgId" : "receiptHandle";
-    return NotDeleted{CMQ_TRY(text(fields, name)), error_of(code, message)};
+    auto lease = CMQ_TRY(listed_in<LeaseOutcome>(fields));
+    return NotDeleted{CMQ_TRY(text(fields, name)), error_of(code, message), std::move(lease)};
 }
 
 bool is_error(std::string_view answer, api::ErrorId id) {
@@ -589,6 +591,10 @@ std::vector<Message> decode_next_messages(std::string_view answer) {
 
 Result<Stamp> decode_next_visible(std::string_view answer) {
     return of_change(time(CMQ_TRY(fields_of_change(answer)), "nextVisibleTime"));
+}
+
+Result<LeaseOutcome> decode_released(std::string_view answer) {
+    return of_change(listed_in<LeaseOutcome>(CMQ_TRY(fields_of_change(answer))));
 }
 
 Result<broker::ConsumerList> decode_consumers(std::string_view answer) {

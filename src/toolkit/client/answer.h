@@ -47,6 +47,7 @@ Result<std::vector<NotDeleted>> decode_deleted(std::string_view answer);
 /// broker does not know nextNumOfMsg.
 std::vector<Message> decode_next_messages(std::string_view answer);
 Result<Stamp> decode_next_visible(std::string_view answer);
+Result<LeaseOutcome> decode_released(std::string_view answer);
 Result<Peeked> decode_peeked(std::string_view answer);
 Result<ResultPage> decode_results(std::string_view answer);
 Result<Watched> decode_watched(std::string_view answer);

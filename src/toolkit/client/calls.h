@@ -46,6 +46,7 @@ struct SendOptions {
     std::optional<std::int64_t> redeliveries{};  // that report no run, and do not count as attempts
     std::uint64_t first_job = 0;  // with a named ticket: the number of the first body, from 1
     std::vector<std::uint64_t> lines{};  // of each body; none: the numbers of the jobs
+    std::optional<std::int64_t> halt{};  // failures that halt the ticket; 0 clears the limit
     friend bool operator==(const SendOptions&, const SendOptions&) = default;
 };
 

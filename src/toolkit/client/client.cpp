@@ -33,14 +33,17 @@ Status check_queue_attributes_known(Session& session, std::string_view queue,
 
 /// Sends a request that settles messages once more if the first may have been carried out. Then a
 /// handle that is not valid was settled the first time.
-Status settle_release(Session& session, const auth::Parameters& parameters) {
-    const auto ask = [&]() -> Status {
-        return decode_done(CMQ_TRY(session.settle("ChangeMessageVisibility", parameters)));
+Result<LeaseOutcome> settle_release(Session& session, const auth::Parameters& parameters) {
+    const auto ask = [&]() -> Result<LeaseOutcome> {
+        return decode_released(CMQ_TRY(session.settle("ChangeMessageVisibility", parameters)));
     };
     auto done = ask();
     const bool is_repeated = !done && done.error().code == Code::unknown_outcome;
     if (is_repeated) done = ask();
-    return is_repeated && !done && done.error().code == Code::not_found ? Status{} : done;
+    const bool is_invalid =
+        done ? done->outcome == broker::outcomes::not_held : done.error().code == Code::not_found;
+    if (is_repeated && is_invalid) return LeaseOutcome{};
+    return done;
 }
 
 void add_report(auth::Parameters& parameters, const std::optional<RunReport>& report) {
@@ -190,7 +193,8 @@ Result<std::vector<Message>> Client::receive(std::string_view queue,
 Result<std::vector<NotDeleted>> Client::delete_messages(std::string_view queue,
                                                         std::span<const std::string> handles,
                                                         const NextMessages& next,
-                                                        const std::optional<RunReport>& report) {
+                                                        const std::optional<RunReport>& report,
+                                                        const std::function<void()>& on_assumed) {
     bool is_upgrading = false;
     const auto ask = [&](std::uint32_t wanted) -> Result<std::vector<NotDeleted>> {
         auto call = deleting(queue, handles);
@@ -210,8 +214,14 @@ Result<std::vector<NotDeleted>> Client::delete_messages(std::string_view queue,
     while (!failed && failed.error().code == Code::unknown_outcome &&
            session_->await_repeat(failed.error(), since))
         failed = ask(0);
-    if (failed && is_repeated)
-        std::erase_if(*failed, [](const auto& one) { return one.error.code == Code::not_found; });
+    if (!failed || !is_repeated) return failed;
+    std::erase_if(*failed, [](const auto& one) {
+        return one.lease.outcome == broker::outcomes::gone && one.lease.ended_by.empty();
+    });
+    const auto assumed = std::erase_if(*failed, [](const auto& one) {
+        return one.error.code == Code::not_found && one.lease.ended_by.empty();
+    });
+    if (assumed > 0 && on_assumed) on_assumed();
     return failed;
 }
 
@@ -222,8 +232,9 @@ Result<Stamp> Client::change_visibility(std::string_view queue, std::string_view
     return decode_next_visible(answer);
 }
 
-Status Client::release(std::string_view queue, std::string_view handle,
-                       std::optional<std::chrono::seconds> delay, const Failure& failure) {
+Result<LeaseOutcome> Client::release(std::string_view queue, std::string_view handle,
+                                     std::optional<std::chrono::seconds> delay,
+                                     const Failure& failure) {
     auto parameters = of_queue(queue);
     parameters.emplace_back("receiptHandle", handle);
     parameters.emplace_back("visibilityTimeout", "0");
@@ -244,7 +255,7 @@ Status Client::release(std::string_view queue, std::string_view handle,
 }
 
 /// An older broker ignores `uncounted`: it counts the receive, but the message is visible at once.
-Status Client::unreceive(std::string_view queue, std::string_view handle) {
+Result<LeaseOutcome> Client::unreceive(std::string_view queue, std::string_view handle) {
     auto parameters = of_queue(queue);
     parameters.emplace_back("receiptHandle", handle);
     parameters.emplace_back("visibilityTimeout", "0");

@@ -124,22 +124,27 @@ public:
     ///         visibility timeout ends.
     Result<std::vector<Message>> receive(std::string_view queue, const ReceiveOptions& options);
     /// 1 to 16 handles. Returns those that were not deleted, and why. `report` needs a single one.
+    /// on_assumed  is called if a handle counts as deleted without the broker's word: an answer was
+    ///             lost, and the next attempt found the handle invalid.
     Result<std::vector<NotDeleted>> delete_messages(std::string_view queue,
                                                     std::span<const std::string> handles,
                                                     const NextMessages& next = {},
-                                                    const std::optional<RunReport>& report = {});
+                                                    const std::optional<RunReport>& report = {},
+                                                    const std::function<void()>& on_assumed = {});
     /// Hides a received message for `hide_for` from now; 0 makes it visible at once.
     Result<Stamp> change_visibility(std::string_view queue, std::string_view handle,
                                     std::chrono::seconds hide_for);
     /// Makes a received message visible again after `delay`; nothing: after the queue's retry
     /// delay. A broker that does not have format 12 in force releases it without the reason.
+    /// The outcome is empty if the broker is older than format 18, or its answer was lost.
     /// errors  invalid: `failure.dead_letter`, but the queue has no dead-letter queue; exists:
     ///         the cluster is being upgraded, and cannot do that yet.
-    Status release(std::string_view queue, std::string_view handle,
-                   std::optional<std::chrono::seconds> delay, const Failure& failure = {});
+    Result<LeaseOutcome> release(std::string_view queue, std::string_view handle,
+                                 std::optional<std::chrono::seconds> delay,
+                                 const Failure& failure = {});
     /// Undoes the receive of a message that nobody has seen: it is visible at once, and the receive
     /// is not counted.
-    Status unreceive(std::string_view queue, std::string_view handle);
+    Result<LeaseOutcome> unreceive(std::string_view queue, std::string_view handle);
     /// Deletes a message that was not received yet; with `delay`, delivers it that much later than
     /// now instead. errors  invalid: it was received, or never existed.
     Status cancel_message(std::string_view queue, const std::string& id,

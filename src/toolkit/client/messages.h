@@ -14,6 +14,7 @@
 #include "api/attribute_values.h"
 #include "api/cluster.h"
 #include "api/consumers.h"
+#include "api/outcomes.h"
 #include "api/results.h"
 #include "api/views.h"
 #include "base/ids.h"
@@ -22,8 +23,8 @@
 namespace cmq::client {
 
 using broker::ClusterGroup, broker::ClusterReplica, broker::QueueCounts, broker::RewindPeeked;
+using broker::LeaseOutcome, broker::ShardName;
 using broker::Moved;  // Here `count` does not include `pending`.
-using broker::ShardName;
 using SubscriptionTest = broker::Tested;
 using TrackEvent = broker::TraceEntry;
 
@@ -63,6 +64,7 @@ struct Message : KnownMessage {
     std::uint64_t output_bytes_max = 0;  // of that report; 0: no sender waits for the output
     std::uint64_t attempts_max = 0;      // then it fails for good; 0: its queue decides
     std::uint64_t job = 0;               // its position under its ticket, from 1; 0: not known
+    bool is_redriven = false;  // It has rejoined its ticket, for which no sender may be waiting.
 };
 
 /// What a worker tells of one run of a job.
@@ -227,6 +229,7 @@ enum class Removal { done, would_leave_one_zone };
 struct NotDeleted {
     std::string handle;
     Error error;
+    LeaseOutcome lease{};  // what became of its message instead
 };
 
 }  // namespace cmq::client

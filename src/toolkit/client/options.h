@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <filesystem>
 #include <functional>
 #include <memory>
@@ -22,8 +23,7 @@ struct Signer {
     std::string secret_key;
     std::string space{};            // the namespace to act in; empty: that of the key
     broker::ConsumerLabel label{};  // goes with each request that receives
-    /// Returns what each receive adds to the label's program; may be empty. Any thread.
-    std::function<std::string_view()> program_suffix{};
+    std::uint64_t worker_id = 0;    // likewise; 0: the client is no worker (broker::WorkerId)
 };
 
 struct Options {

@@ -63,11 +63,9 @@ std::string form_for(const Endpoint& endpoint, std::string_view action, auth::Pa
                      const Signer& signer, Freshness freshness) {
     const auto& [program, name] = signer.label;
     if (action.ends_with("ReceiveMessage") || has_parameter(parameters, "nextNumOfMsg")) {
-        const auto suffix = signer.program_suffix ? signer.program_suffix() : "";
-        const bool fits = program.size() + suffix.size() <= broker::consumer_label_bytes_max;
-        const auto shown = fits || suffix.empty() ? program.size() : program.find(' ');
-        if (!program.empty())
-            parameters.emplace_back("consumerProgram", program.substr(0, shown).append(suffix));
+        if (signer.worker_id != 0)
+            parameters.emplace_back("workerId", std::to_string(signer.worker_id));
+        if (!program.empty()) parameters.emplace_back("consumerProgram", program);
         if (!name.empty()) parameters.emplace_back("consumerName", name);
     }
     std::string guarded;

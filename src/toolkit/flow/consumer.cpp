@@ -9,6 +9,7 @@
 
 #include "api/attributes.h"
 #include "api/limits.h"
+#include "base/clock.h"
 #include "base/descriptor.h"
 #include "cli/errors.h"
 #include "config/values.h"
@@ -19,10 +20,8 @@ namespace cmq::cmd {
 Result<Consumer> Consumer::open(Options options) {
     Consumer consumer(std::move(options));
     auto& own = consumer.options_;
-    if (own.until == Until::empty || own.until == Until::interrupted)
-        own.broker.signer.program_suffix = [account = consumer.account_] {
-            return WorkerHealth::marks[account->health.rank()];
-        };
+    if (!own.program.empty() && (own.until == Until::empty || own.until == Until::interrupted))
+        own.broker.signer.worker_id = random_number() >> 1 | 1;
     for (std::uint32_t at = 0; at < own.parallel; ++at)
         consumer.clients_.push_back(CMQ_TRY(own.connect(own.broker)));
     auto& client = consumer.clients_.front();
@@ -138,6 +137,7 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     Execution::Options execution{
         .job = {options_.queue, options_.program, options_.coding, options_.rules, start, write},
         .until = options_.until,
+        .worker_id = options_.broker.signer.worker_id,
         .attributes = details_.attributes,
         .pause_max = lease(details_),
         .deadline = options_.broker.deadline.value_or(Steady::max()),
@@ -150,7 +150,7 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     const bool is_lambda = lambda && lambda->runtime != Runtime::scf;
     Leases leases(std::move(renewer), environment.scheduler, options_.queue, lease(details_),
                   is_lambda ? Leases::OwnTimeout::kept : Leases::OwnTimeout::replaced);
-    auto& account = *account_;
+    ExecutionAccount account;
     Sinks sinks;
     for (auto& client : clients_) {
         execution.job.slot = sinks.size() + 1;

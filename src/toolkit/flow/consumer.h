@@ -81,7 +81,6 @@ private:
                    const Sinks& sinks);
 
     Options options_;
-    std::shared_ptr<ExecutionAccount> account_ = std::make_shared<ExecutionAccount>();
     std::vector<client::Client> clients_;  // one for each receiver
     client::QueueDetails details_;         // empty when they are not needed, which saves a request
 };

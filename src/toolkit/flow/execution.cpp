@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "api/limits.h"
+#include "api/outcomes.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "cli/errors.h"
+#include "cli/outcome_text.h"
 #include "cli/print.h"
 #include "cli/text.h"
-#include "config/values.h"
 
 namespace cmq::cmd {
 namespace {
@@ -27,11 +27,6 @@ std::string identity_of(const client::KnownMessage& message) {
 seconds backoff_after(std::uint64_t failures, seconds first, seconds most) {
     if (failures == 0) return seconds{0};
     return std::min(seconds{first.count() << std::min<std::uint64_t>(failures - 1, 20)}, most);
-}
-
-seconds retry_delay_of(const broker::Attributes& queue, const client::Message& message) {
-    return backoff_after(message.receives, seconds{queue.retry_delay},
-                         seconds{queue.max_retry_delay});
 }
 
 std::optional<client::RunReport> report_for(const client::Message& message, const JobRun& run) {
@@ -53,24 +48,16 @@ std::string body_of_output(std::string output) {
 
 }  // namespace
 
-std::size_t WorkerHealth::rank() const {
-    const std::lock_guard lock(mutex_);
-    if (!has_succeeded_ && !jobs_.empty()) return 2;
-    return is_suspect() ? 1 : 0;
-}
-
 void WorkerHealth::note_success() {
     const std::lock_guard lock(mutex_);
     jobs_.clear();
     pause_ = {};
     backs_off_until = Steady::min();
-    has_succeeded_ = true;
 }
 
 bool WorkerHealth::note_failure(const std::string& job, Steady now) {
     constexpr std::chrono::milliseconds shortest{250}, longest{30'000};
     const std::lock_guard lock(mutex_);
-    failed_at_ = now;
     const bool was_suspect = is_suspect();
     if (!was_suspect) jobs_.insert(job);
     if (!is_suspect()) return false;
@@ -78,15 +65,6 @@ bool WorkerHealth::note_failure(const std::string& job, Steady now) {
     if (now >= backs_off_until.load()) pause_ = std::clamp(2 * pause_, shortest, longest);
     backs_off_until = now + pause_;
     return !was_suspect;
-}
-
-/// Retries come first in a queue, so the first two jobs could be lost before a third has failed.
-bool WorkerHealth::avoids_retry(std::uint64_t attempt, std::uint64_t attempts_max,
-                                Steady now) const {
-    const std::lock_guard lock(mutex_);
-    if (attempt < 2 || jobs_.empty()) return false;
-    if (!is_suspect() && (has_succeeded_ || attempt != attempts_max)) return false;
-    return now < failed_at_ + seconds{is_suspect() && !has_succeeded_ ? 300 : 30};
 }
 
 /// A job that has released its own message wants another run. A jump of the broker's clock makes a
@@ -120,14 +98,43 @@ client::Message RunningJobs::end(const client::Message& message) {
     return std::move(entry.mapped());
 }
 
-void ExecutionAccount::note_failure(const std::string& id) {
+void ExecutionAccount::note_run(const client::Message& message, bool may_repeat) {
     const std::lock_guard lock(mutex_);
-    failed_ids_.insert(id);
+    if (const auto earlier = last_failures_.extract(identity_of(message))) {
+        --failed;
+        if (const auto& text = earlier.mapped().text; !text.empty()) --counts_[text];
+    } else {
+        ++taken;
+    }
+    if (may_repeat) last_failures_[identity_of(message)] = {message.handle, {}};
 }
 
-bool ExecutionAccount::forget_failure(const std::string& id) {
+void ExecutionAccount::note_outcome(const client::LeaseOutcome& lease,
+                                    const client::Message* repeatable) {
     const std::lock_guard lock(mutex_);
-    return failed_ids_.erase(id) > 0;
+    if (!is_known(lease)) has_unknown_outcome = true;
+    const auto text = final_outcome_text(lease);
+    if (repeatable != nullptr) {
+        // Another slot may have run it again before this answer came.
+        const auto last = last_failures_.find(identity_of(*repeatable));
+        if (last == last_failures_.end() || last->second.handle != repeatable->handle) return;
+        last->second.text = text;
+    }
+    if (!text.empty()) ++counts_[text];
+}
+
+std::string ExecutionAccount::summary(const std::string& others) {
+    const std::lock_guard lock(mutex_);
+    std::string all;
+    auto rest = failed + undeleted;
+    for (const auto& [text, count] : counts_) {
+        if (count == 0) continue;
+        rest -= count;
+        if (count == failed + undeleted) return "all of them " + text;
+        all += (all.empty() ? "" : ", ") + std::to_string(count) + ' ' + text;
+    }
+    if (all.empty()) return "messages that were not deleted " + others;
+    return rest == 0 ? all : all + ", the others " + others;
 }
 
 Status Execution::take(const std::vector<client::Message>& received, const LastDelete& last) {
@@ -137,7 +144,7 @@ Status Execution::take(const std::vector<client::Message>& received, const LastD
         environment_.progress.say(
             "a job was redelivered because its lease expired; it is still running, and is not "
             "started twice");
-    if (messages.empty() || leave_to_others(messages)) return {};
+    if (messages.empty()) return {};
     const auto is_awaited = [](const auto& message) { return message.output_bytes_max > 0; };
     if (messages.size() > 1 && std::ranges::any_of(messages, is_awaited))
         return run_singly(messages, last);
@@ -184,7 +191,8 @@ Result<bool> Execution::run_together(std::vector<client::Message> messages,
         std::ranges::any_of(failures, [](const auto& failure) { return failure.has_value(); });
     // Deletes come first: a release could bring the rest of a FIFO group to another consumer.
     for (std::size_t at = 0; at < messages.size(); ++at) {
-        count_run(messages[at]);
+        // With Until::interrupted the ids would pile up for ever.
+        account_.note_run(messages[at], failures[at] && options_.until == Until::empty);
         const bool is_last = !has_failures && at + 1 == messages.size();
         if (!failures[at]) remove(messages[at], *run, is_last ? last : LastDelete{});
     }
@@ -212,52 +220,27 @@ void Execution::note_health(const client::Message& first, const JobRun& run) {
             (retries() ? "; it backs off while healthier consumers are active" : ""));
 }
 
-/// Consumers stay listed after their end, and one that is between two jobs looks the same, so those
-/// seen shortly before `time` count as active. Without a time, our own receive has just happened.
-bool Execution::has_healthier_peer(std::optional<Stamp> time) const {
+/// An older broker tells only whether others hold messages, and not how they fare.
+bool Execution::has_healthier_peer() const {
+    const auto ours = leases_.count();
     const auto list = client_.admin().consumers(queue());
     if (!list) return may_pass(list.error());
-    if (list->unattributed > 0) return true;  // as after a change of leader
-    Stamp latest{};
-    for (const auto& one : list->consumers) latest = std::max(latest, one.last_seen);
-    // A worker is listed once for each mark that it has had. Its worst active entry counts.
-    std::map<std::string, std::optional<std::size_t>> ranks;
-    for (const auto& one : list->consumers) {
-        const auto& program = one.label.program;
-        auto& rank = ranks[one.address.substr(0, one.address.rfind(':')) + ' ' +
-                           program.substr(0, program.find(' ')) + ' ' + one.label.name];
-        // An idle peer must not delay the end of --until-empty.
-        if (time && options_.until == Until::empty && one.held == 0 && one.waiting > 0) continue;
-        if (one.held == 0 && one.last_seen + seconds{2} < time.value_or(latest)) continue;
-        for (std::size_t at = rank.value_or(0); at < WorkerHealth::marks.size(); ++at)
-            if (program.ends_with(WorkerHealth::marks[at])) rank = at;
-    }
-    const auto ours = account_.health.rank();
-    return ranks.size() > 1 && std::ranges::any_of(ranks, [ours](const auto& one) {
-               return one.second.value_or(ours) < ours;
-           });
+    if (list->unattributed > ours) return true;  // as after a change of leader
+    auto held = list->unattributed;
+    for (const auto& one : list->consumers) held += one.held;
+    if (!list->tracks_workers) return held > std::max(ours, leases_.count());
+    // An idle peer must not delay the end of --until-empty.
+    return std::ranges::any_of(list->healthy_workers, [this](const auto& one) {
+        return one.id != options_.worker_id && (one.is_busy || options_.until != Until::empty);
+    });
 }
 
 bool Execution::backs_off() {
     auto& health = account_.health;
     if (!retries() || now() >= health.backs_off_until.load()) return false;
     if (now() < health.others_work_until.load()) return true;
-    if (!has_healthier_peer(client_.broker_time())) return false;
+    if (!has_healthier_peer()) return false;
     health.others_work_until = now() + std::chrono::milliseconds{250};
-    return true;
-}
-
-/// Returns whether it has released `messages` without a run.
-bool Execution::leave_to_others(const std::vector<client::Message>& messages) {
-    auto& health = account_.health;
-    const auto is_avoided = [&](const client::Message& message) {
-        return health.avoids_retry(message.receives, attempts_max(message), now());
-    };
-    if (!retries() || std::ranges::none_of(messages, is_avoided) || !has_healthier_peer({}))
-        return false;
-    release_unrun(messages);
-    health.others_work_until = now() + std::chrono::milliseconds{250};
-    health.backs_off_until = std::max<Steady>(health.backs_off_until, now() + seconds{1});
     return true;
 }
 
@@ -361,63 +344,69 @@ Status Execution::log(const std::vector<client::Message>& messages, const JobRun
                               written.error().message);
 }
 
-void Execution::count_run(const client::Message& message) {
-    spent_.erase(identity_of(message));
-    if (account_.forget_failure(identity_of(message))) {
-        --account_.failed;
-    } else {
-        ++account_.taken;
-    }
-}
-
-/// A handle is also invalid if the program has used it, or an earlier attempt whose answer was
-/// lost; the client reports the latter as a success. So unless the lease is known to have held,
-/// this looks whether the message is still there.
 void Execution::remove(const client::Message& message, const JobRun& run, const LastDelete& last) {
     const std::span handles{&message.handle, 1};
     const auto report = report_for(message, run);
     bool receives = last != nullptr;
+    bool is_assumed = false;
+    const auto assume = [&is_assumed] { is_assumed = true; };
+    client::LeaseOutcome lease;
     const auto deleted = while_leased(message.handle, "delete a message", [&]() -> Status {
-        const auto failed = CMQ_TRY(std::exchange(receives, false)
-                                        ? last(handles, report)
-                                        : client_.delete_messages(queue(), handles, {}, report));
+        const auto failed =
+            CMQ_TRY(std::exchange(receives, false)
+                        ? last(handles, report, assume)
+                        : client_.delete_messages(queue(), handles, {}, report, assume));
         if (failed.empty()) return {};
+        lease = failed.front().lease;
         return tl::unexpected(failed.front().error);
     });
-    const auto lease = leases_.state_of(message.handle);
+    const auto state = leases_.state_of(message.handle);
     leases_.let_go(message.handle);
-    if (deleted && lease == Leases::State::held) return;
-    std::string outcome = "not deleted, so it will be delivered again: ";
-    if (deleted || deleted.error().code == Code::not_found) {
-        const auto found = find(message);
-        const bool was_in_time = lease != Leases::State::lapsed;
-        const bool is_dead = !found && is_dead_by_timeout(message);
-        if (!found && !is_dead && (was_in_time || deleted)) {
-            if (!deleted && message.output_bytes_max > 0) print_unstored(message, run);
-            return;
-        }
-        if (found && was_in_time && !was_taken_back(message, *found)) {
-            // The program may have done that itself, so it is no failure.
-            if (found->phase != "delayed")
-                environment_.progress.say(
-                    "message " + message.id +
-                    " was released during its run, so it will be delivered again (job " +
-                    job_name(message) + ')');
-            return;
-        }
-        if (!found) outcome = "too late, so it may have been delivered again: ";
-        if (is_dead) ++account_.dead;
-        if (is_dead)
-            outcome = "too late, so it is a dead letter in " +
-                      in_quotes(options_.attributes.dead_letters) + ": ";
-        outcome += "its lease was lost";
+    if (deleted && (state == Leases::State::held || !is_assumed)) return;
+    if (deleted || deleted.error().code == Code::not_found)
+        return report_invalid_handle(message, run, lease, state);
+    const auto* text = is_silence(deleted.error().code)
+                           ? "may not have been deleted, so it may be delivered again: "
+                           : "not deleted, so it will be delivered again: ";
+    report_undeleted(message, {}, text + deleted.error().message);
+}
+
+/// A program may delete or release its own message, so only a lost lease is a failure.
+void Execution::report_invalid_handle(const client::Message& message, const JobRun& run,
+                                      const client::LeaseOutcome& lease, Leases::State state) {
+    namespace outcomes = broker::outcomes;
+    const bool comes_again =
+        lease.outcome == outcomes::retry || lease.outcome == outcomes::waiting_for_room;
+    if (!comes_again && message.output_bytes_max > 0) print_unstored(message, run);
+    // The sender of a job that has ended without a dead letter reports that.
+    if (lease.outcome == outcomes::gone || lease.outcome == outcomes::cancelled) return;
+    if (lease.outcome == outcomes::failed && state != Leases::State::lapsed) return;
+    auto next = comes_again ? "so it will be delivered again" : "and " + outcome_text(lease);
+    if (lease.outcome == outcomes::dead_lettered)
+        next = "so it is a dead letter in " + in_quotes(lease.dead_letters);
+    if (!is_known(lease))
+        next = is_spent(message) ? "so it may have failed permanently"
+                                 : "so it may be delivered again";
+    const auto warn = [&](const char* what) {
+        environment_.progress.say("message " + message.id + what + next + " (job " +
+                                  job_name(message) + ')');
+    };
+    if (lease.ended_by == broker::lease_ends::release) {
+        if (lease.delay == 0) warn(" was released during its run, ");
+    } else if (lease.ended_by.empty() && state != Leases::State::lapsed) {
+        warn(" was deleted, was released or lost its lease during its run, ");
     } else {
-        if (is_silence(deleted.error().code))
-            outcome = "may not have been deleted, so it may be delivered again: ";
-        outcome += deleted.error().message;
+        report_undeleted(
+            message, lease,
+            (comes_again ? "not deleted, " : "too late, ") + next + ": its lease was lost");
     }
+}
+
+void Execution::report_undeleted(const client::Message& message, const client::LeaseOutcome& lease,
+                                 const std::string& text) {
     ++account_.undeleted;
-    environment_.progress.say("message " + message.id + " was processed but " + outcome + " (job " +
+    account_.note_outcome(lease);
+    environment_.progress.say("message " + message.id + " was processed but " + text + " (job " +
                               job_name(message) + ')');
 }
 
@@ -427,7 +416,8 @@ void Execution::print_unstored(const client::Message& message, const JobRun& run
                 " was not stored: during its run the job was deleted or cancelled, or its last "
                 "lease expired";
     const auto& rules = options_.job.rules;
-    if (!run.report.output.empty() && rules.output_to.empty() && !rules.lambda)
+    if (!run.report.output.empty() && rules.output_to.empty() && !rules.lambda &&
+        !run.may_have_printed)
         environment_.progress.print_above([&] {
             const auto printed = options_.job.write(STDOUT_FILENO, run.report.output);
             text += printed ? "; it is printed here instead"
@@ -436,62 +426,14 @@ void Execution::print_unstored(const client::Message& message, const JobRun& run
     environment_.progress.say(text);
 }
 
-/// For a message that has left its queue. A worker's key need not have a right on the dead-letter
-/// queue.
-bool Execution::is_dead_by_timeout(const client::Message& message) const {
-    const auto& target = options_.attributes.dead_letters;
-    if (!is_spent(message) || target.empty()) return false;
-    const auto page = client_.find_messages(target, {&message.id, 1}, 0);
-    if (page)
-        for (const auto& letter : page->messages)
-            if (letter.id == message.id && letter.origin && letter.origin->queue == queue())
-                return letter.origin->reason == "timeout";
-    if (!page || page->next)
-        environment_.progress.say(
-            "warning: unless job " + job_name(message) +
-            " deleted its own message, its last lease expired and it is a dead letter in " +
-            in_quotes(target));
-    return false;
-}
-
-/// Whether the broker ended the lease in a way that no program does: without counting the receive,
-/// or by a jump of its clock, which makes the message older. Times have whole seconds.
-bool Execution::was_taken_back(const client::Message& message,
-                               const client::PeekedMessage& found) const {
-    if (found.receives + (found.phase == "inflight" ? 0 : 1) <= message.receives) return true;
-    const auto jump = message.enqueued - found.enqueued;
-    return jump > seconds{1} && client_.broker_time() + jump + seconds{1} >= message.next_visible;
-}
-
-/// The first messages of the queue, where those are that were received and not deleted.
-std::vector<client::PeekedMessage> Execution::head() const {
-    auto page = client_.peek(queue(), {100, "undeleted", 0});
-    return page ? std::move(page->messages) : std::vector<client::PeekedMessage>();
-}
-
-/// Looks near its id and at the head: a search of the whole backlog would take too long.
-std::optional<client::PeekedMessage> Execution::find(const client::Message& message) const {
-    const auto among = [&](const std::vector<client::PeekedMessage>& all) {
-        const auto found = std::ranges::find(all, identity_of(message), identity_of);
-        return found == all.end() ? std::nullopt : std::optional(*found);
-    };
-    const auto page = client_.find_messages(queue(), {&message.id, 1}, 0);
-    if (!page) return among(head());
-    const auto found = among(page->messages);
-    return found || !page->next ? found : among(head());
-}
-
 std::string Execution::after_failure(const client::Message& message, const JobRun& run,
                                      const JobFailure& failure) {
     ++account_.failed;
-    if (options_.until == Until::empty) account_.note_failure(identity_of(message));
     if (failure.kind == JobFailure::Kind::uncounted) {
-        // The broker ignores a handle that is no longer valid.
-        const bool is_held = leases_.state_of(message.handle) == Leases::State::held;
         const auto released = client_.unreceive(queue(), message.handle);
-        leases_.let_go(message.handle);
-        if (!released) return "not released: " + released.error().message;
-        return is_held ? "released, and the attempt does not count" : "its lease had already ended";
+        auto text = note_release(message, released);
+        if (!released || released->outcome != broker::outcomes::retry) return text;
+        return "released, and the attempt does not count";
     }
     if (now() >= attributes_read_ + seconds{10}) {
         if (const auto details = client_.queue(queue())) options_.attributes = details->attributes;
@@ -500,8 +442,6 @@ std::string Execution::after_failure(const client::Message& message, const JobRu
     client::Failure told{failure.reason, failure.kind == JobFailure::Kind::final,
                          report_for(message, run)};
     const bool is_last = told.dead_letter || is_spent(message);
-    // With Until::interrupted the ids would pile up for ever.
-    if (is_last && options_.until != Until::interrupted) spent_.insert(identity_of(message));
     auto attempt = "attempt " + std::to_string(message.receives);
     if (message.receives <= attempts_max(message))
         attempt += " of " + std::to_string(attempts_max(message));
@@ -518,47 +458,43 @@ std::string Execution::after_failure(const client::Message& message, const JobRu
     // output.
     if (told.report) told.report->is_cut = !std::exchange(told.report->output, {}).empty();
     to_release_.emplace_back(message.handle, std::move(told));
-    return attempt + (is_last ? ", a dead letter" : ", ready again") + " after this command";
+    return attempt + (is_last ? ", released" : ", ready again") + " after this command";
 }
 
 std::string Execution::release_now(const client::Message& message, client::Failure failure,
                                    std::optional<seconds> delay) {
-    const auto& attributes = options_.attributes;
-    const bool is_last = failure.dead_letter || is_spent(message);
-    const bool ends = is_last && message.attempts_max > 0;
-    if (ends) delay.reset();
-    auto pause = delay.value_or(retry_delay_of(attributes, message));
-    if (!delay && attributes.retry_delay == 0 && message.receives > 1 && !ends)
-        delay = pause = backoff_after(message.receives - 1, seconds{1}, options_.pause_max);
-    std::optional<std::string> obstacle;
-    auto released = release(message.handle, delay, failure);
-    if (!released && failure.dead_letter && !is_silence(released.error().code)) {
-        obstacle = "it could not be moved to the dead-letter queue: " + released.error().message;
-        failure.dead_letter = false;
-        released = release(message.handle, delay, failure);
-    }
-    leases_.let_go(message.handle);
-    if (!released && released.error().code == Code::not_found) return "its lease had already ended";
-    if (!released) return "not released before its lease ends: " + released.error().message;
-    if (ends) return "failed permanently";
-    const auto there = in_quotes(attributes.dead_letters);
-    if (is_last && !obstacle) {
-        const auto found = find(message);
-        if (!found) return "moved to " + there;
-        if (attributes.sqs_redrive && !failure.dead_letter)
-            return "moves to " + there + " at the next receive";
-        obstacle = dead_letter_obstacle();
-        if (found->sequence >= broker::outbox_sequences)
-            return "on its way to " + there + (obstacle ? "; " + *obstacle : "");
-    }
-    return (pause == seconds{0} ? "retry at once" : "retry in " + config::format_duration(pause)) +
-           (obstacle ? "; " + *obstacle : "");
+    if (!delay && options_.attributes.retry_delay == 0 && message.receives > 1)
+        delay = backoff_after(message.receives - 1, seconds{1}, options_.pause_max);
+    if (message.attempts_max > 0 && (failure.dead_letter || is_spent(message))) delay.reset();
+    const auto released = release(message.handle, delay, failure);
+    if (released || !failure.dead_letter || is_silence(released.error().code) ||
+        released.error().code == Code::not_found)
+        return note_release(message, released);
+    failure.dead_letter = false;
+    return note_release(message, release(message.handle, delay, failure)) +
+           "; it could not be moved to the dead-letter queue: " + released.error().message;
 }
 
-Status Execution::release(const std::string& handle, std::optional<seconds> delay,
-                          const client::Failure& failure) {
-    return while_leased(handle, "release a message",
-                        [&] { return client_.release(queue(), handle, delay, failure); });
+std::string Execution::note_release(const client::Message& message,
+                                    const Result<client::LeaseOutcome>& released) {
+    leases_.let_go(message.handle);
+    account_.note_outcome(released.value_or(client::LeaseOutcome{}),
+                          options_.until == Until::empty ? &message : nullptr);
+    if (released) return outcome_text(*released);
+    if (released.error().code == Code::not_found) return "its lease had already ended";
+    return "not released before its lease ends: " + released.error().message;
+}
+
+Result<client::LeaseOutcome> Execution::release(const std::string& handle,
+                                                std::optional<seconds> delay,
+                                                const client::Failure& failure) {
+    client::LeaseOutcome lease;
+    const auto request = [&]() -> Status {
+        lease = CMQ_TRY(client_.release(queue(), handle, delay, failure));
+        return {};
+    };
+    CMQ_TRY(while_leased(handle, "release a message", request));
+    return lease;
 }
 
 /// Returns 0 if there is no limit.
@@ -569,16 +505,6 @@ std::uint64_t Execution::attempts_max(const client::Message& message) const {
 
 bool Execution::is_spent(const client::Message& message) const {
     return attempts_max(message) > 0 && message.receives >= attempts_max(message);
-}
-
-/// Says why a message without an attempt left is still in its queue. A worker's key need not have a
-/// right on the dead-letter queue.
-std::optional<std::string> Execution::dead_letter_obstacle() const {
-    const auto& name = options_.attributes.dead_letters;
-    if (name.empty()) return {};
-    const auto target = client_.queue(name);
-    if (target && std::cmp_less(target->undeleted(), target->attributes.max_messages)) return {};
-    return "the dead-letter queue " + in_quotes(name) + (target ? " is full" : " may be full");
 }
 
 Status Execution::finish() {
@@ -593,13 +519,14 @@ Status Execution::finish() {
             const auto released = release(handle, {}, failure);  // else its lease ends
             answers = released || !is_silence(released.error().code);
             leases_.let_go(handle);
+            account_.note_outcome(released.value_or(client::LeaseOutcome{}));
         } else {
             handles.push_back(handle);
             reasons.push_back(failure.reason);
         }
     }
-    (void)give_back(client_, queue(), handles, Returned::failed, &leases_, reasons);
-    count_dead();
+    (void)give_back(client_, queue(), handles, Returned::failed, &leases_, reasons,
+                    [this](const auto& lease) { account_.note_outcome(lease); });
     const std::uint64_t bad = account_.failed + account_.undeleted;
     if (bad == 0) return {};
     return fail(
@@ -607,32 +534,20 @@ Status Execution::finish() {
         std::to_string(bad) + " of " + counted(account_.taken, "message") + " failed; " + future());
 }
 
-/// After a rewind the broker allows a message all its receives again, but its count includes the
-/// earlier ones. So only messages that are no longer in the queue count as dead letters.
-void Execution::count_dead() {
-    const auto before = spent_.size();
-    if (before == 0) return;
-    for (const auto& message : head()) spent_.erase(identity_of(message));
-    if (spent_.size() < before)
-        if (const auto obstacle = dead_letter_obstacle()) environment_.progress.say_news(*obstacle);
-    account_.dead += std::exchange(spent_, {}).size();
-}
-
 /// Says what happens to messages that were not deleted.
 std::string Execution::future() const {
-    const bool is_emptied = options_.until == Until::empty;
-    const std::string fate =
-        is_emptied ? "expired or went to other consumers" : "will be delivered again";
-    auto again = "messages that were not deleted " + fate;
-    const auto& target = options_.attributes.dead_letters;
-    const auto ended = target.empty() ? " failed permanently" : " moved to " + in_quotes(target);
-    const std::uint64_t dead = account_.dead;
-    if (dead >= account_.failed + account_.undeleted) return "all of them" + ended;
-    // With --max-age or --follow nobody knows which failed messages became dead letters.
-    const bool is_known = options_.attributes.max_age == 0 && options_.until != Until::interrupted;
-    if (!target.empty() && !is_known) return again + ", or were" + ended;
-    if (dead == 0) return again;
-    return std::to_string(dead) + ended + ", the others " + fate;
+    std::string others = options_.until == Until::empty ? "expired or went to other consumers"
+                                                        : "will be delivered again";
+    const auto& its = options_.attributes;
+    // With --max-age or --follow a message may have become a dead letter since its release.
+    const bool is_open =
+        account_.has_unknown_outcome || its.max_age > 0 || options_.until == Until::interrupted;
+    if (is_open && !its.dead_letters.empty()) {
+        others += ", or were moved to " + in_quotes(its.dead_letters);
+    } else if (account_.has_unknown_outcome && its.results) {
+        others += ", or failed permanently";
+    }
+    return account_.summary(others);
 }
 
 }  // namespace cmq::cmd

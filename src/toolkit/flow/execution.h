@@ -15,7 +15,6 @@
 // hides the message for longer, as the queue's retry delay says or else with a pause of ours.
 #pragma once
 
-#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -26,7 +25,6 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -43,16 +41,9 @@ namespace cmq::cmd {
 /// always free, so it would use up the attempts of jobs that others could do. Any thread.
 class WorkerHealth {
 public:
-    /// What a worker adds to its program in the list of consumers, by rank. It gives way only to a
-    /// lower rank, so workers never wait for each other.
-    static constexpr std::array<std::string_view, 3> marks{"", " (failing)", " (no success yet)"};
-
-    std::size_t rank() const;
     void note_success();
     /// Returns true for the failure that makes the worker suspect.
     bool note_failure(const std::string& job, Steady now);
-    /// Whether a job that has failed before is better left to another consumer.
-    bool avoids_retry(std::uint64_t attempt, std::uint64_t attempts_max, Steady now) const;
 
     std::atomic<Steady> backs_off_until = Steady::min();
     std::atomic<Steady> others_work_until = Steady::min();  // saves requests during a back-off
@@ -63,8 +54,6 @@ private:
     mutable std::mutex mutex_;
     std::set<std::string> jobs_;  // that failed since the last success
     std::chrono::milliseconds pause_{0};
-    Steady failed_at_{};
-    bool has_succeeded_ = false;
 };
 
 /// The latest delivery of each job that a worker is running. Any thread.
@@ -85,18 +74,25 @@ private:
 /// Messages by outcome, of all programs that run at once.
 struct ExecutionAccount {
     std::atomic<std::uint64_t> taken = 0, failed = 0, undeleted = 0;
-    std::atomic<std::uint64_t> dead = 0;  // failed messages that will not be tried again
     WorkerHealth health;
     RunningJobs running;
 
-    /// With Until::empty a message that is tried again counts once, by its last run. These two keep
-    /// the ids of the messages whose last run failed.
-    void note_failure(const std::string& id);
-    bool forget_failure(const std::string& id);  // false: none was noted
+    /// A failed run that `may_repeat` is replaced in all counts by the next run of its message.
+    void note_run(const client::Message& message, bool may_repeat);
+    /// Counts what became of a message that was not deleted. Name it if its run may repeat.
+    void note_outcome(const client::LeaseOutcome& lease,
+                      const client::Message* repeatable = nullptr);
+    /// Says what became of those messages. `others` describes the ones with attempts left.
+    std::string summary(const std::string& others);
+    std::atomic<bool> has_unknown_outcome = false;
 
 private:
     std::mutex mutex_;
-    std::set<std::string> failed_ids_;
+    std::map<std::string, std::uint64_t> counts_;  // by final_outcome_text
+    struct Failed {
+        std::string handle, text;
+    };
+    std::map<std::string, Failed> last_failures_;  // by id
 };
 
 class Execution final : public Sink {
@@ -104,6 +100,7 @@ public:
     struct Options {
         JobOptions job{};
         Until until = Until::counted;
+        std::uint64_t worker_id = 0;
         broker::Attributes attributes{};   // of the queue; read again when jobs fail
         std::chrono::seconds pause_max{};  // after a failure, if the queue has no retry delay
         Steady deadline = Steady::max();   // from then on no request is repeated
@@ -138,8 +135,7 @@ private:
     }
     const std::string& queue() const { return options_.job.queue; }
     Steady now() const { return environment_.scheduler.steady(); }
-    bool has_healthier_peer(std::optional<Stamp> time) const;
-    bool leave_to_others(const std::vector<client::Message>& messages);
+    bool has_healthier_peer() const;
     void release_unrun(const std::vector<client::Message>& messages);
     Status run_singly(const std::vector<client::Message>& messages, const LastDelete& last);
     Result<bool> run_together(std::vector<client::Message> messages, const LastDelete& last);
@@ -151,26 +147,26 @@ private:
     Status store_output(const client::Message& message, JobRun& run);
     Status log(const std::vector<client::Message>& messages, const JobRun& run,
                Stamp started) const;
-    void count_run(const client::Message& message);
 
     void remove(const client::Message& message, const JobRun& run, const LastDelete& last);
     void print_unstored(const client::Message& message, const JobRun& run) const;
-    bool is_dead_by_timeout(const client::Message& message) const;
-    bool was_taken_back(const client::Message& message, const client::PeekedMessage& found) const;
-    std::vector<client::PeekedMessage> head() const;
-    std::optional<client::PeekedMessage> find(const client::Message& message) const;
+    void report_invalid_handle(const client::Message& message, const JobRun& run,
+                               const client::LeaseOutcome& lease, Leases::State state);
+    void report_undeleted(const client::Message& message, const client::LeaseOutcome& lease,
+                          const std::string& text);
 
     // Those that return a text say in it what comes next for the message.
     std::string after_failure(const client::Message& message, const JobRun& run,
                               const JobFailure& failure);
     std::string release_now(const client::Message& message, client::Failure failure,
                             std::optional<std::chrono::seconds> delay);
-    Status release(const std::string& handle, std::optional<std::chrono::seconds> delay,
-                   const client::Failure& failure);
+    std::string note_release(const client::Message& message,
+                             const Result<client::LeaseOutcome>& released);
+    Result<client::LeaseOutcome> release(const std::string& handle,
+                                         std::optional<std::chrono::seconds> delay,
+                                         const client::Failure& failure);
     std::uint64_t attempts_max(const client::Message& message) const;
     bool is_spent(const client::Message& message) const;
-    std::optional<std::string> dead_letter_obstacle() const;
-    void count_dead();
     std::string future() const;
 
     client::Client& client_;
@@ -184,7 +180,6 @@ private:
     std::uint64_t foreign_bytes_ = options_.output ? options_.output->unread_bytes() : 0;
     Steady attributes_read_ = now();
     std::vector<std::pair<std::string, client::Failure>> to_release_;  // with their handles
-    std::set<std::string> spent_;  // ids: they have no attempt left
 };
 
 }  // namespace cmq::cmd

@@ -74,6 +74,10 @@ public:
 
 private:
     bool is_shared() const { return options_.rules.together == Together::none; }
+    bool is_printed(const client::Message& message) const {
+        return options_.rules.output_to.empty() &&
+               (message.output_bytes_max == 0 || (message.is_redriven && !is_output_closed_));
+    }
     OutputReader output_reader(const client::Message& message);
     Status run(ChildOptions child, std::span<const client::Message> messages);
     Result<std::optional<JobFailure>> execute(const ChildOptions& child);
@@ -92,8 +96,7 @@ private:
 };
 
 Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
-    const bool is_printed = options_.rules.output_to.empty() && message.output_bytes_max == 0;
-    run_.may_have_printed = is_printed && !is_output_closed_;
+    run_.may_have_printed = is_printed(message) && !is_output_closed_;
     auto body = options_.coding == Coding::base64 ? base64_decode(message.body)
                                                   : Result<std::string>(message.body);
     if (!body) return not_run(std::string(not_base64));
@@ -119,7 +122,7 @@ Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
         return not_run(is_argument ? "the body is too long for an argument"
                                    : "the attributes are too long for the environment");
     CMQ_TRY(ran);
-    if (run_.report.is_open && !is_printed)
+    if (run_.report.is_open && !is_printed(message))
         environment_.progress.say(
             "warning: job " + job_name(message) +
             " left a process behind that has its standard output open; later output is not stored");
@@ -165,7 +168,9 @@ OutputReader JobRunner::output_reader(const client::Message& message) {
     const auto most =
         options_.rules.output_to.empty() ? message.output_bytes_max : body_and_line_end;
     if (most > 0)
-        return [&report = run_.report, most](std::string_view bytes) {
+        return [this, &report = run_.report, most,
+                prints = is_printed(message)](std::string_view bytes) {
+            if (prints) output_.add(bytes);
             const auto room = most - report.output.size();
             report.output += bytes.substr(0, room);
             report.is_cut = report.is_cut || bytes.size() > room;

@@ -103,6 +103,11 @@ void Leases::let_go(const std::string& handle) {
     held_.erase(handle);
 }
 
+std::size_t Leases::count() {
+    const std::lock_guard lock(mutex_);
+    return held_.size();
+}
+
 Leases::State Leases::state_of(const std::string& handle) {
     const std::lock_guard lock(mutex_);
     const auto found = held_.find(handle);

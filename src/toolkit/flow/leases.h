@@ -37,6 +37,7 @@ public:
     void hold(const client::Message& message) { hold(message, scheduler_.steady()); }
     void hold(const client::Message& message, Steady received);
     void let_go(const std::string& handle);  // stops renewing the lease
+    std::size_t count();
 
     enum class State {
         held,

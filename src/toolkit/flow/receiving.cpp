@@ -35,14 +35,15 @@ client::Call releasing(const std::string& queue, const std::string& handle, Retu
     return call;
 }
 
-Status release(client::Client& client, const std::string& queue, const std::string& handle,
-               Returned returned, const std::string& reason) {
+Result<client::LeaseOutcome> release(client::Client& client, const std::string& queue,
+                                     const std::string& handle, Returned returned,
+                                     const std::string& reason) {
     return returned == Returned::unseen ? client.unreceive(queue, handle)
                                         : client.release(queue, handle, {}, {reason});
 }
 
-Status outcome_of(const Result<std::string>& answer) {
-    return client::decode_done(CMQ_TRY(answer));
+Result<client::LeaseOutcome> outcome_of(const Result<std::string>& answer) {
+    return client::decode_released(CMQ_TRY(answer));
 }
 
 /// Whether the broker may have left out a message that did not fit into the answer.
@@ -73,7 +74,8 @@ std::string where_the_rest_is(const client::QueueDetails& queue) {
 
 bool give_back(client::Client& client, const std::string& queue,
                std::span<const std::string> handles, Returned returned, Leases* leases,
-               std::span<const std::string> reasons) {
+               std::span<const std::string> reasons,
+               const std::function<void(const client::LeaseOutcome&)>& on_outcome) {
     constexpr std::size_t window = 32;
     const auto reason = [reasons](std::size_t index) {
         return reasons.empty() ? std::string() : reasons[index];
@@ -86,13 +88,14 @@ bool give_back(client::Client& client, const std::string& queue,
     for (std::size_t at = 0; at < handles.size(); ++at) {
         for (; pipeline && answers && asked < std::min(handles.size(), at + window); ++asked)
             pipeline->ask(releasing(queue, handles[asked], returned, reason(asked)));
-        Status done = fail(Code::unreachable, "not asked yet");
+        Result<client::LeaseOutcome> done = fail(Code::unreachable, "not asked yet");
         if (at < asked) done = outcome_of(pipeline->next());
         // A cluster that is being upgraded refuses the reason; the client then leaves it out.
         if (!done && (may_pass(done.error()) || done.error().code == Code::exists) && answers)
             done = release(client, queue, handles[at], returned, reason(at));
         answers = answers && (done || !is_silence(done.error().code));
         if (leases) leases->let_go(handles[at]);
+        if (on_outcome) on_outcome(done.value_or(client::LeaseOutcome{}));
     }
     return answers;
 }
@@ -119,7 +122,7 @@ void Deletes::add(std::vector<std::string> handles, Pace pace, const LastDelete&
 }
 
 void Deletes::send(const std::vector<std::string>& handles, const LastDelete& last) {
-    const auto failed = last ? last(handles, {}) : client_.delete_messages(queue_, handles);
+    const auto failed = last ? last(handles, {}, {}) : client_.delete_messages(queue_, handles);
     is_silent_ = !failed && is_silence(failed.error().code);
     if (!failed) {
         note_failure(handles.size(), failed.error());
@@ -129,7 +132,7 @@ void Deletes::send(const std::vector<std::string>& handles, const LastDelete& la
 }
 
 /// Deletes that had no answer are sent once more: a handle that is not valid then was deleted the
-/// first time.
+/// first time, unless the broker knows better.
 void Deletes::settle_oldest() {
     const auto handles = std::move(under_way_.front().handles);
     under_way_.pop_front();
@@ -146,7 +149,8 @@ void Deletes::settle_oldest() {
     is_silent_ = !again && is_silence(again.error().code);
     if (!again) return note_failure(handles.size(), again.error());
     for (const auto& one : *again)
-        if (one.error.code != Code::not_found) note_failure(1, one.error);
+        if (one.error.code != Code::not_found || !one.lease.ended_by.empty())
+            note_failure(1, one.error);
 }
 
 void Deletes::note_failure(std::uint64_t count, const Error& why) {
@@ -388,7 +392,12 @@ bool Receiving::is_left_empty(const client::QueueDetails& queue, std::uint64_t h
     if (!queue.attributes.fifo || queue.delayed + held == 0) return false;
     if (queue.attributes.pause > 0 || awaits_permit(queue)) return false;
     blocked_ = std::pair{queue.ready, queue.oldest};
-    return blocked_ == before;
+    if (blocked_ != before) return false;
+    // A retry that the broker keeps for another worker is still ours if that one has gone.
+    const auto page = client_.peek(options_.queue, {100, "ready"});
+    return !page || std::ranges::all_of(page->messages, [](const auto& one) {
+        return one.is_blocked || one.receives == 0;
+    });
 }
 
 /// Hands over `messages`, and then those that come with the answers to deletes. Only a command that
@@ -403,10 +412,12 @@ Status Receiving::hand_over_all(Sink& sink, std::vector<client::Message>& messag
     }
     std::vector<client::Message> next;
     const auto keep = [&next](std::vector<client::Message> came) { next = std::move(came); };
-    const LastDelete last = [&](std::span<const std::string> handles, const auto& report) {
+    const LastDelete last = [&](std::span<const std::string> handles, const auto& report,
+                                const auto& on_assumed) {
         const bool goes_on = !is_over() && !options_.is_reader_gone() && check_time(sink);
         const auto wanted = goes_on ? options_.quota->take(batch_for(sink)) : 0;
-        auto undeleted = client_.delete_messages(options_.queue, handles, {wanted, keep}, report);
+        auto undeleted =
+            client_.delete_messages(options_.queue, handles, {wanted, keep}, report, on_assumed);
         const auto count = static_cast<std::uint32_t>(next.size());
         options_.quota->give_back(wanted - std::min(wanted, count));
         if (count == 0) plain_batches_left_ = plain_batches_after_miss;

@@ -29,7 +29,8 @@ inline constexpr std::string_view not_base64 = "the body is not base64";
 /// Takes the place of Client::delete_messages for the last delete of a batch, and may receive the
 /// next batch in that request. So the caller must not wait for anything afterwards.
 using LastDelete = std::function<Result<std::vector<client::NotDeleted>>(
-    std::span<const std::string> handles, const std::optional<client::RunReport>& report)>;
+    std::span<const std::string> handles, const std::optional<client::RunReport>& report,
+    const std::function<void()>& on_assumed)>;
 
 /// Where received messages go.
 class Sink {
@@ -273,9 +274,11 @@ enum class Returned {
 /// are any, until the broker has answered. False: the broker does not answer any more, and the rest
 /// become visible when their leases end.
 /// reasons  with Returned::failed: none, or one for each handle.
+/// on_outcome  is called for each handle; the outcome is empty if the release failed.
 bool give_back(client::Client& client, const std::string& queue,
                std::span<const std::string> handles, Returned returned, Leases* leases = nullptr,
-               std::span<const std::string> reasons = {});
+               std::span<const std::string> reasons = {},
+               const std::function<void(const client::LeaseOutcome&)>& on_outcome = {});
 std::vector<std::string> handles_of(std::span<const client::Message> messages);
 
 }  // namespace cmq::cmd

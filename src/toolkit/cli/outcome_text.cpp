@@ -1,0 +1,45 @@
+#include "cli/outcome_text.h"
+
+#include <chrono>
+
+#include "base/text.h"
+#include "cli/text.h"
+#include "config/values.h"
+
+namespace cmq::cmd {
+
+bool is_known(const broker::LeaseOutcome& lease) {
+    return lease.outcome == broker::outcomes::retry || lease.outcome == broker::outcomes::gone ||
+           !final_outcome_text(lease).empty();
+}
+
+std::string outcome_text(const broker::LeaseOutcome& lease) {
+    namespace outcomes = broker::outcomes;
+    const auto& outcome = lease.outcome;
+    const auto there = in_quotes(lease.dead_letters);
+    auto retry = lease.delay == 0
+                     ? "retry at once"
+                     : "retry in " + config::format_duration(std::chrono::seconds{lease.delay});
+    if (outcome == outcomes::retry) return retry;
+    if (outcome == outcomes::waiting_for_room)
+        return retry + "; the dead-letter queue " + there + " is full";
+    if (outcome == outcomes::at_next_receive) return "moves to " + there + " at the next receive";
+    if (outcome == outcomes::gone) return "no longer in the queue";
+    if (outcome == outcomes::not_held) return "its lease had already ended";
+    return is_known(lease) ? final_outcome_text(lease) : "released";
+}
+
+std::string final_outcome_text(const broker::LeaseOutcome& lease) {
+    namespace outcomes = broker::outcomes;
+    const auto& outcome = lease.outcome;
+    const auto there = in_quotes(lease.dead_letters);
+    if (outcome == outcomes::dead_lettered) return "moved to " + there;
+    if (outcome == outcomes::in_transit || outcome == outcomes::at_next_receive)
+        return "on the way to " + there;
+    if (outcome == outcomes::waiting_for_room)
+        return "stayed because the dead-letter queue " + there + " is full";
+    if (outcome == outcomes::failed) return "failed permanently";
+    return outcome == outcomes::cancelled ? "cancelled by --halt" : "";
+}
+
+}  // namespace cmq::cmd
