@@ -181,6 +181,8 @@ void write_peeked(JsonWriter& json, const broker::Peeked::Item& item, const brok
 void write_result(JsonWriter& json, const broker::Peeked::Item& item, const broker::Body& output,
                   const broker::Body* input) {
     auto result = *item.result;
+    if (input && !input->is_damaged())  // It may have been edited.
+        result.body_start = input->text.substr(0, broker::body_start_bytes);
     if (result.run && output.is_damaged()) {
         result.outcome = broker::JobOutcome::gone;
         result.reason = "its output is damaged";

@@ -18,6 +18,9 @@ namespace {
 
 using std::chrono::seconds;
 
+/// A move ends early if it has to search many tickets for the jobs of its messages.
+constexpr std::uint64_t blocks_per_move_max = 100'000;
+
 /// When a ready message will have been ready for max_age.
 Stamp old_at(Store& store, Queue& queue, std::uint64_t sequence) {
     const auto* held = queue.held.find(sequence);
@@ -377,8 +380,8 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
     const std::size_t sizes = format >= tenant_format ? 1 : 0;
     const auto known = block.admission(sequence);
     const Admission admission{known.extra_bytes, known.publisher};
-    conclude_job(*this, from, held, JobOutcome::moved);
     note_moved_letter(*this, from, held, to);
+    conclude_job(*this, from, held, JobOutcome::moved);
     track(to, held.stored.id, Happening::arrived, "from ", destination_of(from));
     Arrival arrival{1,
                     {held.stored.body, id, now},
@@ -608,7 +611,9 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
     if (!begun) return tl::unexpected(begun.error());
     auto moved = *begun;
     auto looked_at = moved.next ? 0 : due_at_once_max;
+    const auto blocks_end = core.store.blocks.looked_at() + blocks_per_move_max;
     for (; moved.count < command.count && looked_at > 0; ++sequence, --looked_at) {
+        if (core.format >= outcome_format && core.store.blocks.looked_at() > blocks_end) break;
         const auto number = next_block(queue, sequence / block_messages);
         if (!number) break;
         sequence = std::max(sequence, *number * block_messages);

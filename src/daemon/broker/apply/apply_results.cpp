@@ -668,10 +668,11 @@ void note_moved_letter(Core& core, const Queue& from, const Held& held, const Qu
     const auto origin =
         core.store.blocks.get(from.id(), sequence / block_messages).origin(sequence);
     auto* queue = origin ? core.find(from.space, origin->queue) : nullptr;
-    const auto entry = queue ? find_bad_job(core, *queue, held.stored.id) : std::nullopt;
-    if (!entry) return;
+    const auto entry =
+        queue ? find_bad_job(core, *queue, held.stored.id) : pending_entry(core, from, held);
+    if (!entry || !keeps_inputs(entry->ticket)) return;
     auto& result = entry->result();
-    if (result.dead_letters != from.name || result.dead_letter != sequence) return;
+    if (queue && (result.dead_letters != from.name || result.dead_letter != sequence)) return;
     core.store.flush.touch(entry->block);
     result.dead_letters = destination_of(to);
     result.dead_letter.reset();
@@ -682,7 +683,9 @@ void rejoin_ticket(Core& core, Queue& queue, Arrival& arrival) {
     const auto entry = find_bad_job(core, queue, {arrival.first.id.value - arrival.earlier});
     if (!entry) return;
     auto& result = entry->result();
-    const auto& control = entry->ticket.jobs.control;
+    core.store.flush.touch(entry->ticket);
+    auto& control = entry->ticket.jobs.control;
+    if (result.outcome == JobOutcome::cancelled && control.cancelled > 0) --control.cancelled;
     if (result.is_counted_failure && control.failed > 0 && !control.cancel_from)
         update_halt(core, entry->ticket, control.halt_after, control.failed - 1);
     if (const auto input = input_entry(core, *entry))

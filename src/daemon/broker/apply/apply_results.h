@@ -50,7 +50,7 @@ bool fail_if_exhausted(Core& core, Queue& queue, Held& held);
 
 /// Call it before `held` becomes the next message of `to`, so that a retry finds it there.
 void note_dead_letter(Core& core, const Queue& queue, const Held& held, const Queue& to);
-/// Call it before any message moves on. A retry no longer removes such a dead letter, but names it.
+/// Call it before any message moves on. A retry names such a job or dead letter, and leaves it.
 void note_moved_letter(Core& core, const Queue& from, const Held& held, const Queue& to);
 /// Call it before a moved message is appended to `queue`. If a named ticket has it as a job that
 /// ended badly, this makes the job pending again, and sets Arrival::admission.

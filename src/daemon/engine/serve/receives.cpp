@@ -129,7 +129,9 @@ Continuation Receives::naming_consumers(const broker::Query& query, Continuation
         if (auto* list = std::get_if<broker::ConsumerList>(&*answer.outcome)) {
             table_.complete(id, *list, waiting_, group_.clock.wall());
             list->tracks_workers = group_.formats.in_force() >= broker::outcome_format;
-            list->healthy_workers = workers_.healthy(id, group_.now());
+            auto in_flight = list->unattributed;
+            for (const auto& one : list->consumers) in_flight += one.held;
+            list->healthy_workers = workers_.healthy(id, group_.now(), in_flight);
         }
         done(std::move(answer));
     };

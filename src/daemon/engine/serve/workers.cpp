@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
+#include <utility>
 
 #include "broker/shards/shard_view.h"
 
@@ -39,7 +40,8 @@ WorkerTable::Known& WorkerTable::note_seen(broker::QueueId queue, broker::Worker
 }
 
 void WorkerTable::note_poll(const Waiter& waiter, Steady now) {
-    if (waiter.poll.worker != broker::WorkerId{}) note_seen(waiter.queue, waiter.poll.worker, now);
+    if (waiter.poll.worker != broker::WorkerId{} || queues_.contains(waiter.queue))
+        note_seen(waiter.queue, waiter.poll.worker, now);
 }
 
 void WorkerTable::note_applied(const broker::Command& command, const broker::Reply& reply,
@@ -119,7 +121,8 @@ void WorkerTable::complete(broker::QueueId queue, broker::Receive& receive, Stea
     if (own == all.end()) return;
     receive.worker = own->worker;
     for (auto [peer, is_busy] : all) {
-        if (peer.id == receive.worker.id || receive.peers.size() == logged_peers_max) continue;
+        if (receive.peers.size() == logged_peers_max) break;
+        if (peer.id == receive.worker.id || peer.id == broker::WorkerId{}) continue;
         // A first job that has not failed yet is a better sign than no job at all.
         if (is_busy && !own->is_busy && peer.standing == broker::Standing::untried)
             peer.standing = broker::Standing::succeeding;
@@ -127,11 +130,26 @@ void WorkerTable::complete(broker::QueueId queue, broker::Receive& receive, Stea
     }
 }
 
-std::vector<broker::HealthyWorker> WorkerTable::healthy(broker::QueueId queue, Steady now) const {
+std::vector<broker::HealthyWorker> WorkerTable::healthy(broker::QueueId queue, Steady now,
+                                                        std::uint64_t in_flight) const {
+    const auto known = queues_.find(queue);
+    if (known == queues_.end()) return {};
+    const auto of_workers = std::ranges::count_if(known->second.leases, [&](const auto& one) {
+        return state_.shard().is_leased(queue, {one.first});
+    });
+    const bool others_hold = std::cmp_less(of_workers, in_flight);
+    bool others_poll = std::ranges::any_of(waiting_.of(queue), [](const Waiter& one) {
+        return one.poll.worker == broker::WorkerId{};
+    });
     std::vector<broker::HealthyWorker> found;
-    for (const auto& [worker, is_busy] : active(queue, now))
-        if (worker.standing < broker::Standing::failing)
+    for (const auto& [worker, is_busy] : active(queue, now)) {
+        if (worker.id == broker::WorkerId{}) {
+            others_poll = true;
+        } else if (worker.standing < broker::Standing::failing) {
             found.push_back({worker.id.value, is_busy});
+        }
+    }
+    if (others_hold || others_poll) found.push_back({0, others_hold});
     return found;
 }
 
@@ -148,7 +166,8 @@ void WorkerTable::prune(Steady now) {
         std::erase_if(queue.workers, [&](const auto& one) {
             return one.second.seen + worker_stall_max < now && !holding.contains(one.first);
         });
-        at = queue.workers.empty() ? queues_.erase(at) : std::next(at);
+        const bool has_workers = queue.workers.size() > queue.workers.count({});
+        at = has_workers ? std::next(at) : queues_.erase(at);
     }
 }
 

@@ -20,13 +20,15 @@ public:
         : state_(state), waiting_(waiting) {}
 
     bool empty() const { return queues_.empty(); }
-    /// Notes a sign of life, if `waiter` is a worker's receive.
+    /// Notes a sign of life, unless the queue has no workers.
     void note_poll(const Waiter& waiter, Steady now);
     void note_applied(const broker::Command& command, const broker::Reply& reply, Steady now);
 
     /// Fills in the standing of Receive::worker, and its peers.
     void complete(broker::QueueId queue, broker::Receive& receive, Steady now) const;
-    std::vector<broker::HealthyWorker> healthy(broker::QueueId queue, Steady now) const;
+    /// All consumers without an id count as one untried worker with the id 0. It is nobody's peer.
+    std::vector<broker::HealthyWorker> healthy(broker::QueueId queue, Steady now,
+                                               std::uint64_t in_flight = 0) const;
 
 private:
     struct Known {
