@@ -47,6 +47,7 @@ void Errand::borrow_call(Call& call) {
                     .visibility_timeout = static_cast<std::int32_t>(receive->visibility_timeout),
                     .wait = call.wait,
                     .sqs_rules = receive->sqs_rules,
+                    .worker = receive->worker.id,
                     .attempt = receive->attempt,
                     .remote = std::string(call.remote),
                     .client = std::move(call.client),
@@ -62,8 +63,9 @@ Errand::CallView::CallView(const Errand& errand) {
         call_ = std::get<Whole>(errand.call_).call;
         return;
     }
-    const broker::Receive receive{kept->queue, kept->count, kept->visibility_timeout,
-                                  kept->sqs_rules, kept->attempt};
+    const broker::Receive receive{kept->queue,     kept->count,   kept->visibility_timeout,
+                                  kept->sqs_rules, kept->attempt, 0,
+                                  {kept->worker}};
     const auto id = kept->client ? std::string_view(kept->client->id) : std::string_view();
     call_ = &rebuilt_.emplace(broker::Command{kept->space, receive}, kept->wait,
                               std::string_view(kept->remote), id, kept->client, ShardId{},

@@ -105,6 +105,7 @@ private:
         std::int32_t visibility_timeout = 0;  // the APIs have checked the range of this and `wait`
         std::optional<std::chrono::duration<std::int16_t>> wait;
         bool sqs_rules = false;
+        broker::WorkerId worker{};
         std::uint64_t attempt = 0;
         std::string remote;
         auth::Key client;
