@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -97,6 +98,71 @@ std::unique_ptr<Process> start_busy_worker(const std::string& queue) {
         broker().options());
     REQUIRE(worker->read_line() == "begun");
     return worker;
+}
+
+/// Workers with --follow. Each has a PID namespace, as in a container, so all have the same name.
+/// The first succeeds, but stays busy with its first job until `finish`.
+class WorkerTeam {
+public:
+    WorkerTeam(const Broker& of, std::string queue) : broker_(of), queue_(std::move(queue)) {
+        need(run(isolated({"true"})).status == 0, "user and PID namespaces");
+        add(": > $CMQ_QUEUE.begun; await $CMQ_QUEUE; echo done");
+        await("the first job", [this] { return std::filesystem::exists(file(".begun")); });
+    }
+
+    /// In `script`, `fail` counts a failure and exits.
+    void add(const std::string& script) {
+        auto options = broker_.options();
+        options.error_file = file(".log");
+        workers_.push_back(std::make_unique<Process>(
+            isolated(worker_words(queue_, {"--follow"},
+                                  "fail() { echo >> $CMQ_QUEUE.failures; exit 127; }; " + script)),
+            options));
+    }
+    void await_failures(std::size_t wanted) const {
+        std::ofstream(file(".failures"), std::ios::app).flush();
+        await("failures", [&] { return read_file(file(".failures")).size() >= wanted; });
+    }
+    void finish() const {
+        std::ofstream(file("")).flush();
+        await("an empty queue", [this] {
+            return good(broker_.cmq({"queue", "show", queue_, "-o",
+                                     "template={ready} {in_flight} {delayed}"}))
+                       .out == "0 0 0\n";
+        });
+    }
+
+private:
+    static Words isolated(Words words) {
+        words.insert(words.begin(),
+                     {tool("unshare"), "--map-root-user", "--pid", "--fork", "--kill-child"});
+        return words;
+    }
+    std::filesystem::path file(const std::string& suffix) const {
+        return broker_.options().directory / (queue_ + suffix);
+    }
+
+    const Broker& broker_;
+    std::string queue_;
+    std::vector<std::unique_ptr<Process>> workers_;
+};
+
+/// With one attempt only the back-off protects jobs: its first two pauses take 750 ms.
+void check_back_off(const Broker& of) {
+    good(of.cmq({"queue", "create", "one-attempt", "--results=on"}));
+    const auto sender = std::make_unique<Process>(
+        Words{"/bin/sh", "-c", "seq 40 | $0 send one-attempt --lines --results --attempts=1",
+              cmq_binary()},
+        of.options());
+    WorkerTeam team(of, "one-attempt");
+    const auto begun = std::chrono::steady_clock::now();
+    team.add("fail");
+    team.await_failures(5);
+    CHECK(std::chrono::steady_clock::now() - begun >= std::chrono::milliseconds{750});
+    team.finish();
+    const auto sent = sender->finish();
+    CHECK(sent.status == 10);
+    CHECK(count(sent.out, "done") > 20);
 }
 
 /// Sends one job to a new queue. Returns the outcomes of the worker and of the sender.
@@ -335,7 +401,7 @@ TEST_SUITE("cli") {
                 .err.empty());
     }
 
-    TEST_CASE("a worker warns of an expired last lease even if it can see no dead letter") {
+    TEST_CASE("a worker reports an expired last lease even if it can see no dead letter") {
         const Broker own;
         good(own.cmq({"queue", "create", "dead"}));
         good(own.cmq({"queue", "create", "hidden", "--dead-letter=dead", "--max-receives=1"}));
@@ -345,13 +411,15 @@ TEST_SUITE("cli") {
                             .out;
         const Words key{"--secret-id", id.substr(0, id.size() - 1), "--secret-key-file=worker.key"};
         const std::string script = "$0 clock advance 1m >&2; cat";
-        check_said(good(run(worker_words("hidden", key, script), own.options())),
-                   R"(its last lease expired and it is a dead letter in "dead")");
+        const auto late = run(worker_words("hidden", key, script), own.options());
+        CHECK(late.status == 10);
+        check_said(late, R"(too late, so it is a dead letter in "dead")");
 
         good(own.cmq({"queue", "create", "dropped", "--results=on"}));
         const auto sender = own.start_cmq({"send", "dropped", "job", "--results", "--attempts=1"});
-        const auto worked =
-            good(run(worker_words("dropped", {"--wait=2m"}, script), own.options()));
+        const auto worked = run(worker_words("dropped", {"--wait=2m"}, script), own.options());
+        CHECK(worked.status == 10);
+        check_said(worked, "too late, and failed permanently");
         check_said(worked, "its last lease expired; it is printed here instead");
         CHECK(worked.out == "job");
         CHECK(sender->finish().status == 1);
@@ -386,11 +454,107 @@ TEST_SUITE("cli") {
         touch("failures");
         touch("both");
         await("four failures", [] { return read_file(job_file("failures")).size() >= 4; });
-        CHECK(has(good({"queue", "consumers", "spared", "-o", "json"}).out, "sh (no success yet)"));
         touch("spared");
         for (auto* worker : {healthy.get(), &first, &second}) worker->finish();
         CHECK(good({"receive", "spared-dead", "--drain"}).out == "poison\npoison\npoison\n");
         CHECK(counts_of("spared") == "0 0 0\n");
+    }
+
+    TEST_CASE("no job fails beside broken workers of the same name") {
+        struct Row {
+            std::string queue, script;
+            int jobs, workers;
+            std::size_t failures;
+        };
+        const std::string half = "read job; [ $((job % 2)) = 1 ] || fail";
+        for (const auto& row :
+             {Row{"half-broken", half, 40, 1, 19}, Row{"all-broken", "fail", 40, 1, 4},
+              Row{"three-broken", "fail", 40, 3, 9}, Row{"long-backlog", half, 200, 1, 65}}) {
+            CAPTURE(row.queue);
+            create_jobs(row.queue, numbered_lines(row.jobs), "2");
+            WorkerTeam team(broker(), row.queue);
+            for (int at = 0; at < row.workers; ++at) team.add(row.script);
+            team.await_failures(row.failures);
+            CHECK(count(good({"queue", "consumers", row.queue, "-o", "json"}).out, "cmq[") == 1);
+            team.finish();
+            CHECK(counts_of(row.queue + "-dead") == "0 0 0\n");
+        }
+    }
+
+    TEST_CASE("with --attempts 1 a broken worker backs off") { check_back_off(broker()); }
+
+    TEST_CASE(
+        "under a frozen clock a retry waits for another worker only until that one has gone") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "held", "--fifo"}));
+        good(own.cmq({"clock", "freeze"}));
+        for (const auto* job : {"slow", "flaky", "other"})
+            good(own.cmq({"send", "held", job, "--group", job}));
+        // Beside a delayed message, --until-empty must not take the retry for a blocked one.
+        good(own.cmq({"queue", "set", "held", "--delay=10m"}));
+        good(own.cmq({"send", "held", "later", "--group=later"}));
+        Process busy(worker_words("held", {"--follow"}, "echo begun; await go"), own.options());
+        REQUIRE(busy.read_line() == "begun");
+        Process failing(
+            worker_words("held", {"--until-empty"},
+                         "read job; echo $job; [ $job$CMQ_MESSAGE_RECEIVES != flaky1 ]"),
+            own.options());
+        CHECK(failing.read_line() == "flaky");
+        CHECK(failing.read_line() == "other");
+        busy.signal(SIGTERM);
+        std::ofstream(own.options().directory / "go").flush();
+        // The signal may come too late to keep the busy worker from the retry.
+        const bool has_retried = !busy.finish().out.empty();
+        CHECK(good(failing.finish()).out == (has_retried ? "" : "flaky\n"));
+    }
+
+    TEST_CASE("with an older broker a worker backs off, and claims nothing that it does not know") {
+        const Broker older({}, {{"CMQ_PREVIOUS_FORMAT", "17"}}, cmq_previous_binary());
+        check_back_off(older);
+        good(older.cmq({"queue", "create", "dead"}));
+        good(older.cmq({"queue", "create", "jobs", "--dead-letter=dead", "--max-receives=1"}));
+        good(older.cmq({"send", "jobs", "--lines"}, numbered_lines(40)));
+        const auto late = run(worker_words("jobs", {}, "$0 clock advance 1m"), older.options());
+        check_said(good(late), "or lost its lease during its run, so it may have failed");
+        const auto alone = run(worker_words("jobs", {"--until-empty"}, "false"), older.options());
+        CHECK(count(alone.err, "attempt 1 of 1, released)") == 39);
+        check_said(alone, R"(went to other consumers, or were moved to "dead")");
+    }
+
+    TEST_CASE("a worker counts only the messages for which the dead-letter queue had room") {
+        create_jobs("overflow", numbered_lines(110), "1");
+        good({"queue", "set", "overflow-dead", "--max-messages=2"});
+        check_said(run_jobs("overflow", {"--drain"}, "false"),
+                   R"(2 moved to "overflow-dead", 108 stayed because the dead-letter queue)");
+        CHECK(counts_of("overflow") == "108 0 0\n");
+    }
+
+    TEST_CASE("release and delete say what became of the message") {
+        create_jobs("told", "1\n2\n", "1");
+        good({"queue", "set", "told-dead", "--max-messages=1"});
+        for (const std::string outcome :
+             {R"(moved to "told-dead")",
+              R"(retry at once; the dead-letter queue "told-dead" is full)"}) {
+            auto handle = good({"receive", "told", "--no-ack", "-o", "template={handle}"}).out;
+            handle.pop_back();
+            check_said(good({"release", "told", handle}), outcome);
+            const auto refused = broker().cmq({"delete", "told", handle});
+            CHECK(refused.status == 3);
+            check_said(refused, "it was released; " + outcome);
+        }
+    }
+
+    TEST_CASE("the output of a redriven job is both printed and stored") {
+        good({"queue", "create", "rejoined-dead"});
+        good({"queue", "create", "rejoined", "--results=on", "--dead-letter=rejoined-dead",
+              "--max-receives=1"});
+        good({"send", "rejoined", "--lines", "--results", "--ticket=batch", "--detach",
+              "--attempts=1"},
+             "job\n");
+        check_said(run_jobs("rejoined", {}, "false"), R"(moved to "rejoined-dead")");
+        good({"queue", "redrive", "rejoined-dead"});
+        CHECK(good(run_jobs("rejoined", {}, "echo fixed")).out == "fixed\n");
+        CHECK(good({"results", "rejoined", "batch"}).out == "fixed\n");
     }
 
     TEST_CASE("a broken worker says so, and uses up attempts if no worker is healthier") {

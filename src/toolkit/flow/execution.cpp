@@ -362,7 +362,7 @@ void Execution::remove(const client::Message& message, const JobRun& run, const 
     });
     const auto state = leases_.state_of(message.handle);
     leases_.let_go(message.handle);
-    if (deleted && (state == Leases::State::held || !is_assumed)) return;
+    if (deleted && (state != Leases::State::lapsed || !is_assumed)) return;
     if (deleted || deleted.error().code == Code::not_found)
         return report_invalid_handle(message, run, lease, state);
     const auto* text = is_silence(deleted.error().code)
@@ -377,10 +377,9 @@ void Execution::report_invalid_handle(const client::Message& message, const JobR
     namespace outcomes = broker::outcomes;
     const bool comes_again =
         lease.outcome == outcomes::retry || lease.outcome == outcomes::waiting_for_room;
-    if (!comes_again && message.output_bytes_max > 0) print_unstored(message, run);
-    // The sender of a job that has ended without a dead letter reports that.
+    const bool is_unstored = is_known(lease) ? !comes_again : state != Leases::State::lapsed;
+    if (is_unstored && message.output_bytes_max > 0) print_unstored(message, run);
     if (lease.outcome == outcomes::gone || lease.outcome == outcomes::cancelled) return;
-    if (lease.outcome == outcomes::failed && state != Leases::State::lapsed) return;
     auto next = comes_again ? "so it will be delivered again" : "and " + outcome_text(lease);
     if (lease.outcome == outcomes::dead_lettered)
         next = "so it is a dead letter in " + in_quotes(lease.dead_letters);
@@ -413,8 +412,8 @@ void Execution::report_undeleted(const client::Message& message, const client::L
 /// The output cannot reach its sender, so it goes where that of other messages goes.
 void Execution::print_unstored(const client::Message& message, const JobRun& run) const {
     auto text = "warning: the output of job " + job_name(message) +
-                " was not stored: during its run the job was deleted or cancelled, or its last "
-                "lease expired";
+                " was not stored: during its run the job was deleted, released or cancelled, or "
+                "its last lease expired";
     const auto& rules = options_.job.rules;
     if (!run.report.output.empty() && rules.output_to.empty() && !rules.lambda &&
         !run.may_have_printed)

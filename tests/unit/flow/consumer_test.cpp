@@ -756,6 +756,32 @@ TEST_SUITE("unit/flow") {
         }
     }
 
+    SCENARIO("a failing worker backs off only while the broker knows a healthy one") {
+        ConsumerRun it({.messages = 40, .max_receives = 1});
+        it.options.until = Until::empty;
+        it.execute(1, [](const std::string&) { return Job{1ms, 1}; });
+        it.broker.has_healthy_peer = true;
+        std::size_t beside_peer = 0;
+        it.time.after(40s, [&] {
+            beside_peer = it.started.size();
+            it.broker.has_healthy_peer = false;
+        });
+        CHECK((it.run() == Code::internal));
+        CHECK(beside_peer == 10);  // three at once, then after pauses of 250 ms to 16 s
+        CHECK(it.time.elapsed() < 45s);
+        CHECK(it.has_said("40 of 40 messages failed; all of them moved"));
+    }
+
+    SCENARIO("a repeated delete does not hide that the lease had expired") {
+        ConsumerRun it({1});
+        it.may_lose_leases = true;
+        it.execute(1, 20s);
+        it.time.after(1s, [&] { it.broker.fail_over(10s); });
+        it.broker.fail_over_after("BatchDeleteMessage", 1s);
+        CHECK((it.run() == Code::partial));
+        CHECK(it.has_said("will be delivered again: its lease was lost"));
+    }
+
     SCENARIO("--until-empty --wait waits only for the first message") {
         ConsumerRun it({});
         it.options.until = Until::empty;

@@ -42,6 +42,14 @@ std::string done(Json fields = Json::object()) {
     return fields.dump();
 }
 
+Json with_outcome(Json fields, const broker::LeaseOutcome& lease) {
+    fields.update({{"outcome", lease.outcome},
+                   {"retryDelaySeconds", lease.delay},
+                   {"deadLetterQueueName", lease.dead_letters},
+                   {"leaseEndedBy", lease.ended_by}});
+    return fields;
+}
+
 constexpr std::string_view no_message = R"j({"code":7000,"message":"(10200)"})j",
                            bad_handle = R"j({"code":4430,"message":"(10260)"})j",
                            too_large = R"j({"code":4400,"message":"(10230)"})j";
@@ -257,8 +265,14 @@ std::string SimulatedBroker::carry_out(std::string_view action,
     if (action == "GetQueueAttributes") return describe();
     if (action == "PeekMessage") return peek(parameters);
     if (action == "FindMessages") return peek({{"numOfMsg", "100"}});  // consumers pick theirs
-    if (action == "ListConsumers")
-        return done({{"consumerList", nlohmann::json::array()}, {"unattributedMsgNum", 0}});
+    if (action == "ListConsumers") {
+        auto healthy = Json::array();
+        if (has_healthy_peer) healthy.push_back({{"workerId", "2"}, {"busy", true}});
+        return done({{"consumerList", Json::array()},
+                     {"unattributedMsgNum", 0},
+                     {"tracksWorkers", true},
+                     {"healthyWorkerList", healthy}});
+    }
     ++changes_;
     if (action == "BatchDeleteMessage") return remove(parameters);
     if (action == "ChangeMessageVisibility") return change_visibility(parameters);
@@ -311,10 +325,12 @@ std::string SimulatedBroker::remove(const auth::Parameters& parameters) {
     auto errors = Json::array();
     for (const auto& handle : values_of(parameters, "receiptHandle")) {
         const std::uint64_t number = std::stoull(handle);
-        if (std::get<broker::Deleted>(*state_.remove({number})).failed.empty()) {
+        const auto reply = std::get<broker::Deleted>(*state_.remove({number}));
+        if (reply.failed.empty()) {
             on_delete(deleted.emplace_back(leases_.at(number).body));
         } else {
-            errors.emplace_back(Json::parse(bad_handle))["receiptHandle"] = handle;
+            errors.emplace_back(with_outcome(Json::parse(bad_handle),
+                                             reply.outcomes.at(0)))["receiptHandle"] = handle;
         }
     }
     Json answer{{"code", errors.empty() ? 0 : 6010}, {"message", ""}};
@@ -341,7 +357,8 @@ std::string SimulatedBroker::change_visibility(const auth::Parameters& parameter
                              : state_.apply(change);
     if (!outcome) return std::string(bad_handle);
     const auto end = leases_.at(handle).end = state_.now + std::chrono::seconds{timeout};
-    return done({{"nextVisibleTime", seconds_of(end)}});
+    return done(with_outcome({{"nextVisibleTime", seconds_of(end)}},
+                             std::get<broker::VisibilityChanged>(*outcome).lease));
 }
 
 std::string SimulatedBroker::peek(const auth::Parameters& parameters) {

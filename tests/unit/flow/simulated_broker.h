@@ -49,8 +49,9 @@ public:
     /// The latest requests and answers, for the report of a failed check.
     std::string history() const;
 
-    Bodies stored, deleted;  // in the order in which it happened
-    bool knows_next = true;  // false: it ignores nextNumOfMsg, as earlier releases do
+    Bodies stored, deleted;         // in the order in which it happened
+    bool knows_next = true;         // false: it ignores nextNumOfMsg, as earlier releases do
+    bool has_healthy_peer = false;  // in the list of consumers
     std::size_t received_with_deletes = 0;
     std::size_t empty_receives_with_deletes = 0;
     std::function<void(const std::string& body)> on_delete = [](const std::string&) {};
