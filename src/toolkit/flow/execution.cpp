@@ -225,7 +225,6 @@ bool Execution::has_healthier_peer() const {
     const auto ours = leases_.count();
     const auto list = client_.admin().consumers(queue());
     if (!list) return may_pass(list.error());
-    if (list->unattributed > ours) return true;  // as after a change of leader
     auto held = list->unattributed;
     for (const auto& one : list->consumers) held += one.held;
     if (!list->tracks_workers) return held > std::max(ours, leases_.count());
