@@ -548,9 +548,7 @@ TEST_SUITE("cli") {
         good({"queue", "create", "rejoined-dead"});
         good({"queue", "create", "rejoined", "--results=on", "--dead-letter=rejoined-dead",
               "--max-receives=1"});
-        good({"send", "rejoined", "--lines", "--results", "--ticket=batch", "--detach",
-              "--attempts=1"},
-             "job\n");
+        good({"send", "rejoined", "--lines", "--results", "--ticket=batch", "--detach"}, "job\n");
         check_said(run_jobs("rejoined", {}, "false"), R"(moved to "rejoined-dead")");
         good({"queue", "redrive", "rejoined-dead"});
         CHECK(good(run_jobs("rejoined", {}, "echo fixed")).out == "fixed\n");
