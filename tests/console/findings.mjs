@@ -42,6 +42,28 @@ export const always = {
     await repair(tab, "Redrive them");
     assert.equal((await broker.json("queue", "show", "convert")).ready, 1);
   },
+
+  async "Retry queues the failed jobs of a ticket, and names a dead letter that remains"(test) {
+    const broker = await test.broker();
+    await broker.shell(`
+      cmq queue create failed --retention forever
+      cmq queue create convert --results on --max-receives 1 --dead-letter failed
+      cmq send convert undecided --transaction; cmq clock advance 16d
+      seq 3 | cmq send convert --lines --results --ticket friday --halt 2 --detach
+      cmq receive convert --count 2 -- false || true
+      cmq edit failed "$(cmq queue peek failed -o 'template={id}' | tail -1)" mended`);
+    const tab = await test.console(broker);
+    await tab.go("/queues/convert");
+    await tab.button("Retry", tab.card("Tickets")).click();
+    await tab.shows(tab.dialog, "cmq results convert friday --retry --detach --halt 2");
+    await tab.dialog.locator("button.primary").click();
+    assert.match(await tab.notice(), /Queued 3 jobs again.*: job 2 \(message \d+ in failed\)\./);
+    await tab.showsRow("Tickets", { Ticket: "friday", Failed: "0", Waiting: "3" });
+    await tab.go("/queues/failed");
+    await tab.button("Redrive all").click();
+    await tab.dialog.locator("button.primary").click();
+    assert.match(await tab.notice(), /Moved 2 messages back, including 1 uncommitted transaction/);
+  },
 };
 
 export const fullRunOnly = {

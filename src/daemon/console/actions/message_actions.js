@@ -11,7 +11,10 @@ import { link } from "./widgets.js";
 /** @import { Field, Values } from "./dialog.js" */
 /** @import { Context, QueueDetails, TopicDetails } from "./types.js" */
 
-/** @typedef {{movedMsgNum: number, skippedMsgNum: number, fullQueueName?: string}} Moved */
+/**
+ * @typedef {{movedMsgNum: number, skippedMsgNum: number, fullQueueName?: string,
+ *   uncommittedMsgNum?: number}} Moved
+ */
 
 const redriveBatch = 1000;
 export const redriveEffect = "Each dead letter returns to the end of the queue that it came from.";
@@ -225,8 +228,11 @@ export function publishMessage(context, topic, route) {
  * Throws if the redrive stopped early.
  * @param {Moved} moved
  */
-export function redriveNotice({ movedMsgNum, skippedMsgNum, fullQueueName }) {
-  const moved = `Moved ${counted(movedMsgNum, "message")} back.`;
+export function redriveNotice({ movedMsgNum, skippedMsgNum, fullQueueName, uncommittedMsgNum }) {
+  const including = uncommittedMsgNum
+    ? `, including ${counted(uncommittedMsgNum, "uncommitted transaction")}`
+    : "";
+  const moved = `Moved ${counted(movedMsgNum, "message")} back${including}.`;
   if (fullQueueName) throw new Error(`${moved} The others stay, because ${fullQueueName} is full.`);
   if (skippedMsgNum === 0) return moved;
   return `${moved} ${count(skippedMsgNum)} stayed, with no source that this key can send to.`;
@@ -261,6 +267,7 @@ export function redriveAll(context, { queueName }) {
         });
         sum.movedMsgNum += step.movedMsgNum;
         sum.skippedMsgNum += step.skippedMsgNum;
+        sum.uncommittedMsgNum = (sum.uncommittedMsgNum ?? 0) + (step.uncommittedMsgNum ?? 0);
         sum.fullQueueName = step.fullQueueName;
         startSequence = step.nextSequence;
         left -= step.movedMsgNum + step.skippedMsgNum;

@@ -5,7 +5,7 @@ import { openAction } from "./dialog.js";
 import { h } from "./dom.js";
 import { explain } from "./errors.js";
 import { count, counted, span, time } from "./format.js";
-import { isSqsId, splitSubscription, subscriptionParams } from "./names.js";
+import { isNamedTicket, isSqsId, splitSubscription, subscriptionParams } from "./names.js";
 import { heldBy } from "./rates.js";
 import { href, queueHref } from "./router.js";
 import * as settings from "./settings.js";
@@ -96,7 +96,7 @@ async function expiringTickets(api, queueName, retention, signal) {
   for (let startSequence = 0; startSequence !== undefined; ) {
     const page = await api.read("ListTickets", { queueName, startSequence }, signal);
     for (const { ticket, ageSeconds } of page.ticketList)
-      if (ageSeconds >= retention && !/^[\da-f]{32}$/.test(ticket)) ++expiring;
+      if (ageSeconds >= retention && isNamedTicket(ticket)) ++expiring;
     startSequence = page.nextSequence;
   }
   return expiring;

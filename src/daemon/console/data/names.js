@@ -57,3 +57,6 @@ export const subscriptionParams = (name) => ({
   topicName: topicOf(name),
   subscriptionName: splitSubscription(name)?.name,
 });
+
+/** @param {string} ticket */
+export const isNamedTicket = (ticket) => !/^[\da-f]{32}$/.test(ticket);

@@ -127,7 +127,8 @@
 
 /**
  * @typedef {Record<"jobNum" | "finishedJobNum" | "succeededJobNum" | "collectedJobNum", number>
- *   & {ticket: string, owner?: string, storedBytes?: number, ageSeconds?: number}} Ticket
+ *   & {ticket: string, owner?: string, storedBytes?: number, ageSeconds?: number}
+ *   & {haltAfter?: number, unchangedSeconds?: number}} Ticket
  */
 
 /**

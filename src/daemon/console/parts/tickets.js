@@ -5,8 +5,10 @@ import { command } from "./command.js";
 import { h } from "./dom.js";
 import { ApiError } from "./errors.js";
 import { bytes, count, span } from "./format.js";
+import { isNamedTicket } from "./names.js";
 import { hrefWith, numberParam, param } from "./router.js";
 import { pagedTable, pager, table } from "./table.js";
+import { retryTicket } from "./ticket_actions.js";
 import { button, card, commandLine, link, none, number } from "./widgets.js";
 
 /** @import { Column } from "./table.js" */
@@ -36,6 +38,15 @@ const ticketColumns = [
   { title: "Age", class: "number wide", cell: (t) => span(t.ageSeconds ?? 0) },
   { title: "Owner", class: "mono wide", cell: (t) => t.owner ?? none },
 ];
+
+/** @param {Context} context @param {string} queueName @returns {Column<Ticket>} */
+const retryColumn = (context, queueName) => ({
+  title: "Actions",
+  cell: (t) =>
+    isNamedTicket(t.ticket) && failedIn(t) > 0
+      ? button("Retry", () => retryTicket(context, queueName, t))
+      : none,
+});
 
 /** @type {Column<JobResult>[]} */
 const jobColumns = [
@@ -98,18 +109,20 @@ export class Tickets {
 
   /** @param {Context} context @param {string} queueName */
   draw(context, queueName) {
-    return [this.#listCard(queueName), this.#list && this.#failureCard(context)];
+    return [this.#listCard(context, queueName), this.#list && this.#failureCard(context)];
   }
 
-  /** @param {string} queueName */
-  #listCard(queueName) {
+  /** @param {Context} context @param {string} queueName */
+  #listCard(context, queueName) {
     if (!this.#list) return undefined;
     if (this.#list instanceof ApiError)
       return card("Tickets", { note: `Unknown. ${this.#list.message}` });
     const { ticketList: all, nextSequence } = this.#list;
     const note = `${nextSequence ? "The oldest " : ""}${count(all.length)}`;
     const tools = commandLine(command("results", [queueName]));
-    const rows = all.length > 0 && pagedTable("Tickets", ticketColumns, all, (t) => t.ticket);
+    const columns = [...ticketColumns];
+    if (context.rights.may("send", queueName)) columns.push(retryColumn(context, queueName));
+    const rows = all.length > 0 && pagedTable("Tickets", columns, all, (t) => t.ticket);
     return card("Tickets", { note, tools }, rows);
   }
 

@@ -1,0 +1,50 @@
+// The action on a named ticket: retry the jobs that did not succeed.
+
+import { command } from "./command.js";
+import { openAction } from "./dialog.js";
+import { count, counted } from "./format.js";
+
+/** @import { Context, Ticket } from "./types.js" */
+
+/** @typedef {{job: number, msgId: string, queueName: string}} RemainingDeadLetter */
+
+const lettersNamedMax = 10;
+
+/** @param {RemainingDeadLetter[]} letters */
+function remainingRemark(letters) {
+  if (letters.length === 0) return "";
+  const names = letters
+    .slice(0, lettersNamedMax)
+    .map(({ job, msgId, queueName }) => `job ${job} (message ${msgId} in ${queueName})`);
+  if (letters.length > names.length) names.push(`and ${count(letters.length - names.length)} more`);
+  return ` Dead letters remain, and a redrive would run their jobs again: ${names.join(", ")}.`;
+}
+
+/** @param {Context} context @param {string} queueName @param {Ticket} ticket */
+export function retryTicket(context, queueName, { ticket, haltAfter, unchangedSeconds }) {
+  const options = { "--retry": true, "--detach": true, "--halt": haltAfter || undefined };
+  openAction(context, {
+    title: `Retry ${ticket}?`,
+    confirm: "Retry",
+    text:
+      "The jobs that did not succeed are queued again. Their dead letters " +
+      (unchangedSeconds === undefined ? "remain, as not all nodes are upgraded." : "are removed.") +
+      (haltAfter ? ` The batch halts again after ${counted(haltAfter, "failure")}.` : ""),
+    command: () => command("results", [queueName, ticket], options),
+    async run(_, { signal, report }) {
+      let queued = 0;
+      /** @type {RemainingDeadLetter[]} */
+      const remaining = [];
+      const notice = () => `Queued ${counted(queued, "job")} again.${remainingRemark(remaining)}`;
+      const request = { queueName, ticket, operation: "retry" };
+      for (let afterJob = 0; afterJob !== undefined && !signal.aborted; ) {
+        const step = await context.api.change("ChangeTicket", { ...request, afterJob });
+        queued += step.movedMsgNum;
+        remaining.push(...(step.remainingDeadLetterList ?? []));
+        afterJob = step.nextSequence;
+        report(notice());
+      }
+      return notice();
+    },
+  });
+}
