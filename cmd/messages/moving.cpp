@@ -29,6 +29,13 @@ Record moving_record(const std::string& queue, const client::Moved& moved) {
              {{"left", "LEFT"}, moved.left_alone}}};
 }
 
+void warn_of_uncommitted(const Context& context, const client::Moved& moved,
+                         std::string_view verb = "delivered") {
+    if (moved.uncommitted == 0) return;
+    context.err << "cmq: warning: " << verb << ' ' << counted(moved.uncommitted, "transaction")
+                << (moved.uncommitted == 1 ? " that was" : " that were") << " never committed\n";
+}
+
 struct QueueRedrive final : Command {
     QueueRedrive() : Command("queue redrive", "Move dead letters back to their source queues") {}
     std::string queue;
@@ -45,7 +52,7 @@ struct QueueRedrive final : Command {
         arguments.about(
             "A pending transaction also becomes a dead letter if no producer commits it or rolls "
             "it back when the broker asks. Redriving it delivers the message, although it was "
-            "never committed.");
+            "never committed; the command warns of that, also with --dry-run.");
         arguments.about(
             "With --id or --match, only the selected dead letters move, even if they are in flight "
             "or wait behind others of their group. If an id is not found, the exit status is 3, or "
@@ -99,6 +106,7 @@ struct QueueRedrive final : Command {
         const auto ended = moving.run(all);
         progress.clear();
         if (interrupt.happened()) context.status = exit_code::interrupted;
+        warn_of_uncommitted(context, all);
         if (!ended && all.count == 0) return ended;
         const auto& below = details.attributes.dead_letters;
         print(context.out,
@@ -131,6 +139,7 @@ private:
             if (!moved) return pass.failed(std::move(moved).error());
             all.count += moved->count;
             all.left_alone += moved->left_alone;
+            all.uncommitted += moved->uncommitted;
             if (!moved->full.empty())
                 return fail(all.count > 0 ? Code::partial : Code::exists,
                             in_quotes(moved->full) + " is full; make room, and run this again");
@@ -139,6 +148,7 @@ private:
         });
         environment.progress.clear();
         if (environment.interrupt.happened()) context.status = exit_code::interrupted;
+        warn_of_uncommitted(context, all);
         if (!result && all.count == 0) return tl::unexpected(result.error());
         print(context.out, "moved " + counted(all.count, "message") + stayed(context, all),
               moving_record(queue, all), form);
@@ -148,7 +158,9 @@ private:
 
     Status look(Context& context, const SelectionPass& pass, const Form& form) const {
         std::map<std::string, std::uint64_t> origins;
-        const auto note = [&origins](const SelectedBatch& batch) -> Status {
+        client::Moved all;
+        const auto note = [&](const SelectedBatch& batch) -> Status {
+            all.uncommitted += batch.uncommitted;
             for (const auto& origin : batch.origins) ++origins[origin];
             return {};
         };
@@ -158,7 +170,7 @@ private:
             context.status = exit_code::interrupted;
             return {};
         }
-        client::Moved all;
+        warn_of_uncommitted(context, all, "would deliver");
         std::string where;
         for (const auto& [name, count] : origins) {
             const auto target = name.empty()
@@ -316,6 +328,7 @@ struct QueueDrain final : Command {
             is_local ? move(ends, environment, all) : transfer(context, ends, environment, all);
         progress.clear();
         if (interrupt.happened()) context.status = exit_code::interrupted;
+        warn_of_uncommitted(context, all);
         if (!ended && all.count == 0 && !interrupt.happened()) return ended;
         const bool is_whole = ended && !interrupt.happened();
         const auto after = is_whole ? ends.source.queue(queue) : ends.from;

@@ -165,6 +165,23 @@ TEST_SUITE("cli") {
               std::string::npos);
     }
 
+    TEST_CASE("a redrive or drain says that it delivers transactions that were never committed") {
+        const Broker broker;
+        good(broker, {"queue", "create", "d", "--retention=forever"});
+        good(broker, {"queue", "create", "q", "--dead-letter=d", "--max-receives=1"});
+        for (const auto& words : {Words{"queue", "redrive", "d"}, Words{"queue", "drain", "d", "q"},
+                                  Words{"queue", "redrive", "d", "--match=/a == 1"}}) {
+            good(broker, {"send", "q", R"({"a":1})", "--transaction"});
+            good(broker, {"clock", "advance", "16d"});
+            await("the dead letter", [&] {
+                return has(good(broker, {"queue", "redrive", "d", "--dry-run"}).err,
+                           "would deliver 1 transaction");
+            });
+            CHECK(has(good(broker, words).err, "delivered 1 transaction that was never committed"));
+            good(broker, {"receive", "q"});
+        }
+    }
+
     TEST_CASE("messages are copied and moved to another broker, in order") {
         const Two two;
         const auto lines = numbers(5000);
@@ -329,7 +346,8 @@ TEST_SUITE("cli") {
         two.other.restart();
     }
 
-    TEST_CASE("a move is repeated by another name of its broker, and stores nothing twice") {
+    TEST_CASE(
+        "a move that is repeated later, by another name of its broker, stores nothing twice") {
         const Two two;
         good(two.here, {"queue", "set", "orders", "--visibility-timeout", "1s"});
         good(two.here, {"send", "orders", "--lines"}, numbers(16));
@@ -337,12 +355,16 @@ TEST_SUITE("cli") {
              {"chaos", "--fail-next", "99", "--code", "4400", "--action", "DeleteMessage"});
         CHECK(two.here.cmq(drain).status == 10);
         good(two.here, {"chaos", "--clear"});
+        good(two.here, {"clock", "advance", "1m"});
         await("the visibility timeout", [&] { return two.count(two.here, "in_flight") == 0; });
         CHECK(two.count(two.here, "ready") == 16);
         auto again = drain;
         again.insert(again.end(), {"--endpoint", two.here.http()});
         good(two.here, again);
         CHECK(two.count(two.other, "ready") == 16);
+        good(two.here, {"rewind", "orders", "--to", "30m"});
+        good(two.here, drain);
+        CHECK(two.count(two.other, "ready") == 32);
     }
 
     TEST_CASE("a message that is too large for the other queue stays, and the error says why") {

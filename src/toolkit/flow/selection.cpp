@@ -5,6 +5,7 @@
 #include <ostream>
 #include <utility>
 
+#include "api/outcomes.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/print.h"
@@ -134,6 +135,8 @@ Result<SelectionResult> SelectionPass::run(
         ++result.count;
         batch.messages.push_back({message.sequence, message.id});
         batch.origins.push_back(std::move(from));
+        if (message.origin && message.origin->reason == broker::uncommitted_reason)
+            ++batch.uncommitted;
         if (batch.messages.size() >= batch_size) CMQ_TRY(take(std::exchange(batch, {})));
         return true;
     };

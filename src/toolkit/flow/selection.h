@@ -55,6 +55,7 @@ struct Selection {
 struct SelectedBatch {
     std::vector<client::Selected> messages{};
     std::vector<std::string> origins{};  // of each message; empty: it is no dead letter
+    std::uint64_t uncommitted = 0;       // dead letters of transactions
 };
 
 struct SelectionResult {

@@ -60,9 +60,9 @@ OutgoingMessage outgoing(const client::KnownMessage& message) {
 ///
 /// After a crash they are received here again, though they may be stored there already. The next
 /// run must then send the same batches with the same deduplication ids. So the id of a batch is
-/// made of the queue, the key and the time of the first receive of each message, which only a
-/// rewind changes. A batch has only messages that were received equally often, and is deleted as a
-/// whole: what a run leaves begins with a whole batch.
+/// made of the origins of its messages, which only a rewind changes. A batch has only messages that
+/// were received equally often, and is deleted as a whole: what a run leaves begins with a whole
+/// batch.
 class Transfer final : public Sink {
 public:
     Transfer(Ends& ends, Leases& leases, Quota& quota, const Environment& environment,
@@ -72,7 +72,6 @@ public:
           quota_(quota),
           environment_(environment),
           rate_(rate),
-          queue_(ends.from.id + ' ' + std::to_string(milliseconds_of(ends.from.created))),
           deletes_(ends.source, environment, ends.from.name, "moved"),
           outbox_(ends.target, ends.as_target("move messages to", environment.interrupt),
                   ends.pace(), err, [this](auto messages, auto) { remove(messages); }) {}
@@ -99,8 +98,7 @@ public:
             }
             auto& one = all.emplace_back(outgoing(message));
             one.part = message.receives;
-            one.origin = queue_ + ' ' + message.id + ' ' + std::to_string(key.second) + ' ' +
-                         std::to_string(milliseconds_of(message.first_received));
+            one.origin = origin_of(message, key);
             held_[key] = {message.handle, message.receives, one.origin};
         }
         // A message that came again must not take the place of one that has not come yet.
@@ -145,11 +143,21 @@ private:
     /// The digest tells apart the copies of one publish, which share an id. Older brokers do not
     /// number them, but dead letters also differ in their origins. The time of the first receive
     /// would not do: releasing a message unseen resets it.
-    static MessageKey key_of(const client::Message& message) {
+    MessageKey key_of(const client::Message& message) const {
         const auto enqueued = static_cast<std::uint64_t>(milliseconds_of(message.enqueued));
         const std::string origin = message.origin ? message.origin->queue : "";
-        const auto seed = xxh3(origin, enqueued) + message.copy;
+        const auto seed = xxh3(origin, ends_.from.generation.value_or(enqueued)) + message.copy;
         return {parse_digits(message.id).value_or(0), xxh3(message.body, seed)};
+    }
+
+    /// Identifies a message among all brokers. With an older broker, times stand in for the queue's
+    /// generation, although they shift when its clock is moved.
+    std::string origin_of(const client::Message& message, MessageKey key) const {
+        const auto time = [this](Stamp stamp) {
+            return ends_.from.generation ? "" : ' ' + std::to_string(milliseconds_of(stamp));
+        };
+        return ends_.from.id + time(ends_.from.created) + ' ' + message.id + ' ' +
+               std::to_string(key.second) + time(message.first_received);
     }
 
     void remove(std::span<const OutgoingMessage> messages) {
@@ -178,7 +186,6 @@ private:
     const Rate& rate_;
     const Steady begun_ = environment_.scheduler.steady();
     std::uint64_t taken_ = 0;
-    const std::string queue_;  // identifies the queue among all brokers
     struct Held {
         std::string handle;
         std::uint64_t receives = 0;
@@ -257,6 +264,7 @@ Status Moving::run(client::Moved& all) const {
         const auto moved = CMQ_TRY(std::move(answer));
         all.count += moved.count;
         all.left_alone += moved.left_alone;
+        all.uncommitted += moved.uncommitted;
         if (options.notices) options.notices->resumed();
         if (moved.count > 0) advanced_at = environment.scheduler.steady();
         if (!moved.full.empty() && moved.pending == 0 &&

@@ -181,6 +181,7 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     answer.in_flight = view.tally.leased;
     answer.delayed = view.tally.delayed;
     answer.retrying = view.tally.retrying;
+    answer.generation = milliseconds_of(queue.created) + queue.rewinds.epoch();
     answer.sent = queue.next;
     if (queue.ledger) answer.drops = drops_of(core, queue, view, now);
     answer.rewindable = view.tally.done;
