@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "cli/errors.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
@@ -49,7 +50,8 @@ struct Results final : Command {
             "ticket", ticket,
             "the name from cmq send --ticket, or the ticket that an interrupted sender printed");
         arguments.flag("--retry", retries,
-                       "first requeue the jobs that did not succeed; needs a named ticket");
+                       "first requeue the jobs that did not succeed, and remove their dead "
+                       "letters; needs a named ticket");
         arguments.flag("--detach", options.is_detached, "do not wait for the results")
             .goes_with("--retry");
         arguments.flag("--cancel", cancels,
@@ -99,15 +101,31 @@ struct Results final : Command {
         auto connection = CMQ_TRY(context.client_options());
         connection.patience = stream_patience;
         auto client = CMQ_TRY(client::Client::open(std::move(connection)));
-        CMQ_TRY(explain(client, "collect results from", queue, client.queue(queue)));
-        // A broker of an earlier release fails here, before any result is deleted.
-        if (!broker::is_ticket(*ticket) || options.halt || options.is_unordered)
-            CMQ_TRY(list_tickets(client, queue, "collect results from",
-                                 "named tickets, --halt and --unordered"));
+        CMQ_TRY(prepare(context, client, *ticket));
         const Interrupt interrupt([&client] { client.cancel(); });
         ResultCollector results(context, std::move(form), client, interrupt, queue, *ticket,
                                 options);
         return retries ? results.retry() : results.finish();
+    }
+
+    /// A broker of an earlier release fails here, before any result is deleted.
+    Status prepare(Context& context, client::Client& client, const std::string& name) const {
+        constexpr auto attempt = "collect results from";
+        const auto details = CMQ_TRY(explain(client, attempt, queue, client.queue(queue)));
+        if (!broker::is_ticket(name) || options.halt || options.is_unordered)
+            CMQ_TRY(list_tickets(client, queue, attempt, "named tickets, --halt and --unordered"));
+        if (options.halt && options.is_detached)
+            return check_broker_halts(client, queue, "--halt with --detach");
+        const auto& dead = details.attributes.dead_letters;
+        if (retries ? dead.empty() : !options.halt) return {};
+        const bool is_current =
+            CMQ_TRY(explain(client, attempt, queue, client::Ticket::can_halt(client, queue)));
+        if (retries && !is_current)
+            context.err << "cmq: warning: this broker leaves the dead letters of retried jobs in "
+                        << in_quotes(dead) << "; a redrive would run those jobs again\n";
+        if (retries || !is_current) return {};
+        return explain(client, attempt, queue,
+                       client::Ticket(client, queue, name).set_halt(options.halt.value_or(0)));
     }
 
     Status list(Context& context, const Form& form) const {

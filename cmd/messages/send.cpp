@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "api/errors.h"
 #include "api/limits.h"
 #include "api/message.h"
 #include "api/trace_context.h"
@@ -136,7 +137,7 @@ struct Putting : Command {
     std::optional<fs::path> file;
     client::SendOptions common;  // of all; a line of --ndjson may have its own
     bool has_lines = false, has_nuls = false, has_objects = false, is_base64 = false;
-    bool is_exact = false;
+    bool is_exact = false, reruns = false;
     ResultOptions result_options;
 
     virtual Outbox::Target to() const = 0;
@@ -256,23 +257,57 @@ private:
         return {client, std::move(destination), its_pace, context.err, std::move(stored)};
     }
 
+    /// Returns what the ticket has from earlier commands. A broker of an earlier release fails
+    /// here, before it has any job.
+    Result<broker::TicketCounts> prepare_ticket(Context& context, client::Client& client) const {
+        if (broker::is_ticket(common.ticket) && !common.redeliveries && !result_options.halt &&
+            !result_options.is_unordered)
+            return broker::TicketCounts{};
+        if (reruns || (result_options.halt && result_options.is_detached))
+            CMQ_TRY(
+                check_broker_halts(client, target, reruns ? "--rerun" : "--halt with --detach"));
+        if (reruns)
+            CMQ_TRY(explain(client, "send to", target,
+                            client::Ticket(client, target, common.ticket).restart()));
+        const auto tickets = CMQ_TRY(list_tickets(
+            client, target, "send to", "--ticket, --halt, --unordered and --redeliveries"));
+        const auto old = std::ranges::find(tickets, common.ticket, &broker::TicketCounts::name);
+        if (old == tickets.end()) return broker::TicketCounts{};
+        if (old->finished > 0)
+            context.err << "cmq: ticket " << in_quotes(old->name) << ": " << old->finished << " of "
+                        << counted(old->jobs, "job")
+                        << " finished earlier and will not run again\n";
+        return *old;
+    }
+
+    std::string advice_on_other_input(const Context& context,
+                                      const broker::TicketCounts& old) const {
+        return ". To print the stored batch: " + results_command(context, target, old.name) +
+               "; add --retry to run its failed jobs again, or --delete to discard it" +
+               (old.is_printed ? ". To replace it with this input, send with --rerun" : "");
+    }
+
+    void say_nothing_ran(const Context& context, const broker::TicketCounts& old) const {
+        const std::chrono::seconds age{old.unchanged_for.value_or(old.age)};
+        context.err << "cmq: warning: nothing ran; the results are "
+                    << (old.unchanged_for ? "" : "up to ") << to_table_text(age) << " old. ";
+        if (!old.unchanged_for)
+            context.err << "To run the batch again, first: "
+                        << results_command(context, target, old.name) << " --delete\n";
+        else if (reruns)
+            context.err << "--rerun starts afresh only after a sender has printed them all\n";
+        else
+            context.err << "To run the batch again, add --rerun\n";
+    }
+
     /// If sending fails half-way, it still waits for the jobs that were sent.
     Status put_jobs(Context& context, Form form) {
         CMQ_TRY(result_options.check(form, common.ticket));
         auto client = CMQ_TRY(connect(context));
         CMQ_TRY(find(client));
         const bool is_named = !broker::is_ticket(common.ticket);
-        // A broker of an earlier release fails here, before it has any job.
-        if (is_named || common.redeliveries || result_options.halt || result_options.is_unordered) {
-            const auto tickets = CMQ_TRY(list_tickets(
-                client, target, "send to", "--ticket, --halt, --unordered and --redeliveries"));
-            for (const auto& old : tickets)
-                if (old.name == common.ticket && old.finished > 0)
-                    context.err << "cmq: ticket " << in_quotes(old.name) << ": " << old.finished
-                                << " of " << counted(old.jobs, "job")
-                                << " finished earlier and will not run again; to rerun the batch, "
-                                   "use a new ticket name\n";
-        }
+        common.halt = is_named ? result_options.halt.value_or(0) : result_options.halt;
+        const auto earlier = CMQ_TRY(prepare_ticket(context, client));
         const Interrupt interrupt([&client] { client.cancel(); });
         const bool is_json = form.format == Format::json;
         ResultCollector results(context, std::move(form), client, interrupt, target, common.ticket,
@@ -281,7 +316,13 @@ private:
             pace(context, client);  // for its warnings
             if (!file && body.value_or("-") == "-") say_reading(context);
             BatchSender batch(results);
-            return batch.finish(put_named(context, batch, results));
+            auto ended = batch.finish(put_named(context, batch, results));
+            if (earlier.jobs == 0) return ended;
+            if (!ended && api::is(ended.error(), broker::Reason::ticket_conflict))
+                ended.error().message += advice_on_other_input(context, earlier);
+            else if (earlier.finished == earlier.jobs && batch.sent() == earlier.jobs)
+                say_nothing_ran(context, earlier);
+            return ended;
         }
         auto outbox =
             open_outbox(context, client, [&results](auto, auto ids) { results.note_sent(ids); });
@@ -558,14 +599,19 @@ struct Send : Putting {
             .never_empty()
             .goes_with("--results");
         arguments
+            .flag("--rerun", reruns,
+                  "start the batch afresh if a sender has printed all its results; otherwise "
+                  "resume it")
+            .goes_with("--ticket");
+        arguments
             .flag("--detach", result_options.is_detached,
                   "only send the jobs; cmq results prints their results")
             .goes_with("--ticket");
         result_options.describe(arguments, "--results");
         arguments.heading("Delivery time", {"--delay", "--at", "--transaction"});
         arguments.heading("Jobs and results",
-                          {"--results", "--attempts", "--redeliveries", "--ticket", "--detach",
-                           "--halt", "--unordered", "--await-reader"});
+                          {"--results", "--attempts", "--redeliveries", "--ticket", "--rerun",
+                           "--detach", "--halt", "--unordered", "--await-reader"});
         arguments.show_defaults(
             {{"--attempts", std::to_string(broker::job_attempts.usual)},
              {"--redeliveries", std::to_string(broker::job_redeliveries.usual)}});

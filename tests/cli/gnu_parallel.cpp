@@ -19,7 +19,6 @@ struct ParallelUse {
     std::string name, input, parallel, receive;
     std::string send = "--lines";
     bool succeeds = true;
-    std::string until = "--follow";
 };
 
 const std::vector<ParallelUse>& parallel_uses() {
@@ -74,10 +73,8 @@ const std::vector<ParallelUse>& parallel_uses() {
          "--arg -- grep -Hn pear", "--lines --attempts 1", false},
         {"end a job that hangs", "echo 600", "--timeout 0.2 --termseq KILL,1 sleep",
          "--job-timeout 200ms --arg -- sleep", "--lines --attempts 1", false},
-        // The worker takes only two jobs, as it could otherwise start the third before the halt.
         {"stop at the first failure", "lines in/a.txt missing in/a.txt",
-         "-j1 --halt now,fail=1 cat", "--arg -- cat", "--lines --attempts 1 --halt 1", false,
-         "--count 2 --wait 5m"},
+         "-j1 --halt now,fail=1 cat", "--arg -- cat", "--lines --attempts 1 --halt 1", false},
         {"print in any order", "seq 4", "echo | sort", "--parallel 4 --arg -- echo",
          "--lines --unordered | sort"},
         {"keep a log of the jobs", "lines x y",
@@ -134,9 +131,9 @@ TEST_SUITE("cli") {
             const auto theirs =
                 run_among_files(broker, use.input + " | parallel --plain -k " + use.parallel);
             const auto ours = run_among_files(
-                broker, "queue=" + queue + "; \"$0\" receive $queue " + use.until + ' ' +
-                            use.receive + " & trap \"kill $!; wait\" EXIT\n" + use.input +
-                            " | \"$0\" send " + queue + " --results --timeout 5m " + use.send);
+                broker, "queue=" + queue + "; \"$0\" receive $queue --follow " + use.receive +
+                            " & trap \"kill $!; wait\" EXIT\n" + use.input + " | \"$0\" send " +
+                            queue + " --results --timeout 5m " + use.send);
             INFO(use.name, ": ", theirs.err, ours.err);
             CHECK(ours.out == theirs.out);
             CHECK((theirs.status == 0) == use.succeeds);

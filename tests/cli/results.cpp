@@ -190,7 +190,7 @@ TEST_SUITE("cli") {
         work("named");
         CHECK(failing({"results", "named", "friday"}, 10, "incomplete") == "a\nb\n");
         CHECK(failing(send, 7, "job 2", "echo a\necho other\n").empty());
-        failing(send, 7, "job", "echo a\n");
+        failing(send, 7, "cmq results named friday; add --retry", "echo a\n");
         failing(send, 2, "line 4", "echo a\n\necho b\n\xff\necho d\n");
         const auto worker = broker().start_cmq({"receive", "named", "--wait=5m", "--", "sh"});
         CHECK(good(send, "echo a\n\necho b\necho c\n").out == "a\nb\nc\n");
@@ -239,6 +239,103 @@ TEST_SUITE("cli") {
             CHECK(ended.status == 10);
             CHECK_MESSAGE(has(ended.err, "halted after 2 failures"), ended.err);
         }
+    }
+
+    TEST_CASE("the broker halts a batch without its sender, until a command changes the limit") {
+        create("steps.fifo");
+        Words send{"send",         "steps.fifo", "--lines",  "--results", "--group=g",
+                   "--attempts=1", "--ticket=t", "--detach", "--halt=1"};
+        const std::string steps = "false\necho removed\n";
+        const auto report = [](int status, const std::string& part) {
+            work("steps.fifo");
+            return failing({"results", "steps.fifo", "t"}, status, part);
+        };
+        good(send, steps);
+        CHECK(report(1, "halted after 1 failure\n").empty());
+        good({"results", "steps.fifo", "t", "--retry", "--detach", "--halt=1"});
+        CHECK(report(1, "cancelled 1 job").empty());
+        send.pop_back();
+        good(send, steps + "echo more\n");
+        CHECK(report(10, "2 of 3 jobs") == "more\n");
+        good({"results", "steps.fifo", "t", "--retry", "--detach"});
+        broker().cmq({"receive", "steps.fifo", "--", "sh"});
+        failing({"results", "steps.fifo", "t", "--halt=1"}, 10, "halted after 1 failure\n");
+        good({"results", "steps.fifo", "t", "--retry", "--detach"});
+        CHECK(report(10, "1 of 3 jobs") == "removed\nmore\n");
+    }
+
+    TEST_CASE("a retry removes a dead letter, and an edited one rejoins its ticket") {
+        good({"queue", "create", "typos"});
+        create("typed", {"--dead-letter=typos", "--max-receives=1"});
+        const Words send{"send", "typed", "ehco a", "--results", "--ticket=t", "--detach"};
+        good(send);
+        work("typed");
+        CHECK(has(good({"results", "typed", "t", "--retry", "--detach"}).err,
+                  "retrying 1 job; removed 1 dead letter\n"));
+        work("typed");
+        good({"edit", "typos", first_of("typos", "id"), "echo a"});
+        CHECK(good({"queue", "redrive", "typos"}).out == "moved 1 message\n");
+        CHECK(work("typed").out == "a\n");
+        CHECK(good({"results", "typed", "t"}).out == "a\n");
+        CHECK(has(good(send).err, "nothing ran"));
+    }
+
+    TEST_CASE(
+        "old results say their age and expire, and --rerun starts afresh once they are printed") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q", "--results=on", "--retention=3d"}));
+        const auto worker = own.start_cmq({"receive", "q", "--follow", "--", "sh"});
+        const auto send = [&](Words words) {
+            words.insert(words.begin(), {"send", "q", "echo >> runs; wc -l < runs", "--results",
+                                         "--ticket=nightly"});
+            return good(own.cmq(words));
+        };
+        send({"--rerun", "--detach"});
+        CHECK(good(own.cmq({"results", "q", "nightly"})).out == "1\n");
+        CHECK(send({"--rerun"}).out == "1\n");
+        const auto fresh = send({"--rerun"});
+        CHECK(fresh.out == "2\n");
+        CHECK_FALSE(has(fresh.err, "nothing ran"));
+        good(own.cmq({"clock", "advance", "2d"}));
+        const auto stale = send({});
+        CHECK(stale.out == "2\n");
+        CHECK_MESSAGE(has(stale.err, "nothing ran; the results are 2d"), stale.err);
+        CHECK(has(stale.err, "add --rerun"));
+        good(own.cmq({"clock", "advance", "2d"}));
+        await("the expiry", [&] { return own.cmq({"results", "q"}).out.empty(); });
+        CHECK(send({}).out == "3\n");
+    }
+
+    TEST_CASE("with an older broker, a sender halts by itself and says what the broker cannot do") {
+        const Broker old({}, {{"CMQ_PREVIOUS_FORMAT", "17"}}, cmq_previous_binary());
+        good(old.cmq({"queue", "create", "d"}));
+        good(old.cmq(
+            {"queue", "create", "q", "--results=on", "--dead-letter=d", "--max-receives=1"}));
+        for (const auto* option : {"--rerun", "--halt=1"})
+            CHECK(
+                has(old.cmq({"send", "q", "x", "--results", "--ticket=t", "--detach", option}).err,
+                    "release 0.5.0"));
+        const auto sender = start_sender("q", "a\nb\n", {"--ticket=t", "--halt=1"}, old);
+        old.cmq({"receive", "q", "--", "false"});
+        CHECK(has(sender->finish().err, "cancelled 1 job"));
+        CHECK(has(old.cmq({"send", "q", "--lines", "--results", "--ticket=t"}, "a\nb\n").err,
+                  "cmq results q t --delete"));
+        CHECK(has(good(old.cmq({"results", "q", "t", "--retry", "--detach"})).err,
+                  "leaves the dead letters"));
+    }
+
+    TEST_CASE("a sender whose results another reader took exits with 10") {
+        create("shared");
+        const auto sender = start_sender("shared", "echo a\necho b\n");
+        good({"receive", "shared", "--", "sh"});
+        CHECK(sender->read_line() == "a");
+        sender->signal(SIGSTOP);
+        work("shared");
+        good({"results", "shared", good({"results", "shared"}).out.substr(0, 32)});
+        sender->signal(SIGCONT);
+        const auto ended = sender->finish();
+        CHECK(ended.status == 10);
+        CHECK_MESSAGE(has(ended.err, "another reader took or deleted 1 of 2 results"), ended.err);
     }
 
     TEST_CASE("--unordered finds a result behind several pages of unfinished jobs") {
@@ -303,6 +400,7 @@ TEST_SUITE("cli") {
     TEST_CASE("options that do not fit a batch are refused, and -0 gets a warning") {
         create("unfit");
         failing({"send", "unfit", "x", "--halt=1"}, 2, "--results");
+        failing({"send", "unfit", "x", "--results", "--rerun"}, 2, "--ticket");
         failing({"send", "unfit", "x", "--results", "--detach"}, 2, "--ticket");
         failing({"send", "unfit", "x", "--results", "--ticket=a b"}, 2, "64 letters");
         failing({"send", "unfit", "x", "--results", "-o", "template={line}"}, 2, "named ticket");

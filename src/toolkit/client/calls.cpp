@@ -62,6 +62,7 @@ Result<Call> sending(std::string_view queue, std::span<const std::string> bodies
     if (!options.ticket.empty()) parameters.emplace_back("ticket", options.ticket);
     add_given(parameters, "maxAttempts", options.attempts);
     add_given(parameters, "maxRedeliveries", options.redeliveries);
+    add_given(parameters, "haltAfter", options.halt);
     if (options.first_job > 0)
         parameters.emplace_back("firstJob", std::to_string(options.first_job));
     for (std::size_t at = 0; at < options.lines.size(); ++at)

@@ -453,14 +453,39 @@ Status Ticket::end_input(std::uint64_t jobs) {
     return {};
 }
 
-Result<Moved> Ticket::retry(std::uint64_t after) { return change("retry", after); }
+Status Ticket::mark_printed(std::uint64_t jobs) {
+    CMQ_TRY(change("markPrinted", jobs));
+    return {};
+}
+
+Status Ticket::restart() {
+    CMQ_TRY(change("restart", 0));
+    return {};
+}
+
+Status Ticket::set_halt(std::int64_t failures) {
+    CMQ_TRY(change("setHalt", 0, failures));
+    return {};
+}
+
+Result<bool> Ticket::can_halt(Client& client, std::string_view queue) {
+    const auto answer =
+        CMQ_TRY(client.session_->call("ListTickets", of_queue(queue), Repeat::elsewhere));
+    return CMQ_TRY(decode_tickets(answer)).can_halt;
+}
+
+Result<Moved> Ticket::retry(std::uint64_t after, std::int64_t halt) {
+    return change("retry", after, halt);
+}
 Result<std::uint64_t> Ticket::cancel() { return change_all("cancel"); }
 Result<std::uint64_t> Ticket::remove() { return change_all("delete"); }
 
-Result<Moved> Ticket::change(std::string_view operation, std::uint64_t after) {
+Result<Moved> Ticket::change(std::string_view operation, std::uint64_t after,
+                             std::optional<std::int64_t> halt) {
     const auto repeat = operation == "retry" ? Repeat::never : Repeat::once;
     auto parameters = parameters_;
     parameters.emplace_back("operation", operation);
+    if (halt) parameters.emplace_back("haltAfter", std::to_string(*halt));
     parameters.emplace_back("afterJob", std::to_string(after));
     return decode_moved(CMQ_TRY(session_.call("ChangeTicket", parameters, repeat)));
 }

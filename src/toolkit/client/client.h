@@ -224,6 +224,8 @@ public:
 
     /// Returns the tickets that the key may see, the oldest first.
     static Result<std::vector<broker::TicketCounts>> list(Client& client, std::string_view queue);
+    /// Returns whether the broker has `set_halt`, `mark_printed` and `restart`.
+    static Result<bool> can_halt(Client& client, std::string_view queue);
 
     // For an unnamed ticket.
     /// Returns the first undeleted results, up to the first job that has not ended.
@@ -237,7 +239,9 @@ public:
     Status send(std::span<const std::string> bodies, SendOptions options);
     Status end_input(std::uint64_t jobs);
     /// Queues some of the jobs behind `after` again that have ended without success.
-    Result<Moved> retry(std::uint64_t after);
+    Result<Moved> retry(std::uint64_t after, std::int64_t halt);
+    Status mark_printed(std::uint64_t jobs);
+    Status restart();  // deletes the ticket if it is marked as printed
 
     // For both kinds.
     Result<ResultPage> results_after(std::uint64_t job);  // up to the first that has not ended
@@ -245,10 +249,12 @@ public:
     Result<ResultPage> results_of(std::span<const std::uint64_t> jobs);
     /// Returns how many jobs it has cancelled. Running ones only get no further attempt.
     Result<std::uint64_t> cancel();
-    Result<std::uint64_t> remove();  // with all its jobs
+    Status set_halt(std::int64_t failures);  // 0: no limit
+    Result<std::uint64_t> remove();          // with all its jobs
 
 private:
-    Result<Moved> change(std::string_view operation, std::uint64_t after);
+    Result<Moved> change(std::string_view operation, std::uint64_t after,
+                         std::optional<std::int64_t> halt = {});
     Result<std::uint64_t> change_all(std::string_view operation);
     Status delete_with(std::string name, std::string value);
 

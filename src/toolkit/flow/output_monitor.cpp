@@ -114,10 +114,12 @@ void ReaderWait::say_why() {
     if (clock_.steady() < moved_ + std::chrono::seconds{has_begun ? 10 : 3} ||
         std::exchange(has_said_why_, true))
         return;
+    const auto reason = is_kept_ ? "of --await-reader"
+                                 : std::string("a ") + noun_ + " is deleted only after " +
+                                       (written_ > 0 ? "it" : "its output") + " was read";
     progress_.say_news(std::string(has_begun ? "the reader of standard output has stalled"
                                              : "nothing reads standard output") +
-                       "; waiting, because a " + noun_ + " is deleted only after " +
-                       (written_ > 0 ? "it" : "its output") + " was read");
+                       "; waiting, because " + reason);
 }
 
 bool ReaderWait::gives_up_on(std::uint64_t count) {

@@ -69,6 +69,7 @@ public:
     bool keeps_writing();
 
     void assume_begun() { has_begun_ = true; }  // for the wording and the time of the notice
+    void assume_kept() { is_kept_ = true; }     // likewise: nothing that is printed gets deleted
     bool awaits_exit() const { return awaits_exit_; }
     bool is_absent() const { return has_said_why_ && taken_ == 0; }
     bool is_late() const { return clock_.steady() >= deadline_; }
@@ -93,7 +94,7 @@ private:
     };
     std::deque<Mark> marks_;
     std::uint64_t taken_ = 0;
-    bool has_begun_ = false, awaits_exit_ = false, has_said_why_ = false;
+    bool has_begun_ = false, is_kept_ = false, awaits_exit_ = false, has_said_why_ = false;
 };
 
 }  // namespace cmq::cmd

@@ -1,6 +1,7 @@
 #include "flow/results.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "api/errors.h"
@@ -8,7 +9,6 @@
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/text.h"
-#include "flow/environment.h"
 
 namespace cmq::cmd {
 namespace {
@@ -69,18 +69,20 @@ std::string complaint_about(const client::JobResult& result) {
     return text;
 }
 
-/// Returns the options with which another command reaches the same broker and namespace.
-std::string broker_options_of(const Context& context) {
-    auto text = context.namespace_option();
-    const auto settings = context.settings();
-    if (!settings) return text;  // The command has reported that when it connected.
-    for (std::string name : {"context", "endpoint", "ca_file", "secret_id", "secret_key_file"}) {
-        if (!context.has_given(name)) continue;
-        const auto value = settings->value(name);
-        std::ranges::replace(name, '_', '-');
-        text += " --" + name + ' ' + shell_word(value);
-    }
-    return text;
+std::string remark_on(const broker::RemainingDeadLetter& letter) {
+    static const std::map<std::string_view, std::string> reasons{
+        {"edited", "it was edited"},
+        {"leased", "it is in flight"},
+        {"moved", "it was moved on from there"},
+        {"otherShard", "it went to another shard"},
+        {"olderRelease", "it is from an older release"},
+        {"forbidden", "this key may not receive from that queue"}};
+    const auto known = reasons.find(letter.reason);
+    return "warning: the dead letter of job " + std::to_string(letter.job) +
+           " was not removed (message " + std::to_string(letter.id) + " in " +
+           in_quotes(letter.queue) +
+           "): " + (known == reasons.end() ? printable(letter.reason) : known->second) +
+           "; a redrive would run the job again";
 }
 
 /// Returns why the queue delivers nothing; empty if no cause shows, or the key may not see it.
@@ -100,9 +102,9 @@ std::string cause_of_stall(client::Client& client, const std::string& name) {
     return "no worker is receiving from " + in_quotes(name);
 }
 
-Steady reader_deadline(const Context& context) {
+Steady reader_deadline(const Context& context, const Clock& clock) {
     const auto timeout = context.timeout().value_or(std::nullopt);  // The command has checked it.
-    return timeout ? system_scheduler().steady() + *timeout : Steady::max();
+    return timeout ? clock.steady() + *timeout : Steady::max();
 }
 
 /// Whether jobs that end make the room that is lacking.
@@ -137,17 +139,39 @@ Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
     return explain(client, attempt, queue, std::move(tickets));
 }
 
+Status check_broker_halts(client::Client& client, const std::string& queue,
+                          const std::string& feature) {
+    const auto can = client::Ticket::can_halt(client, queue);
+    if (can.value_or(false)) return {};
+    if (!can && !is_unknown_action(can.error())) return tl::unexpected(can.error());
+    return fail(Code::invalid, feature + " needs a broker of release 0.5.0 or later on all nodes");
+}
+
+std::string results_command(const Context& context, const std::string& queue,
+                            const std::string& ticket) {
+    auto text = "cmq results " + queue + ' ' + ticket + context.namespace_option();
+    const auto settings = context.settings();
+    if (!settings) return text;  // The command has reported that when it connected.
+    for (std::string name : {"context", "endpoint", "ca_file", "secret_id", "secret_key_file"}) {
+        if (!context.has_given(name)) continue;
+        const auto value = settings->value(name);
+        std::ranges::replace(name, '_', '-');
+        text += " --" + name + ' ' + shell_word(value);
+    }
+    return text;
+}
+
 Error with_quota_advice(const Context& context, client::Client& client, const std::string& queue,
                         Error error) {
     if (error.cause != Error::Cause::other_quota) return error;
     if (const auto tickets = client::Ticket::list(client, queue); tickets && !tickets->empty())
-        error.message += ". Kept results count towards the quota; delete them with: cmq results " +
-                         queue + " TICKET --delete" + broker_options_of(context);
+        error.message += ". Kept results count towards the quota; delete them with: " +
+                         results_command(context, queue, "TICKET --delete");
     return error;
 }
 
 void ResultOptions::describe(Arguments& arguments, const std::string& partner) {
-    constexpr broker::Range failures{1, 1'000'000'000, 1};
+    constexpr broker::Range failures{1, broker::halt_failures.most, 1};
     arguments
         .option("--halt", halt, "cancel the remaining jobs once this many have failed",
                 count_within(failures))
@@ -160,11 +184,11 @@ void ResultOptions::describe(Arguments& arguments, const std::string& partner) {
 }
 
 Status ResultOptions::check(const Form& form, const std::string& ticket) const {
-    if (is_detached && (halt || is_unordered || awaits_reader))
-        return fail(Code::invalid,
-                    "--detach does not wait for results; give --await-reader, --halt and "
-                    "--unordered to the "
-                    "command that collects the results");
+    if (is_detached && (is_unordered || awaits_reader))
+        return fail(
+            Code::invalid,
+            "--detach does not wait for results; give --await-reader and --unordered to the "
+            "command that collects the results");
     CMQ_TRY(check_template_keys(form.pattern, result_keys(), "is not a key of a result"));
     if (!broker::is_ticket(ticket)) return {};
     return check_template_keys(form.pattern, keys_of(result_record({}, Format::pattern)),
@@ -173,21 +197,25 @@ Status ResultOptions::check(const Form& form, const std::string& ticket) const {
 
 ResultCollector::ResultCollector(Context& context, Form form, client::Client& client,
                                  const StopSignal& stop, const std::string& queue,
-                                 const std::string& ticket, ResultOptions options)
+                                 const std::string& ticket, ResultOptions options,
+                                 const Clock& clock, std::unique_ptr<OutputMonitor> output)
     : context_(context),
       form_(std::move(form)),
       client_(client),
       stop_(stop),
+      clock_(clock),
       options_(options),
       ticket_(client, queue, ticket),
       is_named_(!broker::is_ticket(ticket)),
       queue_(queue),
-      resume_command_("cmq results " + queue + ' ' + ticket + broker_options_of(context)),
+      resume_command_(results_command(context, queue, ticket)),
       progress_(context.err, context.progress(), "done"),
-      reader_(*output_, system_scheduler(), progress_, "result",
+      output_(std::move(output)),
+      reader_(*output_, clock, progress_, "result",
               options.awaits_reader ? ReaderWait::Exception::never
                                     : ReaderWait::Exception::until_first_read,
-              reader_deadline(context)) {
+              reader_deadline(context, clock)) {
+    if (is_named_) reader_.assume_kept();
     output_->while_write_waits(
         [this] { return is_named_ ? !reader_.is_late() : reader_.keeps_writing(); });
     if (const auto settings = context.settings(); settings && context.has_given("output"))
@@ -208,25 +236,26 @@ void ResultCollector::note_sent(std::span<const std::string> ids) {
 }
 
 Status ResultCollector::collect(const std::function<bool()>& has_other_work) {
-    if (!options_.is_detached) poll([&] { return is_halted_ || has_other_work(); });
+    if (!options_.is_detached) poll([&] { return refuses_input() || has_other_work(); });
     if (failure_) return tl::unexpected(*failure_);
-    if (is_halted_) return fail(Code::partial, "no more input is read, because of --halt");
+    if (refuses_input()) return fail(Code::partial, "no more input is read, because of --halt");
     return {};
 }
 
 void ResultCollector::poll(const std::function<bool()>& has_other_work) {
     auto pause = result_pause_min;
     for (int failures = 0; is_waiting_ && !failure_ && !stop_.happened();) {
-        if (Clock::now() < next_look_ && has_other_work()) break;
+        if (clock_.steady() < next_look_ && has_other_work()) break;
         const auto before = printed_ + counts_.finished;
         const auto has_more = take_page();
         failures = has_more ? 0 : failures + 1;
         if (!has_more && (ends_watching(has_more.error()) || failures == result_tries))
             failure_ = has_more.error();
         const bool has_advanced = printed_ + counts_.finished != before;
-        if (has_advanced) stalled_since_ = Clock::now();
+        if (has_advanced) stalled_since_ = clock_.steady();
         if (has_more.value_or(false)) continue;
-        next_look_ = Clock::now() + (options_.halt ? result_pause_min : result_pause_max);
+        next_look_ = clock_.steady() +
+                     (options_.halt && is_broker_older_ ? result_pause_min : result_pause_max);
         if (!is_waiting_ || failure_ || has_other_work()) break;
         if (has_more) explain_stall();
         pause = has_advanced ? result_pause_min : std::min(pause * 5 / 4, result_pause_max);
@@ -235,8 +264,8 @@ void ResultCollector::poll(const std::function<bool()>& has_other_work) {
 }
 
 void ResultCollector::explain_stall() {
-    if (Clock::now() < stalled_since_ + stall_time) return;
-    stalled_since_ = Clock::now();
+    if (clock_.steady() < stalled_since_ + stall_time) return;
+    stalled_since_ = clock_.steady();
     if (const auto cause = cause_of_stall(client_, queue_); !cause.empty())
         progress_.say_news("waiting: " + cause);
 }
@@ -275,7 +304,13 @@ Result<bool> ResultCollector::take_page() {
     const auto page = CMQ_TRY(read_page());
     const bool is_from_start = !is_named_ && window_.empty() && unread_.empty();
     counts_ = page.counts;
-    CMQ_TRY(halt_if_due());
+    if (!collected_earlier_) collected_earlier_ = sent_ > 0 ? 0 : counts_.collected;
+    CMQ_TRY(note_halt());
+    while (!window_.empty() && *window_.begin() <= counts_.collected) {  // by another reader
+        window_.erase(window_.begin());
+        window_.insert(++window_end_);
+        skip_through(*window_.begin() - 1);
+    }
     const auto before = printed_;
     for (const auto& result : page.results) {
         if (result.job > printable_) break;
@@ -289,7 +324,7 @@ Result<bool> ResultCollector::take_page() {
         if (const auto lost = page.through - counts_.collected - page.results.size(); lost > 0) {
             progress_.say("a repair of the broker has lost " + counted(lost, "result"));
             bad_ += lost;
-            (unread_.empty() ? unacknowledged_ : unread_.back().through) = page.through;
+            skip_through(page.through);
         }
         through_ = page.through;
     }
@@ -304,14 +339,24 @@ Result<bool> ResultCollector::take_page() {
            printed_ - before == broker::result_page_max;
 }
 
-/// The counts include failures behind an unfinished job, which are not printed yet.
-Status ResultCollector::halt_if_due() {
-    const auto failed = counts_.finished - counts_.succeeded;
-    if (is_halted_ || !options_.halt || std::cmp_less(failed, *options_.halt)) return {};
-    const auto cancelled = CMQ_TRY(ticket_.cancel());
+void ResultCollector::skip_through(std::uint64_t job) {
+    (unread_.empty() ? unacknowledged_ : unread_.back().through) = through_ = job;
+}
+
+/// An older broker neither halts a ticket, nor counts failed and cancelled jobs apart.
+Status ResultCollector::note_halt() {
+    is_broker_older_ |= !counts_.unchanged_for;
+    if (is_halted_) return {};
+    if (counts_.is_halted) {
+        progress_.say("halted after " + counted(counts_.failed, "failure"));
+    } else if (is_broker_older_ && options_.halt &&
+               std::cmp_greater_equal(counts_.finished - counts_.succeeded, *options_.halt)) {
+        CMQ_TRY(ticket_.cancel());
+        progress_.say("halted at the limit of " + counted(*options_.halt, "unsuccessful job"));
+    } else {
+        return {};
+    }
     is_halted_ = true;
-    progress_.say("halted after " + counted(failed, "failure") + "; cancelled " +
-                  counted(cancelled, "job"));
     return {};
 }
 
@@ -370,7 +415,9 @@ Status ResultCollector::print_result(const client::JobResult& result) {
     const auto complaint = complaint_about(result);
     ++(complaint.empty() ? good_ : bad_);
     if (result.ran_no_program() && ++without_program_ == 1) first_without_program_ = name;
-    if (!complaint.empty() && !(is_halted_ && result.outcome == "cancelled"))
+    if (is_halted_ && result.outcome == "cancelled")
+        ++cancelled_;
+    else if (!complaint.empty())
         progress_.say(name + ' ' + complaint);
     return {};
 }
@@ -391,7 +438,7 @@ Status ResultCollector::finish() {
         say_how_to_resume();
         return {};
     }
-    if (is_halted_)  // More jobs may have been on their way.
+    if (is_halted_ && is_broker_older_)  // More jobs may have been on their way.
         if (const auto cancelled = ticket_.cancel(); !cancelled) failure_ = cancelled.error();
     is_waiting_ = is_waiting_ || is_named_ || sent_ == 0;  // The latest page may be outdated.
     poll([] { return false; });
@@ -410,8 +457,7 @@ Status ResultCollector::finish() {
     }
     if (auto read = await_reader(); collected) collected = std::move(read);
     if (!is_waiting_ && unread_.empty()) {
-        if (!is_named_ && acknowledge())
-            (void)ticket_.close();  // It is empty, and otherwise expires.
+        close_ticket();
         return verdict();
     }
     const bool is_ahead = !is_named_ && (window_end_ > through_ + window_.size() ||
@@ -423,19 +469,30 @@ Status ResultCollector::finish() {
     return {};
 }
 
+void ResultCollector::close_ticket() {
+    if (!is_named_ && acknowledge()) (void)ticket_.close();  // It is empty, and otherwise expires.
+    if (!is_sender_ || !counts_.unchanged_for || counts_.is_printed || !context_.flush()) return;
+    if (const auto marked = ticket_.mark_printed(printed_); !marked)
+        progress_.say("warning: --rerun may print these results again: " + marked.error().message);
+}
+
 Status ResultCollector::retry() {
-    std::uint64_t count = 0;
+    is_sender_ = true;
+    std::uint64_t count = 0, removed = 0;
     Status queued;
     for (std::optional<std::uint64_t> next = 0; next && queued;)
         queued = when_room([&, after = *next]() -> Status {
-            const auto step = CMQ_TRY(ticket_.retry(after));
+            const auto step = CMQ_TRY(ticket_.retry(after, options_.halt.value_or(0)));
+            for (const auto& letter : step.remaining) progress_.say(remark_on(letter));
+            removed += step.removed_dead_letters;
             count += step.count;
             next = step.next;
-            stalled_since_ = Clock::now();
+            stalled_since_ = clock_.steady();
             return {};
         });
     if (queued || count > 0 || stop_.happened())
         progress_.say("retrying " + counted(count, "job") +
+                      (removed > 0 ? "; removed " + counted(removed, "dead letter") : "") +
                       (queued ? "" : "; repeat the command to retry the rest"));
     if (queued) return finish();
     if (!stop_.happened())
@@ -448,7 +505,7 @@ Status ResultCollector::retry() {
 /// Without --retry-for, gives up when an empty queue refuses the request: then no job that ends can
 /// make room.
 Status ResultCollector::when_room(const std::function<Status()>& request) {
-    const auto since = Clock::now();
+    const auto since = clock_.steady();
     const client::Options limit{.retry_for = context_.retry_for(), .notices = context_.notices()};
     bool was_empty = false;
     for (auto pause = result_pause_min;; pause = std::min(pause * 2, result_pause_max)) {
@@ -475,13 +532,24 @@ void ResultCollector::say_how_to_resume() {
 }
 
 /// The ticket also counts what an earlier command has printed, but not results that were lost.
-Status ResultCollector::verdict() const {
+Status ResultCollector::verdict() {
     const auto all = std::max({sent_, counts_.jobs, good_ + bad_});
     const auto good = is_waiting_ ? good_ : std::clamp(counts_.succeeded, good_, all - bad_);
+    // A reader that has taken the last result of an unnamed ticket also deletes the ticket.
+    if (const auto seen = collected_earlier_.value_or(0) + good_ + bad_;
+        !is_named_ && seen < all &&
+        (!failure_ || client_.queue(queue_).value_or(client::QueueDetails{}).attributes.results))
+        return fail(Code::partial, "the output is incomplete: another reader took " +
+                                       std::string(failure_ ? "or deleted " : "") +
+                                       std::to_string(all - seen) + " of " +
+                                       counted(all, "result"));
     Words problems;
     if (good < all)
         problems.push_back(std::to_string(all - good) + " of " + counted(all, "job") +
                            " did not succeed");
+    if (cancelled_ > 0) problems.push_back("cancelled " + counted(cancelled_, "job"));
+    if (cancelled_ > 0 && is_named_)
+        progress_.say("to run the rest: " + resume_command_ + " --retry");
     if (is_named_ && !counts_.is_complete)
         problems.emplace_back(
             "the ticket is incomplete, as no sender has reached the end of its input");
@@ -530,16 +598,16 @@ Status BatchSender::send(std::span<const OutgoingMessage> jobs) {
         return tl::unexpected(api::about(sent.error(), Error::Subject::queue, results_.queue_));
     results_.printable_ = results_.sent_ += jobs.size();
     results_.is_waiting_ = true;
-    results_.stalled_since_ = ResultCollector::Clock::now();
+    results_.stalled_since_ = results_.clock_.steady();
     return {};
 }
 
 Status BatchSender::finish(const Status& read) {
-    if (results_.is_halted_ && !read) return results_.finish();
+    if (results_.refuses_input() && !read) return results_.finish();
     auto sent = flush();
     if (sent) sent = read;
     if (sent) sent = results_.ticket_.end_input(results_.sent_);
-    if (sent || results_.is_halted_) return results_.finish();
+    if (sent || results_.refuses_input()) return results_.finish();
     results_.end_output();
     if (results_.sent_ > 0 && sent.error().code != Code::exists)
         results_.progress_.say("stopped after " + counted(results_.sent_, "job") +

@@ -23,6 +23,7 @@
 #include "cli/interrupt.h"
 #include "cli/progress.h"
 #include "client/client.h"
+#include "flow/environment.h"
 #include "flow/outgoing.h"
 #include "flow/output_monitor.h"
 
@@ -36,6 +37,12 @@ Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
                                                        const std::string& queue,
                                                        std::string_view attempt,
                                                        const std::string& features);
+/// errors  invalid: the broker cannot halt or restart a ticket, which `feature` needs.
+Status check_broker_halts(client::Client& client, const std::string& queue,
+                          const std::string& feature);
+/// Returns `cmq results QUEUE TICKET`, with the options that reach the same broker and namespace.
+std::string results_command(const Context& context, const std::string& queue,
+                            const std::string& ticket);
 /// Adds what to do if `error` is a quota, and the queue has tickets that count towards it.
 Error with_quota_advice(const Context& context, client::Client& client, const std::string& queue,
                         Error error);
@@ -51,16 +58,19 @@ struct ResultOptions {
 
 class ResultCollector {
 public:
-    /// `context`, `client` and `stop` outlive this.
+    /// `context`, `client`, `stop` and `clock` outlive this.
     ResultCollector(Context& context, Form form, client::Client& client, const StopSignal& stop,
-                    const std::string& queue, const std::string& ticket, ResultOptions options);
+                    const std::string& queue, const std::string& ticket, ResultOptions options,
+                    const Clock& clock = system_scheduler(),
+                    std::unique_ptr<OutputMonitor> output = monitor_standard_output());
 
     void note_sent(std::span<const std::string> ids);  // of an unnamed ticket
     /// Prints results until all are in, a signal comes, or `has_other_work`.
     /// errors  partial: the batch was halted, so send no more; those of the broker.
     Status collect(const std::function<bool()>& has_other_work);
     /// Prints the remaining results. If it cannot, it says how to go on.
-    /// errors  partial: some jobs did not succeed; internal: none did; those of the broker.
+    /// errors  partial: some jobs did not succeed, or another reader took results; internal: no job
+    ///         succeeded; those of the broker.
     Status finish();
     /// Queues the jobs again that did not succeed, waiting while the queue is full, and finishes.
     Status retry();
@@ -68,7 +78,6 @@ public:
 
 private:
     friend class BatchSender;
-    using Clock = std::chrono::steady_clock;
 
     void poll(const std::function<bool()>& has_other_work);
     Result<client::ResultPage> read_page();
@@ -78,22 +87,28 @@ private:
     void note_read(std::uint64_t bytes);
     Status await_reader();
     Status acknowledge();
-    Status halt_if_due();
+    void skip_through(std::uint64_t job);
+    Status note_halt();
+    /// A repeated input is still compared with the jobs that the ticket has, so that all are
+    /// printed.
+    bool refuses_input() const { return is_halted_ && printable_ >= counts_.jobs; }
     void explain_stall();
     Status print_result(const client::JobResult& result);
     void end_output();
-    Status verdict() const;
+    void close_ticket();
+    Status verdict();
 
     Context& context_;
     Form form_;
     client::Client& client_;
     const StopSignal& stop_;
+    const Clock& clock_;
     ResultOptions options_;
     client::Ticket ticket_;
     bool is_named_;
     std::string queue_, resume_command_;
     Progress progress_;
-    std::unique_ptr<OutputMonitor> output_ = monitor_standard_output();
+    std::unique_ptr<OutputMonitor> output_;
     ReaderWait reader_;
     struct Unread {
         std::uint64_t end, through;  // `written_bytes` and `through_` after a result
@@ -101,7 +116,8 @@ private:
     std::deque<Unread> unread_{};
     broker::TicketCounts counts_{};  // of the latest page
     std::uint64_t sent_ = 0, last_id_ = 0;
-    std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, without_program_ = 0;
+    std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, cancelled_ = 0, without_program_ = 0;
+    std::optional<std::uint64_t> collected_earlier_{};  // before this command began
     std::string first_without_program_;
     std::uint64_t through_ = 0;             // All jobs up to this one are printed.
     std::uint64_t printable_ = UINT64_MAX;  // Later jobs are not yet compared with the input.
@@ -111,9 +127,10 @@ private:
     std::uint64_t finished_before_ = 0;            // counts_.finished at its first page
     std::uint64_t unacknowledged_ = 0;  // the last job that was read; 0: the broker knows
     bool is_waiting_ = false;           // for any result
-    bool is_halted_ = false;
-    Clock::time_point next_look_{};  // while there is other work
-    Clock::time_point stalled_since_ = Clock::now();
+    bool is_halted_ = false, is_sender_ = false;
+    bool is_broker_older_ = false;  // than format 18, so it has not stored the limit of --halt
+    Steady next_look_{};            // while there is other work
+    Steady stalled_since_ = clock_.steady();
     std::optional<Error> failure_{};  // that ended the collecting
 };
 
@@ -121,13 +138,16 @@ private:
 /// A job that is refused ends the sending, so that the corrected input begins with the stored one.
 class BatchSender {
 public:
-    explicit BatchSender(ResultCollector& results) : results_(results) {}
+    explicit BatchSender(ResultCollector& results) : results_(results) {
+        results.is_sender_ = true;
+    }
 
     Status add(OutgoingMessage job);
     /// Sends the jobs that were added, and waits while the queue is full.
     Status flush();
     /// Ends the input, unless `read` is an error, and prints the remaining results.
     Status finish(const Status& read);
+    std::uint64_t sent() const { return results_.sent_; }  // including the jobs that were there
 
 private:
     Status send(std::span<const OutgoingMessage> jobs);

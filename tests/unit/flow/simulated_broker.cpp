@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/session.h"
+#include "protocol/http_actions.h"
 
 namespace cmq::flow_test {
 namespace {
@@ -179,9 +180,10 @@ private:
     std::uint64_t cancels_ = 0;
 };
 
-SimulatedBroker::SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes)
+SimulatedBroker::SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes,
+                                 broker::FormatVersion format)
     : time_(time) {
-    CMQ_CHECK(state_.apply(broker::RaiseFormat{broker::latest_format, {}}).has_value());
+    CMQ_CHECK(state_.apply(broker::RaiseFormat{format, {}}).has_value());
     CMQ_CHECK(state_.apply(broker::CreateQueue{"dead", {}}).has_value());
     CMQ_CHECK(state_.create(attributes).has_value());
 }
@@ -205,6 +207,11 @@ void SimulatedBroker::fail_over(Duration outage) {
 
 void SimulatedBroker::fail_over_after(std::string action, Duration outage) {
     planned_[std::move(action)] = outage;
+}
+
+broker::test::Broker& SimulatedBroker::state() {
+    catch_up();
+    return state_;
 }
 
 broker::QueueView SimulatedBroker::view() {
@@ -262,6 +269,8 @@ std::string SimulatedBroker::history() const {
 std::string SimulatedBroker::carry_out(std::string_view action,
                                        const auth::Parameters& parameters) {
     if (action == "BatchReceiveMessage") return receive(parameters);
+    if (action == "ListTickets" || !value_of(parameters, "ticket").empty())
+        return serve_ticket(action, parameters);
     if (action == "GetQueueAttributes") return describe();
     if (action == "PeekMessage") return peek(parameters);
     if (action == "FindMessages") return peek({{"numOfMsg", "100"}});  // consumers pick theirs
@@ -383,6 +392,23 @@ std::string SimulatedBroker::peek(const auth::Parameters& parameters) {
     return done(std::move(fields));
 }
 
+/// Inputs and outputs of jobs come back empty.
+std::string SimulatedBroker::serve_ticket(std::string_view action, auth::Parameters parameters) {
+    parameters.emplace_back("Action", action);
+    if (state_.state->format() < broker::outcome_format)
+        std::erase_if(parameters, [](const auto& one) { return one.first == "haltAfter"; });
+    const auto form = protocol::to_form(parameters);
+    auto asked = protocol::parse({"POST", "/v2/index.php", {}, {}, form, nullptr, false}).value();
+    auto call = protocol::decode(asked, state_.space).value();
+    auto* command = std::get_if<broker::Command>(&call.what);
+    broker::Answer answer{command
+                              ? state_.apply(command->action)
+                              : state_.state->ask(std::get<broker::Query>(call.what), state_.now),
+                          {}};
+    answer.bodies.resize(2 * broker::result_page_max, {std::make_shared<const std::string>(), {}});
+    return protocol::encode(asked, answer, {});
+}
+
 std::string SimulatedBroker::describe() {
     const auto queue = state_.view();
     const auto& attributes = queue.attributes;
@@ -395,6 +421,7 @@ std::string SimulatedBroker::describe() {
                  {"maxMsgSize", attributes.max_message_bytes},
                  {"maxMsgHeapNum", attributes.max_messages},
                  {"fifo", attributes.fifo},
+                 {"results", attributes.results},
                  {"createTime", seconds_of(queue.created)},
                  {"lastModifyTime", seconds_of(queue.modified)},
                  {"minMsgTime", seconds_of(queue.oldest)},

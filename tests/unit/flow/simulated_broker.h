@@ -29,7 +29,8 @@ Bodies sorted(Bodies bodies);
 
 class SimulatedBroker {
 public:
-    SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes);
+    SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes,
+                    broker::FormatVersion format = broker::latest_format);
 
     client::Client connect(client::Options options = {});
     void put(const Bodies& bodies, std::chrono::seconds delay = {});
@@ -38,6 +39,7 @@ public:
     /// The same, right after the broker has carried out the next request with this action.
     void fail_over_after(std::string action, Duration outage);
 
+    broker::test::Broker& state();  // as it is now, without the network
     broker::QueueView view();
     /// "a0: exit status 3": the body and the reason of each.
     Bodies dead_letters();
@@ -76,6 +78,7 @@ private:
     std::string change_visibility(const auth::Parameters& parameters);
     std::string peek(const auth::Parameters& parameters);
     std::string describe();
+    std::string serve_ticket(std::string_view action, auth::Parameters parameters);
 
     VirtualTime& time_;
     broker::test::Broker state_;

@@ -1,0 +1,215 @@
+// Random histories of a named ticket, through the binary. SEED=n replays one, SEEDS=n tries more.
+#include <doctest/doctest.h>
+
+#include <csignal>
+#include <map>
+#include <memory>
+#include <random>
+#include <set>
+#include <sstream>
+#include <string>
+#include <vector>
+
+#include "tests/simulation/settings.h"
+#include "tests/support/await.h"
+#include "tests/support/broker.h"
+#include "tests/support/good.h"
+#include "tests/support/text.h"
+
+using namespace cmq::support;
+
+namespace {
+
+/// The body of a job begins with its number. Each run prints a number of its own.
+class TicketHistory {
+public:
+    TicketHistory(const Broker& on, std::uint64_t seed)
+        : broker_(on), random_(seed), queue_("q" + std::to_string(seed)), dead_(queue_ + "-dead") {
+        good(cmq({"queue", "create", dead_}));
+        good(cmq({"queue", "create", queue_, "--results=on", "--max-receives=1", "--dead-letter",
+                  dead_}));
+    }
+
+    void play() {
+        INFO(story_);
+        kill_sender();
+        for (int left = 25; left > 0; --left) step();
+        send_all();
+        work_off(50);
+        check_report();
+        retry(0);
+        work_off(100);
+        redrive();
+        work_off(100);
+        CHECK(check_report() == job_count);
+        for (const auto& reader : readers_) check_reader(reader->finish());
+    }
+
+private:
+    using Line = std::vector<std::string>;
+    static constexpr int job_count = 6;
+    static constexpr auto form = "template={job} {outcome} {output}";
+    struct Runs {
+        std::set<std::string> lines;  // what a report would say of each
+        std::string last;
+        int successes = 0;
+        bool has_twin = false;  // a retry said that a dead letter remains
+        bool is_edited = false, is_dead = false;
+        bool is_redriven = false;  // so it runs despite a halt
+    };
+
+    int below(int limit) { return static_cast<int>(random_() % limit); }
+
+    Outcome cmq(const Line& words, const std::string& input = {}) {
+        auto ended = broker_.cmq(words, input);
+        for (const auto& word : words) story_ += word + ' ';
+        story_ += '\n' + ended.out + ended.err;
+        return ended;
+    }
+
+    void step() {
+        const int choice = below(16);
+        if (choice < 7) return void(work(choice < 2));
+        if (choice < 9) return retry(below(3));
+        if (choice < 11) return redrive();
+        if (choice < 13) return edit();
+        if (choice == 13) return void(good(cmq({"results", queue_, "t", "--cancel"})));
+        if (choice == 14) return kill_sender();
+        readers_.push_back(broker_.start_cmq({"results", queue_, "t", "-o", form}));
+    }
+
+    /// Sets the limit of failures that the ticket has from now on; 0: none.
+    Line with_halt(Line words, int limit) {
+        halt_ = limit;
+        failures_ = 0;
+        if (limit > 0) words.push_back("--halt=" + std::to_string(limit));
+        return words;
+    }
+
+    void kill_sender() {
+        if (sent_ == job_count) return;
+        sent_ += 1 + below(job_count - sent_);
+        const auto sender = broker_.start_cmq(
+            with_halt({"send", queue_, "--lines", "--results", "--ticket=t", "--detach"}, 0));
+        sender->type(numbered_lines(sent_));
+        await("the jobs", [&] {
+            std::istringstream counts(
+                broker_.cmq({"results", queue_, "-o", "template={done} {failed} {waiting}"}).out);
+            int done = 0, failed = 0, waiting = 0;
+            return counts >> done >> failed >> waiting && done + failed + waiting == sent_;
+        });
+        sender->signal(SIGKILL);
+        story_ += "a sender is killed after job " + std::to_string(sent_) + '\n';
+    }
+
+    void send_all() {
+        good(cmq(with_halt({"send", queue_, "--lines", "--results", "--ticket=t", "--detach"}, 0),
+                 numbered_lines(job_count)));
+    }
+
+    /// Returns false if no job was delivered.
+    bool work(bool succeeds) {
+        const auto number = std::to_string(++runs_);
+        const auto ended =
+            cmq({"receive", queue_, "--", "sh", "-c", "echo ran $(cat) >&2; printf $0; $1", number,
+                 succeeds ? "true" : "false"});
+        if (ended.status == 4) return false;
+        REQUIRE(has(ended.err, "ran "));
+        const int job = std::stoi(ended.err.substr(ended.err.find("ran ") + 4));
+        auto& runs = jobs_[job];
+        runs.last = std::to_string(job) + (succeeds ? " succeeded " : " failed ") + number;
+        runs.lines.insert(runs.last);
+        if (runs.has_twin) return true;
+        REQUIRE_MESSAGE(runs.successes == 0, "job ", job, " ran after its success");
+        REQUIRE_MESSAGE((halt_ == 0 || failures_ < halt_ || runs.is_redriven), "job ", job,
+                        " ran after the halt");
+        runs.is_redriven = false;
+        runs.is_dead = !succeeds;
+        ++(succeeds ? runs.successes : failures_);
+        return true;
+    }
+
+    void work_off(int success_percent) {
+        for (int runs = 0; work(below(100) < success_percent); ++runs) REQUIRE(runs < 100);
+    }
+
+    void retry(int halt) {
+        const auto said =
+            good(cmq(with_halt({"results", queue_, "t", "--retry", "--detach"}, halt))).err;
+        for (auto& [job, runs] : jobs_) {
+            runs.is_dead = false;
+            if (!has(said, "the dead letter of job " + std::to_string(job) + " was not")) continue;
+            CHECK(runs.is_edited);
+            runs.has_twin = true;
+        }
+    }
+
+    void redrive() {
+        good(cmq({"queue", "redrive", dead_}));
+        for (auto& [job, runs] : jobs_) runs.is_redriven |= runs.is_dead;
+        failures_ = 0;
+    }
+
+    void edit() {
+        std::istringstream first(
+            cmq({"queue", "peek", dead_, "--phase=ready", "-o", "template={id} {body}"}).out);
+        std::string id;
+        int job = 0;
+        // Two dead letters of one job have the same id, so an edit cannot name either.
+        if (!(first >> id >> job) || count(first.str(), id) > 1) return;
+        good(cmq({"edit", dead_, id, std::to_string(job) + " edit " + std::to_string(++runs_)}));
+        jobs_[job].is_edited = true;
+    }
+
+    /// Whenever a reader looked, it saw only runs that happened. Returns its lines.
+    Line check_reader(const Outcome& reader) {
+        INFO(reader.out, reader.err);
+        Line lines;
+        std::istringstream text(reader.out);
+        for (std::string line; std::getline(text, line);) {
+            lines.push_back(line);
+            const int job = std::stoi(line);
+            CHECK(job == std::ssize(lines));
+            CHECK((has(line, "cancelled") || jobs_[job].lines.contains(line)));
+        }
+        if (reader.status == 0) CHECK(count(reader.out, "succeeded") == job_count);
+        return lines;
+    }
+
+    /// Returns the number of successes. No job may be waiting.
+    int check_report() {
+        const auto report = cmq({"results", queue_, "t", "-o", form, "--timeout=1m"});
+        const auto lines = check_reader(report);
+        REQUIRE(std::ssize(lines) == job_count);
+        for (int job = 0; const auto& line : lines) {
+            const auto& runs = jobs_[++job];
+            if (!runs.has_twin && (runs.successes > 0 || !has(line, "cancelled")))
+                CHECK(line == runs.last);
+        }
+        const auto done = static_cast<int>(count(report.out, "succeeded"));
+        CHECK(report.status == (done == job_count ? 0 : done == 0 ? 1 : 10));
+        CHECK(cmq({"results", queue_, "-o", "template={done} {failed} {waiting}"}).out ==
+              std::to_string(done) + ' ' + std::to_string(job_count - done) + " 0\n");
+        return done;
+    }
+
+    const Broker& broker_;
+    std::mt19937_64 random_;
+    std::string queue_, dead_, story_;
+    std::map<int, Runs> jobs_;
+    std::vector<std::unique_ptr<Process>> readers_;
+    int sent_ = 0, runs_ = 0, halt_ = 0;
+    int failures_ = 0;  // that certainly count towards `halt_`
+};
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    TEST_CASE("in any history of a ticket, a job succeeds once and the report shows real runs") {
+        const Broker own;
+        cmq::simulation::for_seeds(5, [&](std::uint64_t seed) {
+            INFO("SEED=", seed);
+            TicketHistory(own, seed).play();
+        });
+    }
+}

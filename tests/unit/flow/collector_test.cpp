@@ -1,0 +1,197 @@
+// The result collector in virtual time, against the real protocol and broker state.
+#include <doctest/doctest.h>
+
+#include <memory>
+#include <set>
+#include <sstream>
+#include <string>
+#include <utility>
+
+#include "flow/results.h"
+#include "tests/simulation/settings.h"
+#include "tests/unit/flow/simulated_broker.h"
+#include "tests/unit/flow/simulated_output.h"
+
+namespace cmq::flow_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr auto unnamed_ticket = "0123456789abcdef0123456789abcdef";
+
+struct JobQueue {
+    explicit JobQueue(std::string name, std::uint64_t seed = 1,
+                      broker::FormatVersion format = broker::latest_format)
+        : ticket(std::move(name)), time(seed), broker(time, {.results = true}, format) {}
+
+    /// From now on, a worker ends a job about every `pause`. Its run number `failing` fails.
+    void work(Duration pause, int failing = 0) {
+        time.after(pause / 2 + time.up_to(pause), [this, pause, failing] {
+            auto& state = broker.state();
+            for (const auto& job : state.take(1))
+                CHECK((++runs == failing ? state.change(job.handle.value, 0)
+                                         : state.remove({job.handle.value}))
+                          .has_value());
+            work(pause, failing);
+        });
+    }
+
+    std::string ticket;
+    VirtualTime time;
+    SimulatedBroker broker;
+    int runs = 0;
+};
+
+/// One command, which prints the numbers of the jobs.
+struct Collecting {
+    explicit Collecting(JobQueue& of, cmd::ResultOptions its = {}) : queue(of), options(its) {}
+
+    /// Does what `cmq send --results --attempts 1` does.
+    Status send(std::uint32_t jobs) {
+        const client::SendOptions each{.ticket = queue.ticket, .attempts = 1, .halt = options.halt};
+        if (queue.ticket == unnamed_ticket) {
+            for (const auto& body : numbered_bodies(jobs))
+                results.note_sent(
+                    client.put(client::sending("q", {&body, 1}, each).value()).value());
+            return results.finish();
+        }
+        cmd::BatchSender batch(results);
+        Status read;
+        for (const auto& body : numbered_bodies(jobs)) {
+            if (read) read = batch.add({body, each});
+            if (read) read = results.collect([] { return true; });
+        }
+        return batch.finish(read);
+    }
+    bool said(const std::string& part) const {
+        return errors.str().find(part) != std::string::npos;
+    }
+    broker::TicketCounts counts() { return client::Ticket::list(client, "q").value().at(0); }
+
+    JobQueue& queue;
+    cmd::ResultOptions options;
+    VirtualSignal stop{queue.time};
+    client::Client client = queue.broker.connect();
+    std::unique_ptr<SimulatedOutput> monitor = std::make_unique<SimulatedOutput>(queue.time, stop);
+    SimulatedOutput& output = *monitor;
+    std::ostream out{&output};
+    std::ostringstream errors;
+    cmd::Commands commands;
+    cmd::Context context{out, errors, -1, commands};
+    cmd::Form form{cmd::Format::pattern, cmd::Template::parse("{job}", {"job"}).value()};
+    cmd::ResultCollector results{
+        context, form, client, stop, "q", queue.ticket, options, queue.time, std::move(monitor)};
+};
+
+Bodies jobs_from(int first, int last) {
+    Bodies jobs;
+    for (int job = first; job <= last; ++job) jobs.push_back(std::to_string(job));
+    return jobs;
+}
+
+bool is_partial(const Status& ended, const std::string& part) {
+    return !ended && ended.error().code == Code::partial &&
+           ended.error().message.find(part) != std::string::npos;
+}
+
+/// Returns whether the sender has missed results.
+bool collect_beside_reader(std::uint64_t seed) {
+    INFO("SEED=", seed);
+    JobQueue queue(seed % 4 == 0 ? "t" : unnamed_ticket, seed);
+    auto& time = queue.time;
+    Collecting sender(queue, {.is_unordered = time.one_in(2)}), reader(queue);
+    if (time.one_in(3)) sender.output.pipe_to_reader(150ms);
+    if (time.one_in(2)) reader.stop.raise_after(2s);
+    queue.work(200ms);
+    auto second = time.start([&] {
+        time.pass(1s);
+        (void)reader.results.finish();  // Only its output matters here.
+    });
+    const auto ended = sender.send(15);
+    second.reset();
+    time.pass(3s);
+    const auto& lines = sender.output.lines;
+    INFO(sender.errors.str(), ended ? "" : ended.error().message);
+    const bool is_whole = lines == jobs_from(1, 15);
+    CHECK(ended.has_value() == is_whole);
+    if (queue.ticket == "t") CHECK(is_whole);
+    if (!is_whole)
+        CHECK(is_partial(ended, ' ' + std::to_string(15 - lines.size()) + " of 15 results"));
+    std::set<std::string> both(lines.begin(), lines.end());
+    both.insert(reader.output.lines.begin(), reader.output.lines.end());
+    CHECK(both.size() == 15);
+    return !is_whole;
+}
+
+}  // namespace
+
+TEST_SUITE("unit/flow") {
+    TEST_CASE(
+        "beside a second reader, a collector succeeds exactly if it has printed all results") {
+        int runs = 0, incomplete = 0;
+        simulation::for_seeds(16, [&](std::uint64_t seed) {
+            ++runs;
+            if (collect_beside_reader(seed)) ++incomplete;
+        });
+        if (runs >= 16) CHECK(incomplete > 0);
+    }
+
+    TEST_CASE("a collector says why it waits, and rides out a failover") {
+        JobQueue queue("t");
+        Collecting sender(queue);
+        queue.time.after(4s, [&] { CHECK_FALSE(sender.said("waiting")); });
+        queue.time.after(7s, [&] { queue.work(1s); });
+        queue.time.after(9s, [&] { queue.broker.fail_over(15s); });
+        CHECK(sender.send(5).has_value());
+        CHECK(sender.said("no worker is receiving"));
+        CHECK(sender.output.lines == jobs_from(1, 5));
+    }
+
+    TEST_CASE("a collector leaves unread results to the next one") {
+        JobQueue queue(unnamed_ticket);
+        Collecting sender(queue), next(queue);
+        queue.work(10ms);
+        sender.output.pipe_to_reader(1s, 2);
+        CHECK_FALSE(sender.send(5).has_value());
+        CHECK(next.results.finish().has_value());
+        CHECK(next.output.lines == jobs_from(3, 5));
+    }
+
+    TEST_CASE("a halted batch is printed whole by a repeated sender, which counts only failures") {
+        JobQueue queue("t");
+        Collecting first(queue, {.halt = 1, .is_detached = true}), again(queue, {.halt = 1});
+        CHECK(first.send(40).has_value());
+        queue.work(10ms, 2);
+        queue.time.pass(1s);
+        CHECK(is_partial(again.send(40), "39 of 40 jobs did not succeed; cancelled 38 jobs"));
+        CHECK(again.said("halted after 1 failure\n"));
+        CHECK(again.counts().is_printed);
+        CHECK(queue.runs == 2);
+    }
+
+    TEST_CASE("with an older broker, the collector halts the batch itself") {
+        JobQueue queue("t", 1, broker::successor_format);
+        Collecting sender(queue, {.halt = 1});
+        queue.work(2s, 2);
+        CHECK(is_partial(sender.send(9), "cancelled 7 jobs"));
+        CHECK_FALSE(sender.said("--rerun"));
+        CHECK_FALSE(cmd::check_broker_halts(sender.client, "q", "--rerun").has_value());
+        CHECK(queue.runs == 2);
+    }
+
+    TEST_CASE("only a sender that has printed all results marks the ticket") {
+        JobQueue queue("t");
+        Collecting interrupted(queue), reader(queue), retrying(queue);
+        queue.work(1s, 1);
+        interrupted.stop.raise_after(2s);
+        CHECK(interrupted.send(5).has_value());
+        CHECK(interrupted.context.status == 130);
+        CHECK(is_partial(reader.results.finish(), "1 of 5 jobs"));
+        CHECK_FALSE(reader.counts().is_printed);
+        CHECK(retrying.results.retry().has_value());
+        CHECK(reader.counts().is_printed);
+        CHECK(queue.runs == 6);
+    }
+}
+
+}  // namespace cmq::flow_test
