@@ -55,7 +55,7 @@ export const always = {
     const tab = await test.console(broker);
     await tab.go("/queues/convert");
     await tab.button("Retry", tab.card("Tickets")).click();
-    await tab.shows(tab.dialog, "cmq results convert friday --retry --detach --halt 2");
+    await tab.shows(tab.dialog, "cmq results convert friday", "--retry --detach --halt 2");
     await tab.dialog.locator("button.primary").click();
     assert.match(await tab.notice(), /Queued 3 jobs again.*: job 2 \(message \d+ in failed\)\./);
     await tab.showsRow("Tickets", { Ticket: "friday", Failed: "0", Waiting: "3" });

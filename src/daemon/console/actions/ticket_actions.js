@@ -22,7 +22,7 @@ function remainingRemark(letters) {
 
 /** @param {Context} context @param {string} queueName @param {Ticket} ticket */
 export function retryTicket(context, queueName, { ticket, haltAfter, unchangedSeconds }) {
-  const options = { "--retry": true, "--detach": true, "--halt": haltAfter || undefined };
+  const options = { "--retry": true, "--detach": true, "--halt": haltAfter?.toString() };
   openAction(context, {
     title: `Retry ${ticket}?`,
     confirm: "Retry",
