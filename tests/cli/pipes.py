@@ -209,7 +209,7 @@ def caller_reads_results_late(run, options):
     run.start(f'exec "$CMQ" send $Q --lines --results {options} -o "template={{job}}" < <(seq 3)')
     run.work(3)
     run.says(ABSENT if options else "3 results were deleted unread")
-    assert ("deleted" in run.errors()) != ("named" in options)
+    assert ("waiting, because of --await-reader" in run.errors()) == ("named" in options)
     assert run.process.communicate(timeout=TIMEOUT)[0] == lines(3)
     assert run.process.returncode == 0
     assert bool(cmq("results", run.queue).stdout) == ("named" in options)
