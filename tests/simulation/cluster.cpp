@@ -43,6 +43,7 @@ void Cluster::Counts::add(const Counts& other) {
     keys_served += other.keys_served;
     keys_stopped += other.keys_stopped;
     over_quota += other.over_quota;
+    batches += other.batches;
 }
 
 Cluster::Cluster(std::uint64_t seed, Options options)
@@ -401,6 +402,7 @@ Cluster::Counts Cluster::counts() const {
     counts.keys_served = key_holder_.counts().served;
     counts.keys_stopped = key_holder_.counts().stopped;
     counts.over_quota = clients.over_quota;
+    counts.batches = clients.batches;
     return counts;
 }
 

@@ -57,18 +57,19 @@ Totals live_through(std::uint64_t seed) {
 void tell(const Totals& all) {
     const auto& counts = all.counts;
     const auto seconds = counts.milliseconds / 1000;
-    MESSAGE(
-        all.seeds << " seeds, " << seconds / 3600 << " hours, " << counts.commits << " commits ("
-                  << counts.commits / std::max<std::uint64_t>(seconds, 1) << " a second), "
-                  << counts.operations << " operations answered, " << counts.lost_answers
-                  << " not, " << counts.sent << " sent, " << counts.received << " received, "
-                  << counts.deleted << " deleted, " << counts.leaders << " leaders, "
-                  << counts.flushes << " flushes, " << counts.snapshots << " snapshots, "
-                  << counts.bodies_fetched << " bodies fetched, " << counts.bodies_repaired
-                  << " repaired, " << counts.gave_up << " nodes gave up, " << counts.messages
-                  << " messages, " << counts.sent_after_purges << " sent after all purges, "
-                  << counts.over_quota << " refused by a quota, " << counts.keys_stopped
-                  << " revoked keys stopped at a new leader, " << all.violations << " violations");
+    MESSAGE(all.seeds << " seeds, " << seconds / 3600 << " hours, " << counts.commits
+                      << " commits (" << counts.commits / std::max<std::uint64_t>(seconds, 1)
+                      << " a second), " << counts.operations << " operations answered, "
+                      << counts.lost_answers << " not, " << counts.sent << " sent, "
+                      << counts.received << " received, " << counts.deleted << " deleted, "
+                      << counts.leaders << " leaders, " << counts.flushes << " flushes, "
+                      << counts.snapshots << " snapshots, " << counts.bodies_fetched
+                      << " bodies fetched, " << counts.bodies_repaired << " repaired, "
+                      << counts.gave_up << " nodes gave up, " << counts.messages << " messages, "
+                      << counts.sent_after_purges << " sent after all purges, " << counts.over_quota
+                      << " refused by a quota, " << counts.batches << " halted batches mended, "
+                      << counts.keys_stopped << " revoked keys stopped at a new leader, "
+                      << all.violations << " violations");
     MESSAGE(all.coverage.table());
 }
 
@@ -84,6 +85,7 @@ void check_counts(const Totals& all, RunLength& run) {
     if (run.reaches(1, "sends after purges")) CHECK(counts.sent_after_purges > 0);
     if (run.reaches(1, "half the rate of commits")) CHECK(counts.commits >= commits / 2);
     if (run.reaches(1, "quotas")) CHECK(counts.over_quota >= scaled(least_struck, all));
+    if (run.reaches(1, "halted batches")) CHECK(counts.batches >= scaled(least_struck, all));
     if (run.reaches(1, "keys served")) CHECK(counts.keys_served >= scaled(least_struck, all));
     if (run.reaches(1, "nodes that gave up")) CHECK(counts.gave_up >= scaled(least_struck, all));
     if (run.reaches(2, "snapshots")) CHECK(counts.snapshots >= scaled(least_covered, all));

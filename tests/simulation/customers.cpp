@@ -37,6 +37,7 @@ Customers::Customers(std::uint64_t seed, const VirtualClock& clock, Coverage& co
         metered_.emplace(seed + 11, *this, newest >= broker::successor_format);
     if (newest >= broker::ledger_format)
         jobs_.emplace(seed + 13, *this, newest >= broker::successor_format && seed % 4 >= 2);
+    if (newest >= broker::outcome_format) batch_.emplace(seed + 17, *this);
     webhook_.emplace(seed + 3, *this);
     if (newest >= broker::tenant_format) small_tenant_.emplace(seed + 5, *this);
 }
@@ -92,6 +93,7 @@ void Customers::act() {
     if (!timetables_.empty() && draw(16) == 0) return timetables_.front().act();
     if (metered_ && draw(24) == 0) return metered_->act();
     if (jobs_ && draw(24) == 0) return jobs_->act();
+    if (batch_ && draw(48) == 0) return batch_->act();
     if (webhook_ && draw(16) == 0) return webhook_->act();
     if (small_tenant_ && draw(16) == 0) return small_tenant_->act();
     auto& shop = shops_[draw(shops_.size())];
@@ -125,6 +127,7 @@ bool Customers::drain() {
     for (auto& timetable : timetables_) all &= timetable.drain();
     if (metered_) all &= metered_->drain();
     if (jobs_) all &= jobs_->drain();
+    if (batch_) all &= batch_->drain();
     if (webhook_) all &= webhook_->drain();
     if (small_tenant_) all &= small_tenant_->drain();
     return all;
@@ -139,6 +142,7 @@ std::optional<std::string> Customers::verdict(bool drained) const {
         if (auto wrong = timetable.verdict(drained)) return wrong;
     if (metered_ && metered_->problem()) return metered_->problem();
     if (jobs_ && jobs_->problem()) return jobs_->problem();
+    if (batch_ && batch_->problem()) return batch_->problem();
     if (webhook_)
         if (auto wrong = webhook_->verdict(drained)) return wrong;
     if (small_tenant_ && small_tenant_->problem()) return small_tenant_->problem();
@@ -159,6 +163,7 @@ std::vector<broker::MessageId> Customers::ended() const {
 Customers::Counts Customers::counts() const {
     auto counts = counts_;
     if (small_tenant_) counts.over_quota = small_tenant_->refusals();
+    if (batch_) counts.batches = batch_->completed();
     for (const auto& shop : shops_) {
         const auto seen = shop.counts();
         counts.sent += seen.acknowledged;

@@ -5,6 +5,7 @@
 #include <deque>
 
 #include "tests/simulation/clerk.h"
+#include "tests/simulation/halted_batch.h"
 #include "tests/simulation/job_sender.h"
 #include "tests/simulation/line.h"
 #include "tests/simulation/metered_queue.h"
@@ -40,7 +41,7 @@ public:
 
     struct Counts {
         std::uint64_t answered = 0, lost = 0, sent = 0, received = 0, deleted = 0;
-        std::uint64_t sent_after_purges = 0, over_quota = 0;
+        std::uint64_t sent_after_purges = 0, over_quota = 0, batches = 0;
     };
     Counts counts() const;
     std::uint64_t hash() const { return hash_; }  // of everything that was answered
@@ -73,6 +74,7 @@ private:
     std::deque<Timetable> timetables_;
     std::optional<MeteredQueue> metered_;
     std::optional<JobSender> jobs_;
+    std::optional<HaltedBatch> batch_;
     std::optional<Webhook> webhook_;
     std::optional<SmallTenant> small_tenant_;
     bool spares_ = false;
