@@ -339,6 +339,43 @@ def tickets_belong_to_their_keys():
     assert page["inputEnded"] and [(one["line"], one["inputBase64"]) for one in page["resultList"]] == [(2, "Yg==")]
 
 
+def a_parent_key_reaches_the_tickets_of_its_temporary_keys():
+    parent, ticket = key_with("send:batch"), {"ticket": "ci", "queueName": "batch"}
+    child, sibling = (key_from(parent, ttlSeconds=3600) for _ in range(2))
+    assert send_jobs(child, "a", **ticket).error is None
+    for operation in ("markPrinted", "restart"):
+        refused(sibling.cmq("ChangeTicket", operation=operation, **ticket), "manage:batch")
+    refused(send_jobs(sibling, "a", haltAfter=1, **ticket), "manage:batch")
+    assert send_jobs(parent, "ab", **ticket).error is None
+    assert send_jobs(parent, "a", ticket="own", queueName="batch").error is None
+    refused(child.cmq("ReadTicket", ticket="own", queueName="batch"), "manage:batch")
+    operator.must("DeleteKey", keyId=child.id)
+    made = operator.must("RotateKey", keyId=parent.id)
+    page = Key(host, made["key"]["keyId"], made["secretKey"]).must("ReadTicket", **ticket)
+    assert page["jobNum"] == 2 and "haltAfter" not in page, page
+
+
+def a_retry_removes_a_dead_letter_only_with_the_right_to_receive_it():
+    create("unfit")
+    queue = {"queueName": "fitting"}
+    operator.must("CreateQueue", results="true", deadLetterQueueName="unfit", maxReceiveCount=1, **queue)
+    for name, grants, reasons in ("weak", [], ["forbidden"]), ("strong", ["receive:unfit"], []):
+        key, ticket = key_with("send:fitting", *grants), {"ticket": name, **queue}
+        send_jobs(key, "a", haltAfter=1, **ticket)
+        lease = {"receiptHandle": operator.must("ReceiveMessage", workerId=7, **queue)["receiptHandle"], **queue}
+        released = operator.must("ChangeMessageVisibility", visibilityTimeout=0, **lease)
+        assert (released["outcome"], released["deadLetterQueueName"]) == ("deadLettered", "unfit"), released
+        late = operator.cmq("DeleteMessage", **lease).content
+        assert (late["outcome"], late["leaseEndedBy"]) == ("deadLettered", "release"), late
+        assert key.must("ReadTicket", **ticket)["halted"]
+        retried = key.must("ChangeTicket", operation="retry", **ticket)
+        if retried.get("nextSequence") == 0:  # That step has only completed the halt.
+            retried = key.must("ChangeTicket", operation="retry", **ticket)
+        assert names(retried.get("remainingDeadLetterList", []), "reason") == reasons, retried
+        assert retried["movedMsgNum"] == ready_in("unfit") == 1
+        key.must("ChangeTicket", operation="delete", **ticket)
+
+
 def results_are_bounded_by_the_quota():
     operator.must("CreateNamespace", namespaceName="small", maxBytes=10_000)
     key, queue = key_from(operator, namespace="small", role="admin"), {"queueName": "jobs"}
@@ -396,6 +433,8 @@ for case in (subscriptions_need_both_ends, redrive_leaves_other_origins_alone, l
              temporary_keys_make_nothing_that_lasts, only_senders_are_asked_about_transactions,
              keys_revoke_their_temporary_keys, keys_are_rotated_at_their_quota, the_audit_log_leaves_nothing_out,
              tickets_belong_to_their_keys, results_are_bounded_by_the_quota,
+             a_parent_key_reaches_the_tickets_of_its_temporary_keys,
+             a_retry_removes_a_dead_letter_only_with_the_right_to_receive_it,
              consumers_of_every_protocol_are_listed, operators_name_a_namespace):
     print(case.__name__, flush=True)
     case()

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <deque>
+#include <set>
 #include <sstream>
 
 #include "broker/repair/audit.h"
@@ -57,7 +58,7 @@ enum class Clients : std::uint8_t { cmq, with_sqs };
 class Comparison {
 public:
     Comparison(std::uint64_t seed, Planted planted, Order order = Order::plain,
-               Clients clients = Clients::cmq)
+               Clients clients = Clients::cmq, FormatVersion format = latest_format)
         : random_(seed),
           model_(options_of(seed)),
           order_(order),
@@ -66,7 +67,7 @@ public:
         options_.planted = planted;
         state_ = std::make_unique<State>(7, rows_, options_);
         run(FoundCluster{secret});
-        if (seed % 3 != 0) run(RaiseFormat{latest_format, {}});
+        if (seed % 3 != 0) run(RaiseFormat{format, {}});
         for (const auto* name : names) run(CreateQueue{name, ordered(name, {})});
         if (seed % 3 != 0) {
             has_more_ = true;
@@ -111,10 +112,23 @@ public:
         return differs(steps);
     }
 
-    /// The same with named tickets, whose jobs are retried, cancelled and deleted.
-    std::string differs_with_named_tickets(int steps) {
+    /// The same with named tickets, whose jobs are retried, redriven, halted, cancelled and
+    /// deleted. An older format is raised on the way. Erases from `unseen` the texts that answers
+    /// had.
+    std::string differs_with_named_tickets(int steps, std::set<std::string>& unseen) {
         has_results_ = is_named_ = true;
-        differs(steps);
+        unseen_ = &unseen;
+        differs(steps / 4);
+        if (state_->format() < latest_format) {
+            run(SetQueueAttributes{retried, {.results = true}});
+            for (int left = 8; left > 0; --left) {
+                send(retried);
+                work(retried);
+            }
+            run(RaiseFormat{latest_format, {}});
+            run(ChangeTicket{retried, "friday", TicketOperation::retry});
+        }
+        differs(steps - steps / 4);
         compare_usage();
         if (collected_ < 100) note("hardly a job was retried", Tick{});
         return difference_;
@@ -200,6 +214,7 @@ private:
                                                    : retried;
         if (is_steered_ && random_.below(10) == 0)
             return void(run(SetQueueAttributes{name, some_steering()}));
+        if (is_named_ && random_.below(24) == 0) return on_dead_letters();
         if (has_results_ && random_.below(4) == 0) return on_jobs(name);
         const auto chance = random_.below(24);
         if (chance >= 16 && chance <= 17 && has_more_) edit(name);
@@ -241,8 +256,7 @@ private:
             case 9:
             case 10:
             case 11:
-                return Receive{name, static_cast<std::uint32_t>(1 + random_.below(16)), 0,
-                               is_sqs()};
+                return some_receive(name, static_cast<std::uint32_t>(1 + random_.below(16)));
             default:
                 return DeleteMessages{name, some_handles(), is_sqs()};
         }
@@ -253,17 +267,71 @@ private:
         return found == model_.queues().end() ? 0 : found->second.*counter;
     }
 
+    bool has_outcomes() const { return state_->format() >= outcome_format; }
+
+    Receive some_receive(const char* name, std::uint32_t count) {
+        using enum Standing;
+        Receive receive{name, count, 0, is_sqs()};
+        if (!has_results_ || !has_outcomes() || receive.sqs_rules || random_.below(4) == 0)
+            return receive;
+        const auto own = 1 + random_.below(3);
+        for (std::uint64_t id = 1; id <= 3; ++id) {
+            const Worker worker{{id}, random_.pick({succeeding, untried, failing, broken})};
+            if (id == own) receive.worker = worker;
+            if (id != own && random_.below(3) != 0) receive.peers.push_back(worker);
+        }
+        return receive;
+    }
+
+    std::optional<std::uint64_t> some_halt_limit() {
+        if (!has_outcomes() || random_.below(2) == 0) return std::nullopt;
+        return random_.pick({0U, 0U, 1U, 3U});
+    }
+
+    /// Lets jobs fail, and then edits, leases or redrives dead letters before the next retry.
+    void on_dead_letters() {
+        send(retried);
+        work(retried);
+        const auto& letters = model_.queues().at(names[2]).messages;
+        if (!letters.empty() && random_.below(3) == 0)
+            run(EditMessage{names[2],
+                            {{letters.back().sequence}, letters.back().id},
+                            {"mended"},
+                            letters.back().body});
+        const auto kind = random_.below(4);
+        if (kind == 0) run(redrive_all());
+        if (kind == 1)
+            while (!run(Receive{names[2], 16}).empty()) continue;
+        change_ticket(retried);
+    }
+
+    /// Makes some of the calls of a sender that ends, and of the next one with --rerun.
+    void end_batch(const char* name) {
+        using enum TicketOperation;
+        const auto jobs = count_of(name, &ModelQueue::jobs_sent);
+        for (const auto operation : {end_input, mark_printed, end_input, restart})
+            if (random_.below(3) != 0 && (has_outcomes() || operation == end_input))
+                run(ChangeTicket{name, "friday", operation,
+                                 jobs == 0 || random_.below(8) == 0 ? jobs + 1 : jobs});
+    }
+
     void change_ticket(const char* name) {
         using enum TicketOperation;
         const auto before = count_of(name, &ModelQueue::next);
-        run(ChangeTicket{name, "friday",
-                         random_.pick({retry, retry, retry, cancel, cancel, remove})});
+        ChangeTicket command{
+            name, "friday",
+            random_.pick({retry, retry, retry, retry, retry, cancel, cancel, remove})};
+        if (command.operation == retry) command.halt_after = some_halt_limit();
+        if (command.halt_after && random_.below(3) == 0) command.operation = set_halt;
+        run(command);
+        if (random_.below(3) == 0) end_batch(name);
         collected_ += count_of(name, &ModelQueue::next) - before;
     }
 
     /// Most sends continue the ticket; the others repeat its start, or leave a gap.
     void name_ticket(Send& command, std::uint64_t jobs) {
         command.ticket = "friday";
+        command.halt_after = some_halt_limit();
         command.redeliveries = random_.pick({0U, 0U, 2U});
         command.first_job = jobs + (random_.below(16) == 0 ? 2 : 1);
         if (jobs >= command.bodies.size() && random_.below(8) == 0) command.first_job = 1;
@@ -280,13 +348,22 @@ private:
             collected_ += taken.items.size();
             return void(run(DeleteResults{name, ticket, taken.next.value_or(0), index_ % 2 == 0}));
         }
-        for (const auto handle : handles_in(run(Receive{name, 4}))) {
+        work(name);
+    }
+
+    void work(const char* name) {
+        for (const auto handle : handles_in(run(some_receive(name, 4)))) {
             const auto output = std::string_view(secret).substr(random_.below(33));
             ChangeVisibility release{name, handle};
             release.report = Report{{3}, {output}, "errors"};
-            random_.below(2) == 0
-                ? run(release)
-                : run(DeleteMessages{name, {handle}, false, Report{{}, {output}}});
+            release.dead_letter = name == retried && random_.below(2) == 0;
+            const auto kind = random_.below(10);
+            if (kind == 0)
+                run(Unreceive{name, {handle}});
+            else if (kind <= 5)
+                run(release);
+            else
+                run(DeleteMessages{name, {handle}, false, Report{{kind == 6 ? 1 : 0}, {output}}});
         }
     }
 
@@ -475,8 +552,9 @@ private:
         const auto queue = model_.queues().find(std::string(receive.queue));
         if (outcome || queue == model_.queues().end()) return;
         const bool is_empty = outcome.error().reason == Reason::no_message;
-        if (is_empty != (state_->ready(queue->second.id) == 0))
-            note("ready says something else than a receive", receive);
+        if (is_empty && unseen_ && state_->ready(queue->second.id) > 0) unseen_->erase("withheld");
+        const auto ready = state_->ready(queue->second.id, is_empty ? &receive : nullptr);
+        if (is_empty != (ready == 0)) note("ready says something else than a receive", receive);
     }
 
     static Outcome apply(State& state, std::string_view bytes, Stamp now, std::uint64_t index) {
@@ -490,7 +568,7 @@ private:
         const auto* received = outcome ? std::get_if<Received>(&*outcome) : nullptr;
         if (received == nullptr) return;
         for (const auto& one : received->deliveries) handles_.push_back(one.handle.value);
-        while (handles_.size() > 60) handles_.pop_front();
+        while (handles_.size() > recent_handles_max) handles_.pop_front();
     }
 
     void compare_ledger(const ModelQueue& queue, const Action& action) {
@@ -594,6 +672,8 @@ private:
 
     void compare(const char* what, const std::string& is, const std::string& should,
                  const Action& action) {
+        if (unseen_)
+            std::erase_if(*unseen_, [&is](const auto& text) { return is.find(text) != is.npos; });
         if (is != should)
             note(std::string(what) + "\n  is     " + is + "\n  should " + should, action);
     }
@@ -676,6 +756,7 @@ private:
     bool has_quota_ = false;
     bool has_results_ = false, is_named_ = false;
     std::size_t collected_ = 0;
+    std::set<std::string>* unseen_ = nullptr;
     int over_quota_ = 0;  // refused sends
     Stamp run_due_{};     // of the schedule
 };

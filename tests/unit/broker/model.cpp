@@ -4,6 +4,7 @@
 #include <deque>
 #include <set>
 #include <tuple>
+#include <utility>
 
 namespace cmq::broker::test {
 namespace {
@@ -22,6 +23,17 @@ std::string text(Stamp stamp) { return std::to_string(milliseconds_of(stamp)); }
 std::string text(BodyAt body) {
     return std::to_string(body.index.value) + "." + std::to_string(body.slot);
 }
+std::string text(const LeaseOutcome& lease) {
+    return " <" + lease.outcome + " " + std::to_string(lease.delay) + " " + lease.dead_letters +
+           " " + lease.ended_by + ">";
+}
+std::string text(const TicketCounts& ticket) {
+    if (!ticket.unchanged_for) return {};
+    return " limit " + std::to_string(ticket.halt_after) + " failed " +
+           std::to_string(ticket.failed) + " cancelled " + std::to_string(ticket.cancelled) +
+           " unchanged " + std::to_string(*ticket.unchanged_for) +
+           (ticket.is_halted ? " halted" : "") + (ticket.is_printed ? " printed" : "");
+}
 
 struct Describe {
     std::string operator()(const Done&) const { return "done"; }
@@ -38,19 +50,27 @@ struct Describe {
             line += " [" + std::to_string(one.id.value) + " " + text(one.body) + " " +
                     text(one.enqueued) + " " + text(one.next_visible) + " " +
                     text(one.first_received) + " " + std::to_string(one.receives) + "]";
+            if (one.report && one.report->is_redriven) line += " redriven";
         }
         return line;
     }
     std::string operator()(const Deleted& deleted) const {
         std::string line = "deleted but";
         for (const auto handle : deleted.failed) line += " " + std::to_string(handle);
+        for (const auto& lease : deleted.outcomes) line += text(lease);
         return line;
     }
     std::string operator()(const Moved& moved) const {
-        return "moved " + std::to_string(moved.count);
+        auto line = "moved " + std::to_string(moved.count);
+        if (moved.removed_dead_letters > 0)
+            line += " removed " + std::to_string(moved.removed_dead_letters);
+        for (const auto& letter : moved.remaining)
+            line += " [" + std::to_string(letter.job) + " " + std::to_string(letter.id) + " " +
+                    letter.queue + " " + letter.reason + "]";
+        return line;
     }
     std::string operator()(const VisibilityChanged& changed) const {
-        return "visible " + text(changed.next_visible);
+        return "visible " + text(changed.next_visible) + text(changed.lease);
     }
     std::string operator()(const AttributesSet& set) const {
         const auto& given = set.attributes;
@@ -70,6 +90,7 @@ struct Describe {
     }
     std::string operator()(const Peeked& peeked) const {
         std::string line = "peeked";
+        if (peeked.ticket) line += text(*peeked.ticket);
         for (const auto& item : peeked.items) {
             line += " [" + std::to_string(item.sequence.value) + " " +
                     std::to_string(item.id.value) + " " + text(item.body) + " " +
@@ -194,16 +215,128 @@ void ModelQueue::note_run(const ModelMessage& message, const std::optional<Repor
     job->bytes = report->bodies[0].size() + report->errors.size();
 }
 
-void ModelQueue::conclude(const ModelMessage& message, JobOutcome outcome) {
-    if (auto* job = pending(message)) {
-        job->result.outcome = outcome;
-        job->result.attempts = message.receives;
-    }
+void ModelTicket::count(std::optional<std::uint64_t> limit, std::uint64_t failures) {
+    const bool was_halted = is_halted();
+    halt_after = limit.value_or(halt_after);
+    failed = failures;
+    if (is_halted() != was_halted) is_cancelling = is_halted();
+}
+
+void ModelTicket::renew(Stamp now) {
+    changed = now;
+    is_printed = false;
+}
+
+bool ModelQueue::conclude(const ModelMessage& message, JobOutcome outcome) {
+    auto* job = pending(message);
+    if (!job) return false;
+    job->result.outcome = outcome;
+    job->result.attempts = message.receives;
+    ticket.renew(clock);
+    if (has_outcomes && outcome == JobOutcome::cancelled) ++ticket.cancelled;
+    job->result.is_counted_failure = has_outcomes && outcome == JobOutcome::failed;
+    if (job->result.is_counted_failure) ticket.count({}, ticket.failed + 1);
+    return true;
+}
+
+void ModelQueue::add_job(const ModelMessage& message, const Send& send) {
+    ticket.renew(clock);
+    ticket.count(send.halt_after, ticket.failed);
+    ticket.is_cancelling = ticket.is_halted();
+    ticket.is_complete = false;
+    jobs.push_back({jobs_sent++,
+                    message.id,
+                    message.body,
+                    message.bytes,
+                    {message.sequence, {}, send.attempts}});
+    jobs.back().result.redeliveries_max = send.redeliveries;
+    if (send.first_job == 0) return;
+    jobs.back().input = message;
+    jobs.back().bytes = 0;
+}
+
+bool ModelQueue::is_halted(const ModelMessage& message) {
+    const auto* job = ticket.is_halted() ? pending(message) : nullptr;
+    return job && !job->result.is_redriven;
+}
+
+ModelMessage& ModelQueue::at(std::uint64_t sequence) {
+    return *std::ranges::find(messages, sequence, &ModelMessage::sequence);
+}
+
+ModelMessage* ModelQueue::message_of(const ModelJob& job) {
+    if (job.result.outcome != JobOutcome::pending) return nullptr;
+    const auto found = std::ranges::find(messages, job.result.sequence, &ModelMessage::sequence);
+    return found == messages.end() ? nullptr : &*found;
+}
+
+void ModelQueue::cancel(const ModelMessage& message) {
+    conclude(message, JobOutcome::cancelled);
+    messages.erase(messages.begin() + (&message - messages.data()));
+    ++ledger[Ending::deleted];
+}
+
+void ModelQueue::cancel_halted() {
+    if (!std::exchange(ticket.is_cancelling, false)) return;
+    for (const auto& job : jobs)
+        if (const auto* message = message_of(job);
+            message && message->phase != Phase::leased && is_halted(*message))
+            cancel(*message);
+}
+
+void ModelQueue::reopen(ModelJob& job, Stamp now) {
+    job.result = {.sequence = next,
+                  .attempts_max = job.result.attempts_max,
+                  .redeliveries_max = job.result.redeliveries_max,
+                  .dead_letter = job.result.dead_letter};
+    job.body = job.input->body;
+    job.bytes = 0;
+    ticket.renew(now);
+    add_moved(*job.input, {}, now);
+}
+
+void ModelQueue::redrive(const ModelMessage& letter, Stamp now) {
+    const auto job = std::ranges::find(jobs, letter.id, &ModelJob::id);
+    if (!has_outcomes || job == jobs.end() || !job->input || message_of(*job) ||
+        job->result.outcome == JobOutcome::succeeded)
+        return add_moved(letter, {}, now);
+    if (job->result.is_counted_failure && !ticket.is_cancelling)
+        ticket.count({}, ticket.failed - 1);
+    if (job->result.outcome == JobOutcome::cancelled && ticket.cancelled > 0) --ticket.cancelled;
+    job->input = letter;
+    reopen(*job, now);
+    job->result.is_redriven = true;
+}
+
+/// A purged job counts only once no message up to the ticket's last one is left.
+bool ModelQueue::have_all_jobs_ended() const {
+    std::uint64_t last = 0;
+    for (const auto& job : jobs) last = std::max(last, job.result.sequence);
+    const auto is_pending = [](const auto& job) {
+        return job.result.outcome == JobOutcome::pending;
+    };
+    return std::ranges::none_of(jobs, is_pending) ||
+           std::ranges::none_of(messages, [last](const auto& message) {
+               return message.phase != Phase::done && message.sequence <= last;
+           });
+}
+
+void ModelQueue::drop_ticket() {
+    jobs.clear();
+    jobs_sent = 0;
+    ticket = {};
 }
 
 Outcome ModelQueue::results() const {
     if (jobs_sent == 0) return refusal(Reason::ticket_missing);
     Peeked page;
+    if (has_outcomes)
+        page.ticket = TicketCounts{.halt_after = ticket.halt_after,
+                                   .failed = ticket.failed,
+                                   .cancelled = ticket.cancelled,
+                                   .is_halted = ticket.is_halted(),
+                                   .is_printed = ticket.is_printed,
+                                   .unchanged_for = (clock - ticket.changed) / seconds(1)};
     std::uint64_t count = 0;
     for (auto job : jobs) {
         auto& result = job.result;
@@ -222,20 +355,28 @@ Outcome ModelQueue::results() const {
     return page;
 }
 
-void ModelQueue::come_back(ModelMessage& message, Stamp at, std::optional<std::int64_t> wait,
-                           bool has_lapsed) {
+void ModelQueue::note_lease_end(std::uint64_t handle, const char* ended_by, LeaseOutcome outcome) {
+    outcome.ended_by = ended_by;
+    for (auto& [its_handle, known] : lease_outcomes)
+        if (its_handle == handle) known = outcome;
+}
+
+LeaseOutcome ModelQueue::come_back(ModelMessage& message, Stamp at,
+                                   std::optional<std::int64_t> wait, bool has_lapsed) {
     auto* job = pending(message);
     if (job && !job->result.run && job->result.redeliveries < job->result.redeliveries_max)
         ++job->result.redeliveries;
-    if (job && (job->result.is_cancelled ||
+    if (job && (job->result.is_cancelled || is_halted(message) ||
                 (attributes.dead_letters.empty() &&
                  message.receives >= job->result.attempts_max + job->result.redeliveries))) {
         conclude(message, JobOutcome::failed);
         message.phase = Phase::done;
         message.until = at;
         ++ledger[Ending::final_answer];
-        return;
+        return {outcomes::failed};
     }
+    if (is_dead(message) && !attributes.sqs_redrive)
+        return {outcomes::dead_lettered, 0, attributes.dead_letters};
     if (!wait) {
         wait = attributes.retry_delay;
         for (auto failed = message.earlier + 1; failed < message.receives; ++failed)
@@ -243,7 +384,9 @@ void ModelQueue::come_back(ModelMessage& message, Stamp at, std::optional<std::i
     }
     message.phase = *wait == 0 ? Phase::returned : Phase::delayed;
     message.until = at + seconds(*wait);
-    if (!message.by_sqs) return;
+    LeaseOutcome outcome{outcomes::retry, *wait};
+    if (is_dead(message)) outcome = {outcomes::at_next_receive, *wait, attributes.dead_letters};
+    if (!message.by_sqs) return outcome;
     if (!has_lapsed || message.receives - message.earlier >= 3)
         message.requeued.emplace(message.until, next - 1, message.lease);
     else if (attributes.fifo)
@@ -251,6 +394,7 @@ void ModelQueue::come_back(ModelMessage& message, Stamp at, std::optional<std::i
                                  message.lease);
     if (attributes.sqs_redrive && message.receives - message.earlier == attributes.max_receives)
         message.requeued.reset();
+    return outcome;
 }
 
 std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
@@ -270,17 +414,17 @@ std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
                 first = &message;
         }
         if (!first) break;
-        if (first->phase == Phase::leased) note_run(*first);
         if (first->phase == Phase::delayed) {
             first->phase = Phase::returned;
-        } else if (is_dead(*first) && !attributes.sqs_redrive) {
-            dead.push_back(*first);
-            dead.back().reason = "timeout";
-            messages.erase(messages.begin() + (first - messages.data()));
-        } else {
-            if (attributes.sqs_redrive) first->reason = "timeout";
-            come_back(*first, first->until, {}, true);
+            continue;
         }
+        note_run(*first);
+        if (!attributes.dead_letters.empty()) first->reason = "timeout";
+        const auto outcome = come_back(*first, first->until, {}, true);
+        note_lease_end(first->handle, lease_ends::timeout, outcome);
+        if (outcome.outcome != outcomes::dead_lettered) continue;
+        dead.emplace_back(*first).ends_job = conclude(*first, JobOutcome::failed);
+        messages.erase(messages.begin() + (first - messages.data()));
     }
     std::erase_if(messages, [&](const auto& message) {
         return message.phase == Phase::done && !rewindable(message, now);
@@ -355,7 +499,33 @@ ModelMessage* ModelQueue::next_for_receive(std::size_t leased_max) {
     return first && moves_at_receive(*first) ? first : ready;
 }
 
-void ModelQueue::lease(ModelMessage& message, std::uint64_t handle, bool by_sqs, Stamp now) {
+std::vector<std::uint64_t> ModelQueue::withheld_from(
+    const Receive& receive, std::optional<std::deque<std::uint64_t>>& only) {
+    std::vector<std::uint64_t> withheld;
+    if (receive.peers.empty() || (attributes.fifo && is_regrouping)) return withheld;
+    std::deque<std::uint64_t> others;
+    std::set<std::string> groups;
+    int examined = 0;
+    for (const auto& message : messages) {
+        if (message.phase == Phase::done) continue;
+        const bool is_first = !attributes.fifo || groups.insert(message.group).second;
+        if (message.phase != Phase::returned || message.workers.empty() || ++examined > 64 ||
+            !is_first)
+            continue;
+        const auto rank = [&message](const Worker& worker) {
+            return std::tuple(worker.standing == Standing::broken,
+                              std::ranges::count(message.workers, worker.id) > 0, worker.standing);
+        };
+        if (rank(std::ranges::min(receive.peers, {}, rank)) < rank(receive.worker))
+            withheld.push_back(message.sequence);
+        else
+            others.push_back(message.sequence);
+    }
+    if (examined > 64 && !withheld.empty()) only = others;
+    return withheld;
+}
+
+void ModelQueue::lease(ModelMessage& message, bool by_sqs, Stamp now) {
     constexpr std::size_t handles_max = 8;
     auto& handles = message.earlier_handles;
     if (!by_sqs || !message.by_sqs || message.phase == Phase::fresh || attributes.fifo) {
@@ -364,13 +534,12 @@ void ModelQueue::lease(ModelMessage& message, std::uint64_t handle, bool by_sqs,
         handles.push_back(message.handle);
     }
     if (handles.size() > handles_max) handles.erase(handles.begin());
-    message.handle = handle;
+    if (message.phase == Phase::fresh) message.workers.clear();
     message.by_sqs = by_sqs;
     if (message.phase == Phase::fresh) message.earlier = message.receives;
     message.phase = Phase::leased;
     message.until = now + seconds(attributes.visibility_timeout);
     ++message.receives;
-    if (attributes.rate > 0) spent += message_cost;
     turns[lane_of(message)] = ++leases + 1;
     message.lease = leases;
     if (!message.first_received) message.first_received = now;
@@ -451,6 +620,14 @@ QueueView ModelQueue::view(Stamp now) const {
     return view;
 }
 
+void Model::raise_format(FormatVersion to) {
+    for (auto& [name, queue] : queues_) {
+        if (format_ < ledger_format) queue.ledger = {.entered = queue.present()};
+        queue.has_outcomes = to >= outcome_format;
+    }
+    format_ = to;
+}
+
 Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outcome& actual) {
     index_ = index;
     if (std::holds_alternative<DeleteMessages>(action) ||
@@ -461,14 +638,13 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
     if (std::holds_alternative<Tick>(action))
         for (auto& [name, queue] : queues_) {
             pass(queue, now);
+            queue.cancel_halted();
             queue.is_regrouping = false;
         }
     if (std::holds_alternative<FoundCluster>(action) || std::holds_alternative<Tick>(action))
         return Done{};
     if (const auto* raise = std::get_if<RaiseFormat>(&action)) {
-        if (format_ < ledger_format)
-            for (auto& [name, queue] : queues_) queue.ledger = {.entered = queue.present()};
-        format_ = raise->to;
+        raise_format(raise->to);
         return Done{};
     }
     if (const auto* set = std::get_if<SetNamespace>(&action); set && set->quotas.stored_bytes) {
@@ -493,21 +669,18 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
     if (const auto* some = std::get_if<RedriveSelected>(&action)) return on(queue, *some, now);
     if (const auto* set = std::get_if<SetQueueAttributes>(&action)) return on(queue, *set, now);
     if (const auto* send = std::get_if<Send>(&action)) return on(queue, *send, now, index);
-    if (const auto* receive = std::get_if<Receive>(&action)) {
-        auto allowed = *receive;
-        allowed.count =
-            static_cast<std::uint32_t>(std::min<std::size_t>(receive->count, queue.allowed()));
-        return on(queue, allowed, now, actual);
-    }
-    if (const auto* remove = std::get_if<DeleteMessages>(&action)) return on(queue, *remove, now);
+    if (const auto* receive = std::get_if<Receive>(&action)) return on(queue, *receive, actual);
+    if (const auto* remove = std::get_if<DeleteMessages>(&action))
+        return on(queue, *remove, now, actual);
     if (const auto* change = std::get_if<ChangeVisibility>(&action)) {
         return on(queue, *change, now);
     }
     if (const auto* back = std::get_if<Unreceive>(&action)) return on(queue, *back);
     if (const auto* rewind_ = std::get_if<RewindQueue>(&action)) return on(queue, *rewind_, now);
     if (const auto* collected = std::get_if<DeleteResults>(&action)) {
-        std::erase_if(queue.jobs, [&](const auto& job) { return job.place < collected->through; });
-        if (collected->closes && queue.jobs.empty()) queue.jobs_sent = 0;
+        const auto is_taken = [&](const auto& job) { return job.place < collected->through; };
+        if (std::erase_if(queue.jobs, is_taken) > 0 || !queue.has_outcomes) queue.ticket.renew(now);
+        if (collected->closes && queue.jobs.empty()) queue.drop_ticket();
     }
     if (std::holds_alternative<ClearQueue>(action)) {
         queue.ledger[Ending::purged] += queue.present();
@@ -535,6 +708,7 @@ Outcome Model::on(const CreateQueue& command, Stamp now) {
     auto& queue = queues_[std::string(command.queue)];
     queue.id = QueueId{next_queue_++};
     queue.name = command.queue;
+    queue.has_outcomes = format_ >= outcome_format;
     queue.attributes = *attributes;
     queue.created = queue.modified = now;
     return QueueCreated{queue.id};
@@ -563,10 +737,7 @@ Outcome Model::on(ModelQueue& queue, const SetQueueAttributes& command, Stamp no
     queue.attributes = *attributes;
     queue.spent = std::min(queue.spent, burst_of(*attributes));
     if (const auto length = command.attributes.pause) queue.paused_until = now + seconds(*length);
-    if (!attributes->results) {
-        queue.jobs.clear();
-        queue.jobs_sent = 0;
-    }
+    if (!attributes->results) queue.drop_ticket();
     queue.modified = now;
     queue.pass(now);
     return AttributesSet{queue.id, queue.attributes};
@@ -578,8 +749,10 @@ Outcome Model::on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index
         return refusal(Reason::delay_out_of_range);
     if (!send.ticket.empty() && !queue.attributes.results) return refusal(Reason::out_of_range);
     if (send.first_job > queue.jobs_sent + 1) return refusal(Reason::ticket_conflict);
-    if (send.first_job > 0 && send.first_job + send.bodies.size() <= queue.jobs_sent + 1)
+    if (send.first_job > 0 && send.first_job + send.bodies.size() <= queue.jobs_sent + 1) {
+        queue.ticket.count(send.halt_after, queue.ticket.failed);
         return Sent{{}, 0, true};
+    }
     const std::string dedup_id(send.dedup_id);
     auto content = std::to_string(send.delay);
     for (const auto body : send.bodies) content += '/' + std::string(body);
@@ -612,59 +785,85 @@ Outcome Model::on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index
         queue.add(message);
         if (send.ticket.empty()) continue;
         if (queue.jobs_sent == 0) ++next_queue_;
-        queue.jobs.push_back({queue.jobs_sent++,
-                              message.id,
-                              message.body,
-                              message.bytes,
-                              {message.sequence, {}, send.attempts}});
-        queue.jobs.back().result.redeliveries_max = send.redeliveries;
-        if (send.first_job == 0) continue;
-        queue.jobs.back().input = message;
-        queue.jobs.back().bytes = 0;
+        queue.add_job(message, send);
     }
     if (format_ < FormatVersion{2}) content.clear();
     if (!dedup_id.empty()) queue.dedup[dedup_id] = {sent, now + seconds(dedup_seconds), content};
     return sent;
 }
 
-Outcome Model::on(ModelQueue& queue, const Receive& receive, Stamp now, const Outcome& actual) {
-    const auto* given = actual ? std::get_if<Received>(&*actual) : nullptr;
-    Received received;
+tl::expected<std::vector<std::uint64_t>, Refusal> Model::lease(ModelQueue& queue, Receive receive) {
+    using Phase = ModelMessage::Phase;
+    receive.count =
+        static_cast<std::uint32_t>(std::min<std::size_t>(receive.count, queue.allowed()));
     const auto leased_max = static_cast<std::size_t>(options_.held_per_queue_max);
-    std::deque<std::uint64_t> in_groups;
-    if (queue.attributes.fifo) in_groups = queue.next_in_groups(receive, leased_max);
-    while (received.deliveries.size() < receive.count) {
-        auto* message = queue.attributes.fifo ? nullptr : queue.next_for_receive(leased_max);
-        if (!in_groups.empty()) {
-            message =
-                &*std::ranges::find(queue.messages, in_groups.front(), &ModelMessage::sequence);
-            in_groups.pop_front();
+    const auto is_at_cap = [&] { return queue.count(Phase::leased) >= leased_max; };
+    std::optional<std::deque<std::uint64_t>> only;
+    const auto withheld = queue.withheld_from(receive, only);
+    const bool is_restricted = only.has_value();
+    for (const auto sequence : withheld) queue.at(sequence).phase = Phase::delayed;
+    if (queue.attributes.fifo && !only) only = queue.next_in_groups(receive, leased_max);
+    std::vector<std::uint64_t> leased;
+    while (leased.size() < receive.count) {
+        auto* message = only ? nullptr : queue.next_for_receive(leased_max);
+        if (only && !only->empty()) {
+            message = &queue.at(only->front());
+            only->pop_front();
         }
         if (message == nullptr) break;
         if (queue.moves_at_receive(*message)) {
-            bury(queue, *message, now);
-            continue;
+            bury(queue, *message, queue.clock);
+        } else if (!is_restricted || !is_at_cap()) {
+            queue.lease(*message, receive.sqs_rules, queue.clock);
+            leased.push_back(message->sequence);
         }
-        const auto place = received.deliveries.size();
-        const bool known = given != nullptr && place < given->deliveries.size();
-        queue.lease(*message, known ? given->deliveries[place].handle.value : 0, receive.sqs_rules,
-                    now);
-        received.deliveries.push_back(Delivery{message->id, Handle{message->handle}, message->body,
-                                               message->born, message->until,
-                                               *message->first_received, message->receives});
     }
-    if (!received.deliveries.empty()) return received;
-    return refusal(queue.ready() > 0 ? Reason::too_many_held : Reason::no_message);
+    for (const auto sequence : withheld) queue.at(sequence).phase = Phase::returned;
+    if (!leased.empty()) return leased;
+    return refusal(queue.ready() > 0 && !is_restricted && is_at_cap() ? Reason::too_many_held
+                                                                      : Reason::no_message);
 }
 
-Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, Stamp now) {
+Outcome Model::on(ModelQueue& queue, const Receive& receive, const Outcome& actual) {
+    const auto* given = actual ? std::get_if<Received>(&*actual) : nullptr;
+    std::vector<Delivery> deliveries;
+    while (deliveries.empty()) {
+        const auto leased = CMQ_TRY(lease(queue, receive));
+        for (const auto sequence : leased) {
+            auto& message = queue.at(sequence);
+            if (queue.is_halted(message)) {
+                --message.receives;
+                queue.cancel(message);
+                continue;
+            }
+            const bool known = given != nullptr && deliveries.size() < given->deliveries.size();
+            message.handle = known ? given->deliveries[deliveries.size()].handle.value : 0;
+            if (queue.attributes.rate > 0) queue.spent += message_cost;
+            auto& workers = message.workers;
+            if (!workers.empty() || receive.worker.id != WorkerId{})
+                workers.push_back(receive.worker.id);
+            if (workers.size() > 8) workers.erase(workers.begin());
+            queue.lease_outcomes.emplace_back(message.handle, LeaseOutcome{outcomes::gone});
+            if (queue.lease_outcomes.size() > recent_handles_max) queue.lease_outcomes.pop_front();
+            deliveries.push_back({message.id, Handle{message.handle}, message.body, message.born,
+                                  message.until, *message.first_received, message.receives});
+            if (const auto* job = queue.pending(message))
+                deliveries.back().report = ReportWanted{.is_redriven = job->result.is_redriven};
+        }
+    }
+    return Received{deliveries};
+}
+
+Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, Stamp now,
+                  const Outcome& actual) {
+    const bool has_failed = command.report && command.report->run.status != 0;
     Deleted deleted;
     for (const auto handle : command.handles) {
         auto* message = command.may_be_late ? queue.received(handle) : queue.leased(handle);
         if (message == nullptr && command.may_be_late) message = queue.received_earlier(handle);
         if (message != nullptr) {
             queue.note_run(*message, command.report, index_);
-            queue.conclude(*message, JobOutcome::succeeded);
+            queue.conclude(*message, has_failed ? JobOutcome::failed : JobOutcome::succeeded);
         }
         if (message == nullptr) {
             deleted.failed.push_back(handle);
@@ -675,6 +874,14 @@ Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, Stamp now) {
         }
     }
     queue.ledger[Ending::deleted] += command.handles.size() - deleted.failed.size();
+    if (!queue.has_outcomes || !actual) return deleted;
+    const auto& given = std::get<Deleted>(*actual).outcomes;
+    for (std::size_t at = 0; at < deleted.failed.size(); ++at) {
+        auto& outcome = deleted.outcomes.emplace_back(LeaseOutcome{outcomes::not_held});
+        if (at < given.size() && given[at] == outcome) continue;  // A restart forgets the rest.
+        for (const auto& [handle, known] : queue.lease_outcomes)
+            if (handle == deleted.failed[at]) outcome = known;
+    }
     return deleted;
 }
 
@@ -703,29 +910,40 @@ Outcome Model::on(ModelQueue& queue, const ChangeVisibility& change, Stamp now) 
     }
     const auto until = now + seconds(change.timeout);
     message->until = until;
-    if (change.timeout != 0) return VisibilityChanged{until};
+    const auto answer = [&queue](Stamp visible, const LeaseOutcome& outcome) {
+        return VisibilityChanged{visible, 0, queue.has_outcomes ? outcome : LeaseOutcome{}};
+    };
+    if (change.timeout != 0) return answer(until, {outcomes::extended});
     queue.note_run(*message, change.report, index_);
     if (!queue.attributes.dead_letters.empty())
         message->reason = change.reason.empty() ? "released" : change.reason;
-    if (is_dead) {
-        bury(queue, *message, now);
-    } else {
-        queue.come_back(*message, now, change.delay);
-        if (message->phase != ModelMessage::Phase::done) return VisibilityChanged{message->until};
-        queue.pass(now);  // drops the failed job, unless a rewind can bring it back
-    }
-    return VisibilityChanged{until};
+    const auto outcome =
+        change.dead_letter ? LeaseOutcome{outcomes::dead_lettered, 0, queue.attributes.dead_letters}
+                           : queue.come_back(*message, now, change.delay);
+    queue.note_lease_end(change.handle, lease_ends::release, outcome);
+    if (outcome.outcome == outcomes::dead_lettered) bury(queue, *message, now);
+    // This drops a failed job, unless a rewind can bring it back.
+    if (outcome.outcome == outcomes::failed) queue.pass(now);
+    return answer(now + seconds(outcome.delay), outcome);
 }
 
 Outcome Model::on(ModelQueue& queue, const Unreceive& command) {
+    LeaseOutcome last{outcomes::not_held};
     for (const auto handle : command.handles) {
         auto* message = queue.leased(handle);
+        last = {!message                    ? outcomes::not_held
+                : queue.is_halted(*message) ? outcomes::cancelled
+                                            : outcomes::retry};
         if (message == nullptr) continue;
+        queue.note_lease_end(handle, lease_ends::take_back, last);
         message->phase = ModelMessage::Phase::returned;
         message->handle = 0;
+        if (!message->workers.empty()) message->workers.pop_back();
         if (--message->receives == message->earlier) message->first_received.reset();
+        if (queue.is_halted(*message)) queue.cancel(*message);
     }
-    return Done{};
+    if (!queue.has_outcomes) return Done{};
+    return VisibilityChanged{queue.clock, 0, last};
 }
 
 Outcome ModelQueue::peek_rewind(MessageId to, Stamp now) const {
@@ -748,7 +966,9 @@ void Model::bury(ModelQueue& queue, std::vector<ModelMessage> dead, Stamp now) {
     for (auto& message : dead) {
         auto& target = queues_.at(queue.attributes.dead_letters);
         ++next_message_;
-        queue.conclude(message, JobOutcome::failed);
+        if ((message.ends_job || queue.conclude(message, JobOutcome::failed)) && queue.has_outcomes)
+            std::ranges::find(queue.jobs, message.id, &ModelJob::id)->result.dead_letter =
+                target.next;
         target.add_moved(message, queue.name, now);
         ++queue.ledger[Ending::moved];
     }
@@ -768,9 +988,7 @@ Outcome Model::on(ModelQueue& queue, const CancelMessage& command, Stamp now) {
     if (!may_go || found->receives > 0) return refusal(Reason::not_delayed);
     const auto due = now + seconds(command.delay.value_or(0));
     if (!command.delay) {
-        queue.conclude(*found, JobOutcome::cancelled);
-        queue.messages.erase(found);
-        ++queue.ledger[Ending::deleted];
+        queue.cancel(*found);
         return Done{};
     }
     if (format_ >= content_format && due >= found->born + seconds(queue.attributes.retention))
@@ -791,44 +1009,87 @@ Outcome Model::on(ModelQueue& queue, const MoveMessages& command, Stamp now) {
         ++next_message_;
         ++moved;
         ++queue.ledger[Ending::moved];
-        target.add_moved(*at, {}, now);
+        target.redrive(*at, now);
         at = queue.messages.erase(at);
     }
     return Moved{moved, 0, {}, {}};
 }
 
-Outcome Model::on(ModelQueue& queue, const ChangeTicket& command, Stamp now) {
-    using Phase = ModelMessage::Phase;
-    if (queue.jobs_sent == 0) return refusal(Reason::ticket_missing);
-    Moved changed;
-    for (auto& job : queue.jobs) {
-        auto& result = job.result;
-        const auto message =
-            std::ranges::find(queue.messages, result.sequence, &ModelMessage::sequence);
-        const bool waits = result.outcome == JobOutcome::pending && message != queue.messages.end();
-        if (command.operation == TicketOperation::retry) {
-            if (waits || result.outcome == JobOutcome::succeeded) continue;
-            result = {.sequence = queue.next,
-                      .attempts_max = result.attempts_max,
-                      .redeliveries_max = result.redeliveries_max};
-            job.body = job.input->body;
-            job.bytes = 0;
-            queue.add_moved(*job.input, {}, now);
-            ++next_message_;
-            ++changed.count;
-        } else if (waits && message->phase == Phase::leased &&
-                   command.operation == TicketOperation::cancel) {
-            result.is_cancelled = true;
-        } else if (waits) {
-            queue.conclude(*message, JobOutcome::cancelled);
-            queue.messages.erase(message);
-            ++queue.ledger[Ending::deleted];
-            ++changed.count;
-        }
+void Model::remove_dead_letter(const ModelQueue& queue, const ModelJob& job, Moved& answer) {
+    if (!queue.has_outcomes || queue.attributes.dead_letters.empty()) return;
+    auto& target = queues_.at(queue.attributes.dead_letters);
+    const auto remains = [&](const char* reason) {
+        answer.remaining.push_back({job.place + 1, job.id.value, target.name, reason});
+    };
+    const auto& result = job.result;
+    if (result.outcome == JobOutcome::failed && !result.is_counted_failure)
+        return remains("olderRelease");
+    const auto letter = find_selected(target, {{result.dead_letter.value_or(UINT64_MAX)}, job.id});
+    if (letter == target.messages.end()) return;
+    if (letter->body != job.input->body) return remains("edited");
+    if (letter->phase == ModelMessage::Phase::leased && letter->until > queue.clock)
+        return remains("leased");
+    target.cancel(*letter);
+    ++answer.removed_dead_letters;
+}
+
+Moved Model::retry_jobs(ModelQueue& queue, const ChangeTicket& command) {
+    Moved retried;
+    if (queue.ticket.is_cancelling) {
+        queue.cancel_halted();
+        return retried;
     }
-    if (command.operation != TicketOperation::remove) return changed;
-    queue.jobs.clear();
-    queue.jobs_sent = 0;
+    for (auto& job : queue.jobs) {
+        if (queue.message_of(job) || job.result.outcome == JobOutcome::succeeded) continue;
+        remove_dead_letter(queue, job, retried);
+        queue.reopen(job, queue.clock);
+        ++next_message_;
+        ++retried.count;
+    }
+    queue.ticket.count(command.halt_after, 0);
+    queue.ticket.cancelled = 0;
+    return retried;
+}
+
+Outcome Model::on(ModelQueue& queue, const ChangeTicket& command, Stamp now) {
+    using enum TicketOperation;
+    auto& ticket = queue.ticket;
+    if (queue.jobs_sent == 0 && command.operation != restart)
+        return refusal(Reason::ticket_missing);
+    Moved changed;
+    switch (command.operation) {
+        case retry:
+            return retry_jobs(queue, command);
+        case set_halt:
+            ticket.count(command.halt_after, ticket.failed);
+            break;
+        case end_input:
+            if (command.after != queue.jobs_sent) return refusal(Reason::ticket_conflict);
+            if (!std::exchange(ticket.is_complete, true) || !queue.has_outcomes) ticket.renew(now);
+            break;
+        case mark_printed:
+            if (command.after != queue.jobs_sent || !queue.have_all_jobs_ended() ||
+                !(ticket.is_complete || ticket.is_halted()))
+                break;
+            ticket.is_printed = true;
+            return Moved{1};
+        case restart:
+            if (!ticket.is_printed) break;
+            queue.drop_ticket();
+            return Moved{1};
+        case cancel:
+        case remove:
+            for (auto& job : queue.jobs) {
+                const auto* message = queue.message_of(job);
+                if (!message) continue;
+                job.result.is_cancelled = true;
+                if (message->phase == ModelMessage::Phase::leased && command.operation == cancel)
+                    continue;
+                queue.cancel(*message);
+                ++changed.count;
+            }
+            if (command.operation == remove) queue.drop_ticket();
+    }
     return changed;
 }
 
@@ -897,7 +1158,7 @@ Outcome Model::on(ModelQueue& queue, const RedriveSelected& command, Stamp now) 
         ++next_message_;
         ++moved.count;
         ++queue.ledger[Ending::moved];
-        queues_.at(found->origin).add_moved(*found, {}, now);
+        queues_.at(found->origin).redrive(*found, now);
         queue.messages.erase(found);
     }
     return moved;

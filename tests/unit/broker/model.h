@@ -16,6 +16,9 @@
 
 namespace cmq::broker::test {
 
+/// A comparison uses no older handles, so the model forgets how their leases ended.
+inline constexpr std::size_t recent_handles_max = 60;
+
 struct ModelMessage {
     enum class Phase { fresh, delayed, leased, returned, done };
     std::uint64_t sequence;
@@ -41,6 +44,8 @@ struct ModelMessage {
     using Position = std::tuple<Stamp, std::uint64_t, std::uint64_t>;  // time, sequence, lease
     std::optional<Position> requeued{};
     std::uint64_t lease = 0;
+    std::vector<WorkerId> workers{};  // of its latest receives
+    bool ends_job = false;            // It is becoming the dead letter of a job.
 
     Position position() const { return requeued.value_or(Position{eligible, sequence, 0}); }
     bool ready() const { return phase == Phase::fresh || phase == Phase::returned; }
@@ -55,6 +60,17 @@ struct ModelJob {
     std::uint64_t bytes = 0;
     JobResult result{};
     std::optional<ModelMessage> input{};  // only in a named ticket
+};
+
+struct ModelTicket {
+    std::uint64_t halt_after = 0, failed = 0, cancelled = 0;
+    bool is_cancelling = false;  // after a halt, until the next Tick
+    bool is_complete = false, is_printed = false;
+    Stamp changed{};
+
+    bool is_halted() const { return halt_after > 0 && failed >= halt_after; }
+    void count(std::optional<std::uint64_t> limit, std::uint64_t failures);
+    void renew(Stamp now);
 };
 
 struct ModelQueue {
@@ -81,11 +97,23 @@ struct ModelQueue {
     Ledger ledger;
     std::deque<ModelJob> jobs;    // of the queue's only ticket, as far as they are not collected
     std::uint64_t jobs_sent = 0;  // 0: there is no ticket
+    ModelTicket ticket;
+    bool has_outcomes = false;                                          // That format is in force.
+    std::deque<std::pair<std::uint64_t, LeaseOutcome>> lease_outcomes;  // of the latest handles
 
     ModelJob* pending(const ModelMessage& message);
     void note_run(const ModelMessage& message, const std::optional<Report>& report = {},
                   LogIndex index = {});
-    void conclude(const ModelMessage& message, JobOutcome outcome);
+    bool conclude(const ModelMessage& message, JobOutcome outcome);  // false: it is no job
+    void add_job(const ModelMessage& message, const Send& send);
+    bool is_halted(const ModelMessage& message);
+    ModelMessage* message_of(const ModelJob& job);  // null: the job has ended
+    void cancel(const ModelMessage& message);
+    void cancel_halted();
+    void reopen(ModelJob& job, Stamp now);
+    void redrive(const ModelMessage& letter, Stamp now);
+    bool have_all_jobs_ended() const;
+    void drop_ticket();
     Outcome results() const;
 
     Lane lane_of(const ModelMessage& message) const;
@@ -98,8 +126,15 @@ struct ModelQueue {
     std::size_t present() const { return messages.size() - count(Phase::done); }
     /// Time. Returns dead letters, in the order in which they became that.
     std::vector<ModelMessage> pass(Stamp now);
-    void come_back(ModelMessage& message, Stamp at, std::optional<std::int64_t> wait,
-                   bool has_lapsed = false);
+    /// The caller moves the message if the outcome says that it is a dead letter.
+    LeaseOutcome come_back(ModelMessage& message, Stamp at, std::optional<std::int64_t> wait,
+                           bool has_lapsed = false);
+    void note_lease_end(std::uint64_t handle, const char* ended_by, LeaseOutcome outcome);
+    /// Returns the messages that are kept for the peers of `receive`, and sets `only` if it may
+    /// take no others than those.
+    std::vector<std::uint64_t> withheld_from(const Receive& receive,
+                                             std::optional<std::deque<std::uint64_t>>& only);
+    ModelMessage& at(std::uint64_t sequence);
     bool is_dead(const ModelMessage& message) const;
     bool moves_at_receive(const ModelMessage& message) const;
     /// The undeleted messages of each group that can give out its first.
@@ -113,7 +148,7 @@ struct ModelQueue {
     ModelMessage* next_for_receive(std::size_t leased_max);  // to be leased or moved
     /// The sequences of the messages that `receive` leases or moves, in its order.
     std::deque<std::uint64_t> next_in_groups(const Receive& receive, std::size_t leased_max) const;
-    void lease(ModelMessage& message, std::uint64_t handle, bool by_sqs, Stamp now);
+    void lease(ModelMessage& message, bool by_sqs, Stamp now);
     QueueView view(Stamp now) const;
     Outcome peek_rewind(MessageId to, Stamp now) const;
 };
@@ -130,6 +165,11 @@ private:
     void pass(ModelQueue& queue, Stamp now);
     void bury(ModelQueue& queue, std::vector<ModelMessage> dead, Stamp now);
     void bury(ModelQueue& queue, const ModelMessage& message, Stamp now);  // and removes it
+    void raise_format(FormatVersion to);
+    void remove_dead_letter(const ModelQueue& queue, const ModelJob& job, Moved& answer);
+    Moved retry_jobs(ModelQueue& queue, const ChangeTicket& command);
+    /// Returns the sequences of the messages that it has leased, at least one.
+    tl::expected<std::vector<std::uint64_t>, Refusal> lease(ModelQueue& queue, Receive receive);
     Outcome on(ModelQueue& queue, const CancelMessage& command, Stamp now);
     Outcome on(ModelQueue& queue, const ChangeTicket& command, Stamp now);
     Outcome on(ModelQueue& queue, const MoveMessages& command, Stamp now);
@@ -141,8 +181,8 @@ private:
     Outcome on(const RunSchedule& command, Stamp now, LogIndex index);
     Outcome on(ModelQueue& queue, const SetQueueAttributes& command, Stamp now);
     Outcome on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index);
-    Outcome on(ModelQueue& queue, const Receive& receive, Stamp now, const Outcome& actual);
-    Outcome on(ModelQueue& queue, const DeleteMessages& command, Stamp now);
+    Outcome on(ModelQueue& queue, const Receive& receive, const Outcome& actual);
+    Outcome on(ModelQueue& queue, const DeleteMessages& command, Stamp now, const Outcome& actual);
     Outcome on(ModelQueue& queue, const ChangeVisibility& change, Stamp now);
     Outcome on(ModelQueue& queue, const Unreceive& command);
     Outcome on(ModelQueue& queue, const RewindQueue& command, Stamp now);

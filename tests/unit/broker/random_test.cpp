@@ -43,9 +43,24 @@ TEST_SUITE("unit/broker") {
             const auto clients = seed == 7 ? Clients::with_sqs : Clients::cmq;
             CHECK(Comparison(seed, Planted::none, Order::plain, clients)
                       .differs_with_results(2'000) == "");
-            CHECK(Comparison(seed, Planted::none, seed == 5 ? Order::ranked : Order::plain, clients)
-                      .differs_with_named_tickets(2'000) == "");
         }
+    }
+
+    TEST_CASE("random commands give named tickets the history that the model gives") {
+        std::set<std::string> unseen{
+            "<extended", "<retry",     "<deadLettered", "<deadLetterAtNextReceive",
+            "<failed",   "<cancelled", "<gone",         "<notHeld",
+            "release>",  "timeout>",   "takeBack>",     "withheld",
+            "halted",    "printed",    "redriven",      "removed",
+            "edited",    "leased",     "olderRelease"};
+        for (const std::uint64_t seed : {1U, 5U, 7U}) {
+            CAPTURE(seed);
+            CHECK(Comparison(seed, Planted::none, seed % 5 == 0 ? Order::ranked : Order::plain,
+                             seed % 5 == 2 ? Clients::with_sqs : Clients::cmq,
+                             seed % 5 == 1 ? successor_format : latest_format)
+                      .differs_with_named_tickets(2'000, unseen) == "");
+        }
+        for (const auto& text : unseen) FAIL_CHECK("no answer had " << text);
     }
 
     TEST_CASE("remembering only the last rewind would be noticed") {

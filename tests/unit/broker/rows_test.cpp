@@ -48,7 +48,7 @@ struct ListedFields {
 
 STORED(OfQueue, "queue/queue.h",
        "tally chunks held groups handles totals role woken clearing_bytes is_foreign keeps_expired "
-       "arrivals",
+       "arrivals first_recorded_lease",
        &Queue::space, &Queue::name, &Queue::attributes, &Queue::created, &Queue::modified,
        &Queue::ended, &Queue::in_order, &Queue::limit_needs_repair, &Queue::ledger, &Queue::young,
        &Queue::next, &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors,
@@ -62,7 +62,8 @@ STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::epoch, &Block::do
 STORED(OfMembers, "queue/members.h", "", &Members::runs_);
 STORED(OfHeld, "queue/held.h", "linked_ holder", &Held::phase, &Held::lease, &Held::until,
        &Held::eligible, &Held::receives, &Held::earlier, &Held::first_received, &Held::stored,
-       &Held::reason, &Held::sqs_lease, &Held::earlier_leases, &Held::errors, &Held::requeued);
+       &Held::reason, &Held::sqs_lease, &Held::earlier_leases, &Held::errors, &Held::requeued,
+       &Held::workers);
 STORED(OfGroup, "queue/groups.h", "busy_ free_", &Group::first, &Group::last, &Group::since,
        &Group::turn);
 STORED(OfDedup, "queue/dedup.h", "place", &Dedup::Entry::id, &Dedup::Entry::earlier,
@@ -94,7 +95,7 @@ STORED(OfTimeline, "timeline.h", "", &Timeline::ahead_, &Timeline::back_, &Timel
 STORED(OfCore, "apply/core.h",
        "format shards store newest rows directory topics streams schedules due_budget queues names "
        "tenants queues_of dead_letter_sources due woken dead_letters tracing audit_log tickets "
-       "hold",
+       "hold ended_leases",
        &Core::clock, &Core::applied, &Core::secret, &Core::next_queue, &Core::next_message);
 
 using AllLists =
@@ -297,12 +298,14 @@ TEST_SUITE("unit/broker") {
         failed.earlier_leases = std::make_unique<std::vector<std::uint64_t>>(leases);
         failed.requeued = std::make_unique<const LinePosition>(
             LinePosition{stamp_of(5), 900, 701, failed.sequence()});
+        failed.workers = std::make_unique<std::vector<WorkerId>>(3, WorkerId{UINT64_MAX});
         Held of_sqs(some_key);
         REQUIRE(of_sqs.decode(failed.encoded()));
         REQUIRE((of_sqs.reason && of_sqs.earlier_leases && of_sqs.errors));
         CHECK(*of_sqs.reason == "exit status 3");
         CHECK(*of_sqs.errors == "no such file");
         CHECK(*of_sqs.earlier_leases == leases);
+        CHECK((of_sqs.workers && *of_sqs.workers == *failed.workers));
         CHECK((of_sqs.position() == *failed.requeued));
         check_row<OfGroup>(unconstrained, some_key);
         check_row<OfStream>(unconstrained, some_key);

@@ -158,6 +158,10 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.needs_lease = true; }) == 17);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{{.is_open = true}}; }) ==
               17);
+        CHECK(version_with<Send>([](auto& c) { c.halt_after = 0; }) == 18);
+        CHECK(version_with<Receive>([](auto& c) { c.worker.id = {1}; }) == 18);
+        CHECK(version_with<ChangeTicket>([](auto& c) { c.halt_after = 0; }) == 18);
+        CHECK(ChangeTicket{"q", "t", TicketOperation::restart}.traits().format == outcome_format);
     }
 
     TEST_CASE("traits: only receives and commands that name what they change can be repeated") {

@@ -109,6 +109,8 @@ TEST_SUITE("unit/broker") {
             const auto dead = broker.apply(Receive{"dead", 16});
             REQUIRE(dead);
             CHECK(std::get<Received>(*dead).deliveries.at(0).id.value == silent);
+            const auto moved = broker.apply(RedriveSelected{"dead", {{{0}, {silent}}}});
+            CHECK(std::get<Moved>(moved.value()).uncommitted == 1);
         }
     }
 

@@ -9,6 +9,7 @@
 #include <functional>
 
 #include "broker/codec.h"
+#include "broker/tenant_fields.h"
 #include "cluster/route/call_codec.h"
 #include "engine/core/bulk.h"
 #include "tests/support/random_fields.h"
@@ -52,6 +53,10 @@ void constrain(broker::ChangeVisibility& change) {
 }
 void constrain(broker::Receive& receive) {
     if (!receive.sqs_rules) receive.attempt = 0;
+    if (receive.sqs_rules || receive.worker.id == broker::WorkerId{}) {
+        receive.worker = {};
+        receive.peers.clear();
+    }
     receive.holder = 0;  // stays at the leader
 }
 void constrain(broker::Deleted& deleted) { deleted.holder = 0; }
@@ -59,6 +64,16 @@ void constrain(broker::VisibilityChanged& changed) { changed.holder = 0; }
 void constrain(broker::Received& received) {
     for (auto& delivery : received.deliveries) delivery.id_offset = 0;  // stays at the leader
 }
+void constrain(broker::Peeked& page) {
+    for (auto& item : page.items) {
+        if (!item.result) continue;
+        auto result = *item.result;
+        const broker::JobResult plain;
+        broker::outcome_members(result) = broker::outcome_members(plain);  // the same
+        item.result = std::make_shared<const broker::JobResult>(result);
+    }
+}
+void constrain(broker::Watched& watched) { constrain(watched.page); }
 void constrain(broker::ScheduleList& list) {
     for (auto& schedule : list.schedules) schedule.advanced = {};  // the same
 }

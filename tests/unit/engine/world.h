@@ -137,6 +137,7 @@ struct World {
     GroupOptions options() const {
         GroupOptions chosen;
         chosen.newest_format = newest;
+        chosen.development = development;
         chosen.secret = std::string(32, 's');
         return chosen;
     }
@@ -163,6 +164,7 @@ struct World {
     }
 
     broker::FormatVersion newest;
+    bool development = false;  // takes effect at a restart
     std::vector<raft::NodeId> voters;
     support::VirtualClock clock;
     MapRows rows;

@@ -624,6 +624,32 @@ TEST_SUITE("unit/broker") {
         CHECK(first.apply(PauseShard{1}).has_value());
     }
 
+    SCENARIO("a retry leaves a dead letter that departs with a split, and names it") {
+        TwoQueues site;
+        auto& first = site.first;
+        REQUIRE(first.apply(RaiseFormat{outcome_format, {founder}}));
+        REQUIRE(first.apply(
+            CreateQueue{"jobs", {.max_receives = 1, .dead_letters = "goes", .results = true}}));
+        Send send{"jobs", 0, {}, {"job"}};
+        send.ticket = "friday";
+        send.first_job = send.attempts = 1;
+        REQUIRE(first.apply(send));
+        const auto fail_job = [&first] {
+            const auto got = std::get<Received>(first.apply(Receive{"jobs"}).value());
+            const auto answer =
+                first.apply(ChangeVisibility{"jobs", got.deliveries.at(0).handle.value});
+            return std::get<VisibilityChanged>(answer.value()).lease.outcome;
+        };
+        CHECK(fail_job() == outcomes::dead_lettered);
+        first.freeze({queue_named("goes")});
+        for (int round = 0; round < 2; ++round) {
+            const auto retried =
+                first.apply(ChangeTicket{"jobs", "friday", TicketOperation::retry});
+            CHECK(std::get<Moved>(retried.value()).remaining.at(0).reason == "otherShard");
+            CHECK(fail_job() == outcomes::in_transit);
+        }
+    }
+
     SCENARIO("a pause ends by itself, and never begins again under the same token") {
         TwoQueues site;
         auto& first = site.first;

@@ -1,0 +1,128 @@
+// The rules for jobs that the model does not reach: full queues, large tickets, and days.
+#include <doctest/doctest.h>
+
+#include "api/limits.h"
+#include "broker_in_memory.h"
+
+namespace cmq::broker::test {
+namespace {
+
+struct JobQueue : Broker {
+    explicit JobQueue(AttributeChanges attributes, FormatVersion format = latest_format) {
+        REQUIRE(apply(RaiseFormat{format, {}}));
+        REQUIRE(apply(CreateQueue{"dead", {.max_messages = 1, .any_range = true}}));
+        attributes.results = true;
+        REQUIRE(create(attributes));
+    }
+    void send_jobs(std::uint64_t count, std::optional<std::uint64_t> halt_after = {}) {
+        Send command{"q", 0, {}, {"job"}};
+        command.ticket = ticket;
+        command.attempts = 1;
+        command.halt_after = halt_after;
+        for (std::uint64_t job = 1; job <= count; ++job) {
+            if (is_ticket_name(ticket)) command.first_job = job;
+            REQUIRE(apply(command));
+        }
+    }
+    LeaseOutcome fail_next() {
+        return std::get<VisibilityChanged>(change(take(1).at(0).handle.value, 0).value()).lease;
+    }
+    Moved change_ticket(TicketOperation operation, std::uint64_t after = 0) {
+        return std::get<Moved>(apply(ChangeTicket{"q", ticket, operation, after}).value());
+    }
+    TicketCounts counts() {
+        return std::get<TicketList>(state->ask({space, ListTickets{"q"}}, now).value())
+            .tickets.at(0);
+    }
+
+    std::string_view ticket = "friday";
+};
+
+}  // namespace
+
+TEST_SUITE("unit/broker") {
+    SCENARIO("a release says whether the dead-letter queue had room") {
+        JobQueue broker({.max_receives = 1, .dead_letters = "dead"});
+        broker.send_jobs(2);
+        CHECK(broker.fail_next() == LeaseOutcome{outcomes::dead_lettered, 0, "dead"});
+        CHECK(broker.fail_next() == LeaseOutcome{outcomes::waiting_for_room, 0, "dead"});
+        CHECK(broker.counts().failed == 1);
+    }
+
+    SCENARIO("a large ticket halts at once, and is cancelled in steps across a restart") {
+        constexpr std::uint64_t jobs = due_at_once_max + 100;
+        for (const auto* ticket : {"friday", "0123456789abcdef0123456789abcdef"}) {
+            JobQueue broker({.fifo = true});
+            broker.ticket = ticket;
+            broker.send_jobs(jobs, 1);
+            REQUIRE(broker.send("no job"));
+            CHECK(broker.fail_next().outcome == outcomes::failed);
+            CHECK(refused(broker.receive(16)) == Reason::no_message);
+            REQUIRE(broker.apply(Tick{}));
+            CHECK(broker.counts().cancelled < jobs - 1);
+            broker.flush();
+            REQUIRE(broker.reload());
+            broker.settle();
+            CHECK(broker.counts().cancelled == jobs - 1);
+            CHECK(broker.counts().failed == 1);
+            CHECK(ids(broker.take()) == std::vector{jobs + 1});
+        }
+    }
+
+    SCENARIO("a retry in steps keeps the order of a halted ticket, and stops at the next halt") {
+        JobQueue broker({.fifo = true});
+        broker.send_jobs(2'000, 1);
+        broker.fail_next();
+        Moved step;
+        for (int left = 10; left > 0 && step.count == 0; --left)
+            step = broker.change_ticket(TicketOperation::retry);
+        REQUIRE(step.next > 0U);
+        const auto first = broker.take(1);
+        CHECK(ids(first) == std::vector<std::uint64_t>{1});
+        REQUIRE(broker.change(first.at(0).handle.value, 0));
+        step = broker.change_ticket(TicketOperation::retry, step.next.value_or(0));
+        CHECK((step.count == 0 && !step.next));
+        CHECK(broker.take().empty());
+    }
+
+    SCENARIO("a retry names a dead letter that has moved on") {
+        JobQueue broker({.max_receives = 1, .dead_letters = "dead"});
+        broker.send_jobs(1);
+        broker.fail_next();
+        REQUIRE(broker.apply(CreateQueue{"aside", {}}));
+        REQUIRE(broker.apply(MoveMessages{"dead", "aside", 0, 1}));
+        const auto letter = broker.change_ticket(TicketOperation::retry).remaining.at(0);
+        CHECK(letter.reason + ' ' + letter.queue == "moved aside");
+    }
+
+    SCENARIO("a worker gets no message back however many it has failed, until it is alone") {
+        JobQueue broker({});
+        for (int left = 10; left > 0; --left) REQUIRE(broker.send_many(16));
+        Receive receive{.queue = "q", .worker = {{1}}, .peers = {{{2}}}};
+        while (const auto got = broker.apply(receive)) {
+            const auto& delivery = std::get<Received>(*got).deliveries.at(0);
+            REQUIRE(delivery.receives == 1);
+            REQUIRE(broker.change(delivery.handle.value, 0));
+        }
+        CHECK(broker.state->ready(broker.id(), &receive) == 0);
+        receive.peers.clear();
+        CHECK(std::get<Received>(broker.apply(receive).value()).deliveries.at(0).receives == 2);
+        CHECK(broker.consume(200) == 159);
+    }
+
+    SCENARIO("from format 18, a daily repeat does not keep a ticket alive") {
+        for (const auto format : {successor_format, outcome_format}) {
+            JobQueue broker({.retention = 60 * 3'600}, format);
+            std::size_t runs = 0;
+            for (int day = 0; day < 4; ++day, broker.now += 24h) {
+                broker.settle();
+                broker.send_jobs(1);
+                broker.change_ticket(TicketOperation::end_input, 1);
+                runs += broker.consume(1);
+            }
+            CHECK(runs == (format == outcome_format ? 2 : 1));
+        }
+    }
+}
+
+}  // namespace cmq::broker::test
