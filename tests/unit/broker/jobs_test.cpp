@@ -85,6 +85,22 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.take().empty());
     }
 
+    SCENARIO("a halt cancels the jobs that came back before it, and spares those that come later") {
+        JobQueue broker({.fifo = true});
+        broker.send_jobs(3, 1);
+        REQUIRE(broker.apply(CreateQueue{"aside", {}}));
+        REQUIRE(broker.apply(MoveMessages{"q", "aside", 0, 3}));
+        REQUIRE(broker.apply(MoveMessages{"aside", "q", 0, 2}));
+        CHECK(broker.fail_next().outcome == outcomes::failed);
+        broker.flush();
+        REQUIRE(broker.reload());
+        CHECK(broker.take().empty());
+        REQUIRE(broker.apply(MoveMessages{"aside", "q", 0, 1}));
+        broker.settle();
+        CHECK(broker.counts().cancelled == 1);
+        CHECK(ids(broker.take()) == std::vector<std::uint64_t>{3});
+    }
+
     SCENARIO("a retry names a dead letter that has moved on") {
         JobQueue broker({.max_receives = 1, .dead_letters = "dead"});
         broker.send_jobs(1);

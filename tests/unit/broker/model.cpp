@@ -220,6 +220,7 @@ void ModelTicket::count(std::optional<std::uint64_t> limit, std::uint64_t failur
     halt_after = limit.value_or(halt_after);
     failed = failures;
     if (is_halted() != was_halted) is_cancelling = is_halted();
+    if (is_halted() && !was_halted) ++halts;
 }
 
 void ModelTicket::renew(Stamp now) {
@@ -257,7 +258,7 @@ void ModelQueue::add_job(const ModelMessage& message, const Send& send) {
 
 bool ModelQueue::is_halted(const ModelMessage& message) {
     const auto* job = ticket.is_halted() ? pending(message) : nullptr;
-    return job && !job->result.is_redriven;
+    return job && !(job->result.is_redriven && job->halts == ticket.halts);
 }
 
 ModelMessage& ModelQueue::at(std::uint64_t sequence) {
@@ -306,6 +307,7 @@ void ModelQueue::redrive(const ModelMessage& letter, Stamp now) {
     job->input = letter;
     reopen(*job, now);
     job->result.is_redriven = true;
+    job->halts = ticket.halts;
 }
 
 /// A purged job counts only once no message up to the ticket's last one is left.

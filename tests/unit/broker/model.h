@@ -60,10 +60,11 @@ struct ModelJob {
     std::uint64_t bytes = 0;
     JobResult result{};
     std::optional<ModelMessage> input{};  // only in a named ticket
+    std::uint64_t halts = 0;              // of its ticket, when it was redriven
 };
 
 struct ModelTicket {
-    std::uint64_t halt_after = 0, failed = 0, cancelled = 0;
+    std::uint64_t halt_after = 0, failed = 0, cancelled = 0, halts = 0;
     bool is_cancelling = false;  // after a halt, until the next Tick
     bool is_complete = false, is_printed = false;
     Stamp changed{};

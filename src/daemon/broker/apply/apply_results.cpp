@@ -134,6 +134,7 @@ void update_halt(Core& core, Queue& ticket, std::uint64_t limit, std::uint64_t f
     control.failed = failed;
     if (control.is_halted() == was_halted) return;
     control.cancel_from = was_halted ? std::nullopt : std::optional(ticket.floors.retention);
+    if (!was_halted) control.last_at_halt = ticket.jobs.last;
     core.reschedule(ticket);
 }
 
@@ -152,8 +153,12 @@ struct TicketEntry {
 
     JobResult& result() const { return block.results.at(place - block.base()); }
     Selected job() const { return {Sequence{result().sequence}, block.stored(place).id}; }
-    /// Somebody has asked for a redriven job in particular, so a halt spares it.
-    bool is_halted() const { return ticket.jobs.control.is_halted() && !result().is_redriven; }
+    /// A halt spares a job that was redriven after it began, as somebody has asked for that job.
+    bool is_halted() const {
+        const auto& control = ticket.jobs.control;
+        const bool is_spared = result().is_redriven && result().sequence > control.last_at_halt;
+        return control.is_halted() && !is_spared;
+    }
 };
 
 TicketEntry entry_at(Core& core, Queue& ticket, std::uint64_t place) {

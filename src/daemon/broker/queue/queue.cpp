@@ -11,7 +11,8 @@ constexpr FormatVersion with_first_dedup{2};
 }  // namespace
 
 auto members(MaybeConst<TicketControl> auto& v) {
-    return std::tie(v.halt_after, v.failed, v.cancelled, v.cancel_from, v.is_printed, v.parent);
+    return std::tie(v.halt_after, v.failed, v.cancelled, v.cancel_from, v.last_at_halt,
+                    v.is_printed, v.parent);
 }
 
 void TicketControl::encode(Encoder& out) const { FieldWriter{out}.put(*this); }

@@ -76,6 +76,7 @@ struct DedupIds {
 struct TicketControl {
     std::uint64_t halt_after = 0, failed = 0, cancelled = 0;  // as in TicketCounts
     std::optional<std::uint64_t> cancel_from{};  // A halt has yet to cancel the jobs from here on.
+    std::uint64_t last_at_halt = 0;              // TicketJobs::last when the latest halt began
     bool is_printed = false;
     std::string parent{};  // KeyDefinition::series of the key that made its temporary owner
 
