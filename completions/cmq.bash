@@ -561,7 +561,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --delay --at --transaction --results --attempts --redeliveries --ticket --detach --halt --unordered --await-reader --color --help -h'
+                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --delay --at --transaction --results --attempts --redeliveries --ticket --rerun --detach --halt --unordered --await-reader --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -593,7 +593,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --wait --name --drain --follow --until-empty --exec --arg --replace --colsep --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --exact --await-reader --runtime --lambda-event --sns-event --lambda-timing --batch-size --no-ack --visibility-timeout --retry-for --color --help -h'
+                _cmq_words '--count --wait --name --drain --follow --until-empty --exec --arg --replace --colsep --csv --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --exact --await-reader --runtime --lambda-event --sns-event --lambda-timing --batch-size --no-ack --visibility-timeout --retry-for --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -1174,7 +1174,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --exec --arg --replace --colsep --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --exec --arg --replace --colsep --csv --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
             else
                 COMPREPLY=()
             fi;;
