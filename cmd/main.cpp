@@ -12,6 +12,7 @@
 #include "cli/errors.h"
 #include "cli/output.h"
 #include "cmd/commands.h"
+#include "cmd/messages/junit.h"
 #include "launch/restart_advice.h"
 #include "net/budget.h"
 
@@ -180,6 +181,8 @@ int main(int count, char** words) {
     std::cout.rdbuf(&output);
     int status = exit_code::failed;
     try {
+        // This precedes all that can fail. `cmq expect` reports a file that cannot be written.
+        (void)begin_junit(junit_file_of({words, words + count}));
         status = run_command_line(all_commands(), {words + 1, words + count}, std::cout, std::cerr,
                                   STDIN_FILENO, how_to_restart);
     } catch (const std::exception& error) {  // of a library; ours are values

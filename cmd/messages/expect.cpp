@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
-#include <fstream>
 #include <functional>
 #include <map>
 
@@ -12,6 +11,7 @@
 #include "cli/interrupt.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
+#include "cmd/messages/junit.h"
 #include "config/files.h"
 #include "config/lookalikes.h"
 #include "config/variables.h"
@@ -344,6 +344,13 @@ struct Expect final : Command {
     }
 
     Status run(Context& context) override {
+        CMQ_TRY(begin_junit(junit));
+        auto done = run_expectations(context);
+        if (!done) explain_unfinished_junit(junit, done.error().message);
+        return done;
+    }
+
+    Status run_expectations(Context& context) {
         const auto all = CMQ_TRY(expectations(context.err));
         if (!strictness.is_on &&
             (strictness.quiet_period || strictness.lease_grace || !strictness.ignored.empty() ||
@@ -353,18 +360,10 @@ struct Expect final : Command {
                         "in a file, need --strict");
         for (const auto& expectation : all)
             for (const auto& condition : expectation.conditions) condition.warn(context.err);
-        // Files of an earlier run would mislead programs that wait for this one, or read its
-        // report.
+        // The file of an earlier run would mislead programs that wait for this one.
         std::error_code none;
         if (fs::is_regular_file(ready_file, none))
             CMQ_TRY(store::system_files()->remove(ready_file));
-        if (fs::is_regular_file(fs::symlink_status(junit, none)))
-            fs::resize_file(junit, 0, none);  // if this fails, so does the report
-        if (junit.has_parent_path()) {
-            fs::create_directories(junit.parent_path(), none);
-            if (none)
-                return fail(Code::io, junit.string() + ": cannot be written: " + none.message());
-        }
         auto client = CMQ_TRY(context.connect());
         const Interrupt interrupt([&client] { client.cancel(); }, -1,
                                   program.empty() ? std::function<void()>() : kill_children);
@@ -481,7 +480,7 @@ private:
         if (!done)
             outcomes.push_back({name_of(all[results.size()]), done.error().message, {}, true});
         if (rest) outcomes.push_back(told(context, rest->name, *rest));
-        CMQ_TRY(report(outcomes));
+        CMQ_TRY(finish_junit(junit, outcomes));
         return done;
     }
 
@@ -528,14 +527,6 @@ private:
             context.err << tinted(Tint::red, "cmq:", context.color_for(context.reader_of_err()))
                         << ' ' << outcome->failure << '\n';
         return *std::move(outcome);
-    }
-
-    Status report(const std::vector<expect::Outcome>& outcomes) const {
-        if (junit.empty()) return {};
-        std::ofstream report(junit);
-        if (!(report << expect::junit_report(outcomes) << std::flush))
-            return fail(Code::io, junit.string() + ": cannot be written");
-        return {};
     }
 };
 

@@ -21,6 +21,7 @@
 #include "cli/temporary_broker.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
+#include "cmd/messages/junit.h"
 #include "cmd/server/init.h"
 #include "cmd/server/services.h"
 #include "config/files.h"
@@ -327,6 +328,12 @@ struct With final : Command {
     }
 
     Status run(Context& context) override {
+        auto done = run_with_brokers(context);
+        if (!done) explain_unfinished_junit(junit_file_of(words), done.error().message);
+        return done;
+    }
+
+    Status run_with_brokers(Context& context) {
         if (words.empty()) return fail(Code::invalid, "which command? cmq with -- COMMAND");
         CMQ_TRY(check_program(words[0]));
         const auto conditions = CMQ_TRY(check_services());
@@ -363,6 +370,7 @@ struct With final : Command {
         // Ctrl-C also reaches the services, so their end is no failure then.
         if (const auto report = services.stop(); !report.empty() && !is_interrupted) {
             context.err << report;
+            explain_unfinished_junit(junit_file_of(words), report.substr(report.find(' ') + 1));
             context.status = exit_code::failed;
         }
         warn_of_leftovers(context.err, brokers);

@@ -239,6 +239,51 @@ cmq with --service true --ready queue:q -- echo ran 2>&1 || echo $?
               "stay in the foreground\n1\n");
     }
 
+    SCENARIO("no end of a run leaves the JUnit report of an earlier one") {
+        Place().output_of(R"sh(
+leaves() {
+    echo green > r.xml
+    if "${@:2}"; then false; fi
+    grep "<error message=.did not finish$1" r.xml
+}
+mkfifo started; echo 'queue: [' > bad.yaml
+leaves '"' cmq expect q --count many --junit r.xml
+leaves '"' cmq --timeout 1s expect --unknown --junit=r.xml
+leaves ': .*bad.yaml' cmq expect --file bad.yaml --junit r.xml
+leaves ': no broker' cmq expect q --junit r.xml
+expect='cmq expect q --within 5m --junit r.xml'
+leaves '"' cmq with --nodes 2 -- $expect
+leaves '"' cmq with --seed bad.yaml -- $expect
+leaves ': --ready takes' cmq with --service true --ready 0 -- $expect
+leaves ': the service.* exited with 3' cmq with --service 'exit 3' --ready queue:q -- $expect
+leaves ': the service.* exited with 4' \
+    cmq with --queue q --service 'cat started; exit 4' -- $expect --ready-file started
+leaves '"' cmq with --queue q -- sh -c "$expect -- sh -c 'kill -9 \$PPID'"
+
+echo green > r.xml
+$expect --help; cmq with --help -- $expect; cmq with -- echo expect --junit r.xml
+cmq send expect --junit r.xml || cmq expect --match --junit r.xml --count many || grep green r.xml
+)sh");
+    }
+
+    SCENARIO("a JUnit report is replaced behind a link, and written once to a stream") {
+        const auto out = Place().output_of(R"sh(
+cat > script <<'END'
+expect='cmq expect q --none --within 0s --junit'
+mkdir real; echo old > real/r.xml; chmod 640 real/r.xml; ln -s real/r.xml link; mkfifo pipe
+exec 3< link
+$expect link -- cp link during >&2
+cat <&3; grep -c 'errors="1"' during; grep -c 'errors="0"' real/r.xml; stat -c '%n %a' real/*
+$expect /dev/stdout | grep -c '<testsuite'
+$expect /dev/fd/4 4> opened -- cp opened during >&2; wc -c < during; grep -c '<testsuite' opened
+$expect pipe >&2 & grep -c '<testsuite' pipe; wait $!
+$expect real -- echo ran || echo $?
+END
+cmq with --queue q -- sh -e script
+)sh");
+        CHECK(out == "old\n1\n1\nreal/r.xml 640\n1\n0\n1\n1\n1\n");
+    }
+
     SCENARIO("the command does not run if --ready is invalid, taken or never met") {
         const auto out = Place().output_of(R"sh(
 refuses() { cmq with --service 'sleep 600' "${@:2}" -- echo ran 2> log || echo $?; grep "$1" log >&2; }
