@@ -13,6 +13,7 @@
 #include "cli/output.h"
 #include "cmd/commands.h"
 #include "cmd/messages/junit.h"
+#include "flow/child.h"
 #include "launch/restart_advice.h"
 #include "net/budget.h"
 
@@ -174,6 +175,7 @@ void prepare_openssl(int, char**, char** environment) {
 }  // namespace
 
 int main(int count, char** words) {
+    if (run_as_watchdog()) return exit_code::done;
     prepare_process();
     cmq::net::limit_spare_memory();
     std::ios::sync_with_stdio(false);

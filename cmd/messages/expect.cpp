@@ -1,6 +1,5 @@
 // `cmq expect` asserts that messages arrive, or do not.
 #include <algorithm>
-#include <csignal>
 #include <filesystem>
 #include <functional>
 #include <map>
@@ -213,19 +212,17 @@ Result<std::vector<Expectation>> read_expectations(const fs::path& file, const P
 /// errors  io: it failed; timed_out: it was stopped by --timeout or a signal.
 Status run_watched(const Context& context, const Interrupt& interrupt, const Words& program,
                    Expecting& expecting) {
-    constexpr milliseconds between_polls{50}, grace{5'000};
+    constexpr milliseconds between_polls{50};
     const auto deadline = CMQ_TRY(context.client_options()).deadline;
-    const auto child = CMQ_TRY(start_child({.words = program, .shares_input = true}));
+    const auto child =
+        CMQ_TRY(start_child({.words = program, .shares_input = true, .has_watchdog = true}));
     while (!interrupt.happened() && (!deadline || std::chrono::steady_clock::now() < *deadline)) {
         const auto end = child->wait_until(SystemClock().steady() + between_polls);
         if (end && end->is_good()) return {};
         if (end) return fail(Code::io, program[0] + ' ' + end->text());
         expecting.poll();
     }
-    for (const int number : {SIGTERM, SIGKILL}) {
-        child->signal(number);
-        if (child->wait_until(SystemClock().steady() + grace)) break;
-    }
+    child->stop();
     return fail(Code::timed_out, program[0] + " did not exit within --timeout, and was stopped");
 }
 

@@ -17,8 +17,6 @@
 namespace cmq::cmd {
 namespace {
 
-constexpr std::chrono::seconds service_stop_timeout{5};
-
 template <class Address>
 bool accepts_connection(int family, const Address& address) {
     const Descriptor probe(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
@@ -58,18 +56,6 @@ std::string ReadyCondition::what_is_missing() const {
                      : "the queue " + in_quotes(queue) + " has no consumer or does not exist";
 }
 
-void stop_processes(ProcessTree processes) {
-    for (const int number : {SIGTERM, SIGKILL}) {
-        processes.signal(number);
-        if (processes.ends_within(service_stop_timeout)) return;
-    }
-}
-
-ServiceGroup::ServiceGroup(std::map<std::string, std::string> variables)
-    : variables_(std::move(variables)), mark_(hex_encode(random_bytes(16))) {
-    variables_["_CMQ_SERVICE"] = mark_;
-}
-
 Status ServiceGroup::start(const std::string& command) {
     constexpr std::size_t label_width = 30;
     auto label = shortened(printable(command), label_width);
@@ -86,7 +72,8 @@ Status ServiceGroup::start(const std::string& command) {
                                          .variables = variables_,
                                          .on_output = printer(STDOUT_FILENO),
                                          .on_errors = printer(STDERR_FILENO),
-                                         .adopts_orphans = true}));
+                                         .adopts_orphans = true,
+                                         .has_watchdog = true}));
     service.thread = std::thread([this, &service] { supervise(service); });
     return {};
 }
@@ -107,42 +94,46 @@ void ServiceGroup::Member::print(int to, std::string_view bytes) {
     }
 }
 
+void ServiceGroup::Member::finish_lines() {
+    for (const auto& [to, line] : partial_lines)
+        if (!line.empty()) print(to, "\n");
+}
+
+void ServiceGroup::Member::report_end(const ChildEnd& end) {
+    finish_lines();
+    report = "cmq: the service " + in_quotes(printable(command)) + ' ' + end.text() +
+             " before the command finished" +
+             (end.is_good() ? "; a service must stay in the foreground" : "") +
+             (last_lines.empty() ? "\n" : "; its last lines:\n");
+    for (const auto& line : last_lines) report += "     " + printable(line, Layout::kept) + '\n';
+}
+
 void ServiceGroup::supervise(Member& service) {
     constexpr std::chrono::milliseconds between_checks{50};
     const auto now = [] { return SystemClock().steady(); };
     auto& child = *service.child;
-    auto& end = service.early_end;
+    std::optional<ChildEnd> end;
     while (!end && !is_stopping_) end = child.wait_until(now() + between_checks);
     if (!end) end = child.poll(-1, now());
     if (end) {
+        service.report_end(*end);
         has_failed_ = true;
         ::kill(::getpid(), SIGCHLD);
-    } else {
-        for (const int number : {SIGTERM, SIGKILL}) {
-            child.signal(number);
-            if (child.wait_until(now() + service_stop_timeout)) break;
-        }
+        is_stopping_.wait(
+            false);  // After Ctrl-C, the command may still need what the service left.
     }
-    for (const auto& [to, line] : service.partial_lines)
-        if (!line.empty()) service.print(to, "\n");
+    child.stop();
+    service.finish_lines();
 }
 
 std::string ServiceGroup::stop() {
     is_stopping_ = true;
+    is_stopping_.notify_all();
     std::string report;
     for (auto& service : services_) {
         if (service.thread.joinable()) service.thread.join();
-        const auto& end = service.early_end;
-        if (!end) continue;
-        report += "cmq: the service " + in_quotes(printable(service.command)) + ' ' + end->text() +
-                  " before the command finished" +
-                  (end->is_good() ? "; a service must stay in the foreground" : "") +
-                  (service.last_lines.empty() ? "\n" : "; its last lines:\n");
-        for (const auto& line : service.last_lines)
-            report += "     " + printable(line, Layout::kept) + '\n';
+        report += service.report;
     }
-    // A service that ended early may have left descendants.
-    if (!services_.empty()) stop_processes(ProcessTree(mark_));
     services_.clear();
     return report;
 }

@@ -7,14 +7,13 @@
 #include <list>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <thread>
+#include <utility>
 
 #include "base/result.h"
 #include "client/client.h"
 #include "flow/child.h"
-#include "flow/process_tree.h"
 
 namespace cmq::cmd {
 
@@ -28,13 +27,11 @@ struct ReadyCondition {
     std::string what_is_missing() const;
 };
 
-/// Sends SIGTERM, and SIGKILL to the processes that still run five seconds later.
-void stop_processes(ProcessTree processes);
-
 /// Each service has a thread, which labels its output and raises SIGCHLD if it ends early.
 class ServiceGroup {
 public:
-    explicit ServiceGroup(std::map<std::string, std::string> variables);
+    explicit ServiceGroup(std::map<std::string, std::string> variables)
+        : variables_(std::move(variables)) {}
     ServiceGroup(const ServiceGroup&) = delete;
     ServiceGroup& operator=(const ServiceGroup&) = delete;
     ~ServiceGroup() { stop(); }
@@ -50,16 +47,17 @@ private:
         std::map<int, std::string> partial_lines{};  // by the descriptor that they go to
         std::deque<std::string> last_lines{};
         std::unique_ptr<PolledChild> child{};
-        std::optional<ChildEnd> early_end{};
+        std::string report{};  // of an early end
         std::thread thread{};
 
         void print(int to, std::string_view bytes);
+        void finish_lines();
+        void report_end(const ChildEnd& end);
     };
 
     void supervise(Member& service);
 
     std::map<std::string, std::string> variables_;
-    std::string mark_;  // in the environment of all services
     std::list<Member> services_;
     std::atomic<bool> is_stopping_ = false, has_failed_ = false;
 };

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -26,6 +27,7 @@
 #include "cmd/server/services.h"
 #include "config/files.h"
 #include "flow/execution.h"
+#include "flow/process_tree.h"
 #include "launch/announcing.h"
 #include "launch/seed.h"
 #include "store/files.h"
@@ -239,7 +241,8 @@ struct With final : Command {
             "All services start once the seed file is applied, and the command starts once every "
             "--ready condition holds. If a service ends early, the command is stopped and the exit "
             "status is 1. At the end, the services and their descendants get SIGTERM, and SIGKILL "
-            "five seconds later. Other processes that the command leaves behind cause a warning.");
+            "five seconds later. Other processes that the command leaves behind cause a warning. "
+            "If `cmq with` is killed, so are the command, the services and their descendants.");
         arguments
             .option("--service", service_commands,
                     "run this shell command in the background while the main command runs; repeat "
@@ -395,18 +398,18 @@ struct With final : Command {
 
     /// Runs the command once the services are ready, and returns the exit status.
     Result<int> run_beside(ServiceGroup& services, const std::vector<ReadyCondition>& conditions,
-                           Variables variables) {
+                           const Variables& variables) {
         const auto signals = block_signals();
         if (!service_commands.empty())
             CMQ_TRY(start_services(services, conditions, variables, signals));
         if (is_interrupted) return exit_code::interrupted;
         if (services.has_failed()) return exit_code::failed;
-        const auto mark = hex_encode(random_bytes(16));
-        if (!service_commands.empty()) variables["_CMQ_COMMAND"] = mark;
-        const auto command = CMQ_TRY(start_program(words, variables, [] { return true; }));
-        if (const auto status = wait_for(command, signals, services)) return *status;
-        stop_processes(ProcessTree(command, mark));
-        ::waitpid(command, nullptr, WNOHANG);
+        const Descriptor pending(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
+        if (!pending.is_open()) return cannot("watch for signals");
+        const auto command = CMQ_TRY(start_child(
+            {.words = words, .variables = variables, .shares_input = true, .has_watchdog = true}));
+        if (const auto end = wait_for(*command, pending.get(), services)) return end->status();
+        command->stop();
         return exit_code::failed;
     }
 
@@ -529,16 +532,17 @@ struct With final : Command {
 
     /// Passes on signals that were sent only to us. Those of the terminal reach the command anyway.
     /// Returns nothing if a service ends first.
-    std::optional<int> wait_for(pid_t command, const sigset_t& signals,
-                                const ServiceGroup& services) {
+    std::optional<ChildEnd> wait_for(PolledChild& command, int signals,
+                                     const ServiceGroup& services) {
         while (is_interrupted || !services.has_failed()) {
-            siginfo_t about{};
-            const int number = ::sigwaitinfo(&signals, &about);
-            is_interrupted = is_interrupted || asks_to_stop(number);
-            int ended = 0;
-            if (::waitpid(command, &ended, WNOHANG) == command) return status_of(ended);
-            const bool is_from_terminal = about.si_code == SI_KERNEL;
-            if (number > 0 && number != SIGCHLD && !is_from_terminal) ::kill(command, number);
+            const auto end = command.poll(signals, SystemClock().steady() + std::chrono::hours{1});
+            for (signalfd_siginfo about{}; ::read(signals, &about, sizeof about) > 0;) {
+                const auto number = static_cast<int>(about.ssi_signo);
+                is_interrupted = is_interrupted || asks_to_stop(number);
+                const bool is_from_terminal = about.ssi_code == SI_KERNEL;
+                if (number != SIGCHLD && !is_from_terminal) command.forward(number);
+            }
+            if (end) return end;
         }
         return {};
     }

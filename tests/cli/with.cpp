@@ -195,14 +195,45 @@ git add -n . | grep -oE 'mine|identity/'
 
     SCENARIO("a worker that is left behind ends with the broker, so a pipe closes") {
         const auto out = Place().output_of(R"sh(
-for end in true 'kill -9 $PPID'; do
-    cmq with --queue q --queue out -- sh -c "
-        cmq receive q --follow --output-to out -- cat &
-        cmq send q job; cmq expect out --within 5m; $end" 2>&1 | cat > log
-    grep -om1 'its broker is gone' log
-done
+cmq with --queue q --queue out -- sh -c "
+    cmq receive q --follow --output-to out -- cat &
+    cmq send q job; cmq expect out --within 5m" 2>&1 | cat > log
+grep -om1 'its broker is gone' log
 )sh");
-        CHECK(out == "its broker is gone\nits broker is gone\n");
+        CHECK(out == "its broker is gone\n");
+    }
+
+    SCENARIO("no process survives SIGKILL of `cmq with` or `cmq expect`") {
+        const Place place;
+        // The sleeps are an orphan in another session, and a child without the environment.
+        place.directory.write("tree", R"sh(
+trap '' TERM
+(setsid sleep 600 & echo $! >> pids)
+env -i sleep 600 & printf '%s\n' $! $$ >> pids
+echo $PPID > $1; wait
+)sh");
+        place.output_of(R"sh(
+mkfifo service command
+is_gone() { ! grep -qs '^State:.[^Z]' /proc/$1/status; }
+all_end() {
+    for pid in $(cat pids); do
+        for try in $(seq 600); do is_gone $pid && break; sleep 0.1; done
+        is_gone $pid
+    done
+    rm pids
+}
+for target in with group; do
+    for wrapper in '' 'cmq expect q --' 'cmq with --'; do
+        setsid cmq with --queue q --service 'sh tree service' -- $wrapper sh tree command &
+        cat service command; head -qn1 cmq-with-*/1/lock >> pids
+        if [ $target = with ]; then kill -9 $!; else kill -9 -- -$!; fi
+        all_end; rm -r cmq-with-*
+    done
+done
+eval "$(broker data --queue q --print-env)"
+cmq expect q -- sh tree command &
+kill -9 $(cat command); all_end
+)sh");
     }
 
     SCENARIO("services start after the seed, get labels, and end with all their descendants") {
@@ -310,6 +341,24 @@ refuses "port $port of --ready is already in use" --ready $port
         CHECK(outcome.out + outcome.err == "");
         CHECK(!std::filesystem::exists("/proc/" + line.substr(line.rfind(' ') + 1)));
         CHECK(place.is_empty());
+    }
+
+    SCENARIO("the command reads the terminal, and Ctrl-C is no failure of a service") {
+        Place place;
+        place.options.on_terminal = OnTerminal::all;
+        auto words = place.words({"--service", "sleep 600"},
+                                 "trap 'exit 3' INT; read word < /dev/tty; echo got $word; "
+                                 "while :; do sleep 0.05; done");
+        words.insert(words.begin(),
+                     {tool("setsid"), "--ctty", "--wait", "env", "--default-signal"});
+        Process with(words, place.options);
+        with.type("this\n");
+        CHECK(with.read_line().starts_with("this"));
+        REQUIRE(with.read_line().starts_with("got this"));
+        with.type("\x03");
+        const auto outcome = with.finish();
+        CHECK(outcome.status == 3);
+        CHECK_MESSAGE(outcome.out.find("cmq:") == std::string::npos, outcome.out);
     }
 
     SCENARIO("a process that the command leaves behind is named, and keeps running") {

@@ -139,10 +139,53 @@ struct ChildStream {
     }
 };
 
+constexpr auto run_marks_variable = "_CMQ_RUN", watchdog_variable = "_CMQ_WATCHDOG";
+
+/// Keeps the marks of the runs that we are part of, so that they find our programs, too.
+std::string marks_with(const std::string& mark) {
+    constexpr std::size_t marks_max = 32;
+    const char* inherited = std::getenv(run_marks_variable);
+    const auto all = (inherited ? inherited : "") + mark;
+    return all.substr(all.size() - std::min(all.size(), marks_max * mark.size()));
+}
+
+/// A second process of this executable, which reads a program's id from a pipe. The pipe closes
+/// when we die, and the watchdog then kills the program's tree. The destructor dismisses it.
+class ChildWatchdog {
+public:
+    ChildWatchdog() = default;
+    ChildWatchdog(const ChildWatchdog&) = delete;
+    ChildWatchdog& operator=(const ChildWatchdog&) = delete;
+    ~ChildWatchdog() {
+        if (id_ != 0 && ::kill(id_, SIGKILL) == 0) ::waitpid(id_, nullptr, 0);
+    }
+
+    /// Its own session and name keep it from signals to our process group, and from `pkill cmq`.
+    Status start(const std::string& mark) {
+        pipe_ = CMQ_TRY(open_pipe());
+        const auto detach = [this] {
+            return ::setsid() >= 0 && redirect(pipe_.reading, STDIN_FILENO);
+        };
+        id_ = CMQ_TRY(
+            start_program({"/proc/self/exe", "watchdog"}, {{watchdog_variable, mark}}, detach));
+        return {};
+    }
+
+    /// The program's process calls this before it executes, so it never runs unwatched.
+    bool enrol() const {
+        const pid_t program = ::getpid();
+        return ::write(pipe_.writing.get(), &program, sizeof program) == sizeof program;
+    }
+
+private:
+    pid_t id_ = 0;
+    PipeEnds pipe_;
+};
+
 class ChildProcess final : public PolledChild {
 public:
     ChildProcess(pid_t id, std::string mark, Descriptor ended, ChildStream output,
-                 ChildStream errors);
+                 ChildStream errors, std::unique_ptr<ChildWatchdog> watchdog);
     ChildProcess(const ChildProcess&) = delete;
     ChildProcess& operator=(const ChildProcess&) = delete;
     ~ChildProcess() override;
@@ -150,6 +193,7 @@ public:
     std::optional<ChildEnd> wait_until(Steady until) override;
     std::optional<ChildEnd> poll(int descriptor, Steady until) override;
     void signal(int number) override;
+    void forward(int number) override;
     static void kill_all();
 
 private:
@@ -166,8 +210,9 @@ private:
     std::string mark_;  // in its environment
     Descriptor ended_;  // poll() reports its end there
     ChildStream output_, errors_;
-    std::optional<ChildEnd> end_;      // once it is reaped
-    std::optional<ProcessTree> tree_;  // once it was signalled
+    std::unique_ptr<ChildWatchdog> watchdog_;  // may be null
+    std::optional<ChildEnd> end_;              // once it is reaped
+    std::optional<ProcessTree> tree_;          // once it was signalled
 };
 
 }  // namespace
@@ -247,11 +292,24 @@ std::string ChildEnd::reason() const {
     return (how == How::exited ? "exit status " : "signal ") + std::to_string(number);
 }
 
+Child::Stopped Child::stop(std::chrono::milliseconds grace, const Clock& clock) {
+    signal(SIGTERM);
+    if (wait_until(clock.steady() + grace)) return Stopped::terminated;
+    signal(SIGKILL);
+    return wait_until(clock.steady() + grace) ? Stopped::killed : Stopped::still_running;
+}
+
 Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
     // A start briefly needs four more descriptors, so only a few happen at once.
     static std::array<std::mutex, 8> turns;
     static std::atomic<std::size_t> starts = 0;
     const std::lock_guard turn(turns[starts++ % turns.size()]);
+    const auto mark = hex_encode(random_bytes(16));
+    std::unique_ptr<ChildWatchdog> watchdog;
+    if (options.has_watchdog && ProcessTree::check_available()) {
+        watchdog = std::make_unique<ChildWatchdog>();
+        CMQ_TRY(watchdog->start(mark));
+    }
     Descriptor input;
     if (!options.shares_input) input = CMQ_TRY(readable(options.input));
     PipeEnds output, errors;
@@ -260,19 +318,21 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
     const auto prepare = [&, parent = ::getpid()] {
         // Some emulators refuse these two. Programs must still run there.
         if (options.adopts_orphans) ::prctl(PR_SET_CHILD_SUBREAPER, 1UL);
-        ::prctl(PR_SET_PDEATHSIG, static_cast<unsigned long>(SIGKILL));
+        // A watchdog needs the program alive, to find descendants that lack the mark.
+        if (!watchdog) ::prctl(PR_SET_PDEATHSIG, static_cast<unsigned long>(SIGKILL));
+        if (watchdog && !watchdog->enrol()) return false;
         return ::getppid() == parent && redirect(input, STDIN_FILENO) &&
                redirect(output.writing, STDOUT_FILENO) && redirect(errors.writing, STDERR_FILENO);
     };
-    const auto mark = hex_encode(random_bytes(16));
     auto variables = options.variables;
-    variables["_CMQ_RUN"] = mark;
+    variables[run_marks_variable] = marks_with(mark);
     const auto id = CMQ_TRY(start_program(options.words, variables, prepare));
     if (Descriptor ended(watch(id)); ended.is_open())
         return std::unique_ptr<PolledChild>(std::make_unique<ChildProcess>(
             id, mark, std::move(ended),
             ChildStream{STDOUT_FILENO, std::move(output.reading), options.on_output},
-            ChildStream{STDERR_FILENO, std::move(errors.reading), options.on_errors}));
+            ChildStream{STDERR_FILENO, std::move(errors.reading), options.on_errors},
+            std::move(watchdog)));
     const auto why = cannot("watch " + options.words[0]);
     ::kill(id, SIGKILL);
     ::waitpid(id, nullptr, 0);
@@ -280,6 +340,17 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
 }
 
 void kill_children() { ChildProcess::kill_all(); }
+
+bool run_as_watchdog() {
+    const char* mark = std::getenv(watchdog_variable);
+    if (!mark) return false;
+    ::prctl(PR_SET_NAME, "watchdog");
+    pid_t program = 0;
+    if (::read(STDIN_FILENO, &program, sizeof program) != sizeof program) return true;
+    ProcessTree tree(program, mark);
+    if (char byte = 0; ::read(STDIN_FILENO, &byte, 1) == 0) tree.signal(SIGKILL);
+    return true;
+}
 
 /// A worker cannot reap orphans itself: waitpid(-1) would also take the exit statuses of its jobs.
 Status leave_process_one() {
@@ -304,12 +375,13 @@ Status leave_process_one() {
 }
 
 ChildProcess::ChildProcess(pid_t id, std::string mark, Descriptor ended, ChildStream output,
-                           ChildStream errors)
+                           ChildStream errors, std::unique_ptr<ChildWatchdog> watchdog)
     : id_(id),
       mark_(std::move(mark)),
       ended_(std::move(ended)),
       output_(std::move(output)),
-      errors_(std::move(errors)) {
+      errors_(std::move(errors)),
+      watchdog_(std::move(watchdog)) {
     const std::lock_guard lock(mutex_);
     all_.insert(this);
     if (are_killed_) signal_locked(SIGKILL);
@@ -362,17 +434,23 @@ void ChildProcess::signal(int number) {
     signal_locked(number);
 }
 
+void ChildProcess::forward(int number) {
+    if (!end_) ::kill(id_, number);
+}
+
 void ChildProcess::kill_all() {
     const std::lock_guard lock(mutex_);
     are_killed_ = true;
-    for (auto* child : all_) child->signal_locked(SIGKILL);
+    for (auto* child : all_)
+        if (!child->end_ || child->tree_) child->signal_locked(SIGKILL);
 }
 
 void ChildProcess::signal_locked(int number) {
-    if (!end_ && !tree_ && ProcessTree::check_available()) tree_.emplace(id_, mark_);
+    if (!tree_ && ProcessTree::check_available())
+        tree_ = end_ ? ProcessTree(mark_) : ProcessTree(id_, mark_);
     if (tree_) tree_->signal(number);
     // The tree misses the program if /proc cannot be read, as when we are out of descriptors.
-    if (!end_ && number == SIGKILL) ::kill(id_, SIGKILL);
+    if (!tree_ || number == SIGKILL) forward(number);
 }
 
 bool ChildProcess::has_tree_ended() {

@@ -3,6 +3,7 @@
 
 #include <sys/types.h>
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -40,16 +41,24 @@ struct ChildEnd {
     std::string reason() const;  // for a dead letter: "exit status 3", "signal 9"
 };
 
-/// One run of a program. The thread that started it waits for its end: the system kills the program
-/// if that thread ends first.
+/// One run of a program. The thread that started it waits for its end: unless the program has a
+/// watchdog, the system kills it if that thread ends first.
 class Child {
 public:
+    static constexpr std::chrono::seconds grace_default{5};
+    enum class Stopped : std::uint8_t { terminated, killed, still_running };
+
     virtual ~Child() = default;
     /// Calls the readers of its output meanwhile. Nothing: it still runs at `until`.
     virtual std::optional<ChildEnd> wait_until(Steady until) = 0;
     /// Sends a signal to the program and its descendants. From then on `wait_until` waits for all
-    /// of them. Call it only while that returns nothing.
+    /// of them.
     virtual void signal(int number) = 0;
+
+    /// Sends SIGTERM, and SIGKILL to what still runs after `grace`. If the program has already
+    /// ended, this stops the processes that it left behind.
+    Stopped stop(std::chrono::milliseconds grace = grace_default,
+                 const Clock& clock = SystemClock());
 };
 
 /// A program that its thread also has to serve.
@@ -58,6 +67,8 @@ public:
     /// As `wait_until`, but looks at least once, and returns after any output, or when `descriptor`
     /// is readable; -1: none.
     virtual std::optional<ChildEnd> poll(int descriptor, Steady until) = 0;
+    /// Sends a signal to the program alone, if it still runs.
+    virtual void forward(int number) = 0;
 };
 
 /// Takes what a program has printed. False: it takes no more, and the program's pipe is closed.
@@ -72,6 +83,9 @@ struct ChildOptions {
     /// Makes it a subreaper, so that `signal` also finds orphans that cleared their environment. A
     /// program that waits for all its children then waits for its daemons, too.
     bool adopts_orphans = false;
+    /// If we die, even of SIGKILL, a watchdog process kills the program with its descendants.
+    /// Otherwise only the program is killed. It costs a second process, and needs /proc.
+    bool has_watchdog = false;
 };
 
 /// As start_program. SIGCHLD must not be ignored, or the system discards the exit status.
@@ -82,6 +96,9 @@ using StartChild = std::function<Result<std::unique_ptr<Child>>(const ChildOptio
 /// Kills the programs of start_child that still run or start later, with their descendants. Any
 /// thread.
 void kill_children();
+
+/// If start_child has started this process as a watchdog, does that work and returns true.
+bool run_as_watchdog();
 
 /// In process 1, returns in a child, while process 1 stays behind to reap orphans and pass on
 /// signals. Call it before any thread starts. errors  io.

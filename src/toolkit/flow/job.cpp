@@ -285,17 +285,13 @@ JobFailure JobRunner::failure_of(const ChildEnd& end) const {
 
 /// Ends a program whose time is up. It has failed, however it then exits.
 JobFailure JobRunner::stop(Child& child) const {
-    const auto ends_on = [&](int signal) {
-        child.signal(signal);
-        return child.wait_until(environment_.scheduler.steady() + JobRules::grace_period)
-            .has_value();
-    };
     const auto time =
         config::format_duration(options_.rules.timeout.value_or(std::chrono::seconds{0}));
     JobFailure failure{"timeout after " + time, options_.words[0] + " timed out after " + time};
-    if (ends_on(SIGTERM)) return failure;
-    failure.text += ends_on(SIGKILL) ? ", and was killed"
-                                     : "; it or one of its children still runs after SIGKILL";
+    const auto how = child.stop(JobRules::grace_period, environment_.scheduler);
+    if (how == Child::Stopped::killed) failure.text += ", and was killed";
+    if (how == Child::Stopped::still_running)
+        failure.text += "; it or one of its children still runs after SIGKILL";
     return failure;
 }
 

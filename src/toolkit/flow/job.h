@@ -29,7 +29,7 @@ class WarmFunction;
 
 /// What the user chose for the programs.
 struct JobRules {
-    static constexpr std::chrono::seconds grace_period{5};  // between SIGTERM and SIGKILL
+    static constexpr auto grace_period = Child::grace_default;  // between SIGTERM and SIGKILL
 
     std::optional<std::chrono::milliseconds> timeout{};  // of one run
     std::optional<int> dead_letter_exit{};               // the exit status that means "no retry"

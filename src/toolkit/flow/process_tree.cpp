@@ -57,7 +57,7 @@ std::vector<ProcessStatus> list_processes() {
 bool has_mark(pid_t id, std::string_view mark) {
     std::ifstream variables("/proc/" + std::to_string(id) + "/environ");
     for (std::string one; std::getline(variables, one, '\0');)
-        if (one.ends_with(mark)) return true;
+        if (one.find(mark) != std::string::npos) return true;
     return false;
 }
 
@@ -104,13 +104,11 @@ Status ProcessTree::check_available() {
     return fail(Code::invalid, "/proc is not mounted for this PID namespace");
 }
 
-ProcessTree::ProcessTree(pid_t root, std::string_view mark) {
+ProcessTree::ProcessTree(pid_t root, std::string_view mark) : mark_(mark) {
     const auto first = read_process(root);
     if (!first) return;
-    members_[root] = {first->started};
-    for (const auto& process : list_processes())
-        if (process.started >= first->started && has_mark(process.id, mark))
-            members_[process.id] = {process.started};
+    since_ = first->started;
+    members_[root] = {since_};
 }
 
 ProcessTree::ProcessTree(std::string_view mark) : ProcessTree(::getpid(), mark) {
@@ -138,7 +136,7 @@ bool ProcessTree::has_ended() {
 bool ProcessTree::ends_within(std::chrono::milliseconds timeout) {
     constexpr std::chrono::milliseconds between_scans{20};
     const auto deadline = SystemClock().steady() + timeout;
-    while (!members_.empty() && !has_ended()) {
+    while (!has_ended()) {
         if (SystemClock().steady() >= deadline) return false;
         ::poll(nullptr, 0, static_cast<int>(between_scans.count()));
     }
@@ -167,6 +165,10 @@ bool ProcessTree::update() {
         if (known != before.end() && known->second.started == process.started) add(process);
     }
     const auto kept = members_.size();
+    for (const auto& process : all)
+        if (process.started >= since_ && process.id != ::getpid() &&
+            !members_.contains(process.id) && has_mark(process.id, mark_))
+            add(process);
     for (bool has_grown = true; std::exchange(has_grown, false);)
         for (const auto& process : all)
             if (members_.contains(process.parent) && add(process)) has_grown = true;

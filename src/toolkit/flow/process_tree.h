@@ -26,10 +26,10 @@ public:
     /// errors  invalid: /proc is not mounted, or belongs to another PID namespace.
     static Status check_available();
 
-    /// `root` is our child, and not reaped yet. A descendant whose parent has exited is found if
-    /// `root` is a subreaper (PR_SET_CHILD_SUBREAPER), or by the unique `mark` in its environment.
+    /// A descendant whose parent has exited is found if `root` is a subreaper
+    /// (PR_SET_CHILD_SUBREAPER), or by the unique `mark` in its environment.
     ProcessTree(pid_t root, std::string_view mark);
-    /// Finds our descendants by `mark` alone, which our own environment must not have.
+    /// Finds our descendants by `mark` alone.
     explicit ProcessTree(std::string_view mark);
 
     /// Processes that were found stay in the tree when their parents exit.
@@ -45,10 +45,12 @@ private:
         bool is_zombie = false;
     };
 
-    /// Drops the members that are gone, and adds the children of the others. True: there were some.
+    /// Drops the members that are gone, and adds new ones. True: there were new ones.
     bool update();
     void send(int number) const;
 
+    std::string mark_;
+    std::uint64_t since_ = 0;  // no process that started earlier has the mark
     std::map<pid_t, Member> members_;
 };
 

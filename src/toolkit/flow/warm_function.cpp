@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <csignal>
 #include <string_view>
 
 #include "config/values.h"
@@ -15,7 +14,7 @@ namespace cmq::cmd {
 
 WarmFunction::~WarmFunction() {
     invocation_ = {};
-    stop();
+    end_process();
 }
 
 Status WarmFunction::invoke(ChildOptions options) {
@@ -23,7 +22,7 @@ Status WarmFunction::invoke(ChildOptions options) {
     invocation_ = std::move(options);
     // If the process has ended since its last event, that is no fault of this one.
     if (process_ && !is_signalled_ && !needs_pipe && deliver()) return {};
-    stop();
+    end_process();
     CMQ_TRY(start());
     return deliver();
 }
@@ -92,12 +91,8 @@ void WarmFunction::serve_during(Stage stage, Steady limit) {
     }
 }
 
-void WarmFunction::stop() {
-    for (const int number : {SIGTERM, SIGKILL}) {
-        if (!process_ || end_ || is_signalled_) break;
-        process_->signal(number);
-        end_ = process_->wait_until(clock_.steady() + JobRules::grace_period);
-    }
+void WarmFunction::end_process() {
+    if (process_ && !end_ && !is_signalled_) process_->stop(JobRules::grace_period);
     process_.reset();
 }
 

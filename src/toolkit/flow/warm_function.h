@@ -45,7 +45,7 @@ private:
     OutputReader forwarding(const OutputReader& reader, int stream);
     Status deliver();
     void serve_during(Stage stage, Steady limit);
-    void stop();
+    void end_process();
 
     FunctionSettings settings_;
     Progress& progress_;
