@@ -52,14 +52,14 @@ TEST_SUITE("unit/cli") {
                     CHECK(Placeholders{}.code_warning(command_of(line)).has_value() != is_data);
                 }
         };
-        for (const auto* data :
-             {"gcc -O2 -c", "aarch64-linux-gnu-g++-12 -c", "gzip -c", "unxz -c", "sha256sum -c",
-              "wget -c", "grep -c", "grep -e", "test -e", "sh -c script sh", "jq -c ."})
+        for (const auto* data : {"gcc -O2 -c", "aarch64-linux-gnu-g++-12 -c", "gzip -c", "unxz -c",
+                                 "sha256sum -c", "wget -c", "grep -c", "grep -e", "test -e",
+                                 "sh -c script sh", "jq -c .", "rsync -e ssh", "grep ssh"})
             check(data, true);
         for (const auto* code :
              {"sh -c", "bash -lc", "psql -c", "flock l -c", "flock gzip -c", "sudo -u gzip psql -c",
               "wget -e", "jq -c", "sed -e", "unknown -c", "gzip2 -c", "gzip/run -c",
-              "gzip --command", "node --eval", "ssh host gzip -c"})
+              "gzip --command", "node --eval", "ssh host gzip -c", "rsync -e"})
             check(code, false);
     }
 
@@ -102,6 +102,9 @@ TEST_SUITE("unit/cli") {
             CHECK(filling_of(csv, path, "a/,").ends_with("is empty in a path"));
             CHECK(filling_of(csv, path, "a,b").ends_with(']'));
         }
+        CHECK(filling_of(csv, "out/{2//}", "a,") == "{2//} is empty in a path");
+        CHECK(filling_of(loose, "out/{2//}", "a,").starts_with("[out/.]{2//} is empty"));
+        CHECK(filling_of(csv, "out/{2//}", ",b") == "[out/.]");
         CHECK(filling_of({true}, "out/{.}", ".rc").starts_with("[out/]{.} is empty"));
     }
 

@@ -15,7 +15,7 @@ bool takes_data_after(const std::string& line, const std::string& option) {
     static const RE2 with_c(
         start + R"(((\w+-)*(gcc|g\+\+|clang|clang\+\+)(-[\d.]+)?|cc|c\+\+|)"
                 R"(g(un)?zip|b(un)?zip2|(un)?(xz|zstd|lz4)|tar|(md5|sha\d+|ck)sum|curl|wget|)"
-                R"([ef]?grep|cut|diff|du|head|ls|od|sort|stat|tail|touch|uniq|wc)\0)",
+                R"([ef]?grep|cut|diff|du|head|ls|od|rsync|sort|stat|tail|touch|uniq|wc)\0)",
         RE2::Latin1);
     static const RE2 with_e(start + R"(([ef]?grep|cat|curl|diff|echo|readlink|realpath|test|xz)\0)",
                             RE2::Latin1);
@@ -62,7 +62,8 @@ std::optional<std::string> danger_of_position(std::span<const std::string> befor
     if (before.empty()) return "the body would choose the program";
     std::string line(1, '\0');
     for (const auto& word : before) line += word + '\0';
-    if (RE2::PartialMatch(line, R"([\0/]ssh\0)"))
+    // The ssh of `rsync -e ssh` or `grep ssh` does not get the body.
+    if (RE2::PartialMatch(line, R"([\0/]ssh\0)") && !takes_data_after(line, "c"))
         return "ssh would run the body as shell code; leave out --replace and --arg, and read "
                R"x(standard input: ssh HOST '... "$(cat)" ...')x";
     if (!follows_code_option(line.append(start))) return {};

@@ -142,7 +142,11 @@ Result<Placeholders::Filled> fill_words(const Placeholders& rules,
             const auto value = CMQ_TRY(placeholder_value(one, job, columns));
             text.append(word, from, one.at - from).append(value);
             from = one.at + one.text.size();
-            if (!value.empty() || !is_in_path(word, one, text)) continue;
+            // {//} turns an empty column into ".".
+            const bool is_empty =
+                one.modifier == "//" ? placeholder_value({.column = one.column}, job, columns) == ""
+                                     : value.empty();
+            if (!is_empty || !is_in_path(word, one, text)) continue;
             if (rules.is_csv) return fail(Code::invalid, one.text + " is empty in a path");
             if (!filled.warning.empty()) filled.warning += ", ";
             filled.warning += one.text + " is empty in the path " + quoted_argument(word);
