@@ -266,13 +266,10 @@ private:
         if (reruns || (result_options.halt && result_options.is_detached))
             CMQ_TRY(
                 check_broker_halts(client, target, reruns ? "--rerun" : "--halt with --detach"));
-        if (reruns)
-            CMQ_TRY(explain(client, "send to", target,
-                            client::Ticket(client, target, common.ticket).restart()));
         const auto tickets = CMQ_TRY(list_tickets(
             client, target, "send to", "--ticket, --halt, --unordered and --redeliveries"));
         const auto old = std::ranges::find(tickets, common.ticket, &broker::TicketCounts::name);
-        if (old == tickets.end()) return broker::TicketCounts{};
+        if (old == tickets.end() || (reruns && old->is_printed)) return broker::TicketCounts{};
         if (old->finished > 0)
             context.err << "cmq: ticket " << in_quotes(old->name) << ": " << old->finished << " of "
                         << counted(old->jobs, "job")
@@ -291,7 +288,7 @@ private:
         const std::chrono::seconds age{old.unchanged_for.value_or(old.age)};
         context.err << "cmq: warning: nothing ran; the results are "
                     << (old.unchanged_for ? "" : "up to ") << to_table_text(age) << " old. ";
-        if (!old.unchanged_for)
+        if (!old.unchanged_for || (reruns && result_options.is_detached))
             context.err << "To run the batch again, first: "
                         << results_command(context, target, old.name) << " --delete\n";
         else if (reruns)
@@ -315,7 +312,7 @@ private:
         if (is_named) {
             pace(context, client);  // for its warnings
             if (!file && body.value_or("-") == "-") say_reading(context);
-            BatchSender batch(results);
+            BatchSender batch(results, reruns && earlier.jobs == 0);
             auto ended = batch.finish(put_named(context, batch, results));
             if (earlier.jobs == 0) return ended;
             if (!ended && api::is(ended.error(), broker::Reason::ticket_conflict))

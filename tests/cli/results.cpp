@@ -254,6 +254,7 @@ TEST_SUITE("cli") {
         CHECK(report(1, "halted after 1 failure\n").empty());
         good({"results", "steps.fifo", "t", "--retry", "--detach", "--halt=1"});
         CHECK(report(1, "cancelled 1 job").empty());
+        failing({"results", "steps.fifo", "t"}, 1, "cmq results steps.fifo t --halt 1 --retry\n");
         send.pop_back();
         good(send, steps + "echo more\n");
         CHECK(report(10, "2 of 3 jobs") == "more\n");
@@ -292,7 +293,11 @@ TEST_SUITE("cli") {
         };
         send({"--rerun", "--detach"});
         CHECK(good(own.cmq({"results", "q", "nightly"})).out == "1\n");
+        CHECK(has(send({"--rerun", "--detach"}).err, "first: cmq results q nightly --delete"));
         CHECK(send({"--rerun"}).out == "1\n");
+        CHECK(own.cmq({"send", "q", "--file=missing", "--results", "--ticket=nightly", "--rerun"})
+                  .status == 2);
+        CHECK(good(own.cmq({"results", "q", "nightly"})).out == "1\n");
         const auto fresh = send({"--rerun"});
         CHECK(fresh.out == "2\n");
         CHECK_FALSE(has(fresh.err, "nothing ran"));
@@ -322,6 +327,18 @@ TEST_SUITE("cli") {
                   "cmq results q t --delete"));
         CHECK(has(good(old.cmq({"results", "q", "t", "--retry", "--detach"})).err,
                   "leaves the dead letters"));
+    }
+
+    TEST_CASE("a sender prints later results after another reader has closed its ticket") {
+        create("reopened");
+        const auto sender = start_sender("reopened", "echo a\n", {"--unordered"});
+        work("reopened");
+        CHECK(sender->read_line() == "a");
+        const auto ticket = good({"results", "reopened"}).out.substr(0, 32);
+        good({"results", "reopened", ticket});
+        sender->type("echo b\n");
+        good({"receive", "reopened", "--wait=20s", "--", "sh"});
+        CHECK(good(sender->finish()).out == "b\n");
     }
 
     TEST_CASE("a sender whose results another reader took exits with 10") {

@@ -300,10 +300,12 @@ bool ResultCollector::look_further(bool has_printed) {
 /// Returns whether more results may be there already. The first page is always read in order, as
 /// it tells where an earlier command has stopped.
 Result<bool> ResultCollector::take_page() {
-    CMQ_TRY(acknowledge());
+    // After a send, only the page shows whether it is still the same ticket.
+    if (unacknowledged_ > 0 || closed_jobs_ + counts_.jobs >= sent_) CMQ_TRY(acknowledge());
     const auto page = CMQ_TRY(read_page());
     const bool is_from_start = !is_named_ && window_.empty() && unread_.empty();
     counts_ = page.counts;
+    if (follows_new_ticket()) return true;
     if (!collected_earlier_) collected_earlier_ = sent_ > 0 ? 0 : counts_.collected;
     CMQ_TRY(note_halt());
     while (!window_.empty() && *window_.begin() <= counts_.collected) {  // by another reader
@@ -337,6 +339,17 @@ Result<bool> ResultCollector::take_page() {
                        std::to_string(done - counts_.succeeded) + " failed");
     return (options_.is_unordered && look_further(printed_ > before)) ||
            printed_ - before == broker::result_page_max;
+}
+
+/// A reader that finds all results collected closes an unnamed ticket. If its sender has more
+/// input, the next job makes a new ticket, whose jobs count from 1 again.
+bool ResultCollector::follows_new_ticket() {
+    if (is_named_ || closed_jobs_ + counts_.jobs >= sent_) return false;
+    closed_jobs_ = sent_ - counts_.jobs;
+    through_ = unacknowledged_ = page_after_ = window_end_ = 0;
+    window_.clear();
+    for (auto& one : unread_) one.through = 0;
+    return true;
 }
 
 void ResultCollector::skip_through(std::uint64_t job) {
@@ -548,8 +561,12 @@ Status ResultCollector::verdict() {
         problems.push_back(std::to_string(all - good) + " of " + counted(all, "job") +
                            " did not succeed");
     if (cancelled_ > 0) problems.push_back("cancelled " + counted(cancelled_, "job"));
-    if (cancelled_ > 0 && is_named_)
-        progress_.say("to run the rest: " + resume_command_ + " --retry");
+    if (cancelled_ > 0 && is_named_) {
+        // A retry without --halt would clear the stored limit.
+        const auto limit = options_.halt ? "" : " --halt " + std::to_string(counts_.halt_after);
+        progress_.say("to run the rest: " + resume_command_ + limit + " --retry" +
+                      (counts_.is_complete ? "" : "; then repeat the send"));
+    }
     if (is_named_ && !counts_.is_complete)
         problems.emplace_back(
             "the ticket is incomplete, as no sender has reached the end of its input");
@@ -572,6 +589,7 @@ Status BatchSender::flush() {
     waiting_bytes_ = 0;
     // The same signal may have ended the program that writes the input, in the middle of a line.
     if (results_.stop_.wait_for({})) return fail(Code::io, "interrupted");
+    if (!jobs.empty()) CMQ_TRY(restart_once());
     if (jobs.size() > 1) {
         auto sent = send(jobs);
         if (sent || (sent.error().code != Code::invalid && !client::lacks_room(sent.error())))
@@ -584,6 +602,10 @@ Status BatchSender::flush() {
         CMQ_TRY(sent);
     }
     return {};
+}
+
+Status BatchSender::restart_once() {
+    return std::exchange(restarts_, false) ? results_.ticket_.restart() : Status{};
 }
 
 Status BatchSender::send(std::span<const OutgoingMessage> jobs) {
@@ -606,6 +628,7 @@ Status BatchSender::finish(const Status& read) {
     if (results_.refuses_input() && !read) return results_.finish();
     auto sent = flush();
     if (sent) sent = read;
+    if (sent) sent = restart_once();
     if (sent) sent = results_.ticket_.end_input(results_.sent_);
     if (sent || results_.refuses_input()) return results_.finish();
     results_.end_output();

@@ -87,6 +87,7 @@ private:
     void note_read(std::uint64_t bytes);
     Status await_reader();
     Status acknowledge();
+    bool follows_new_ticket();
     void skip_through(std::uint64_t job);
     Status note_halt();
     /// A repeated input is still compared with the jobs that the ticket has, so that all are
@@ -116,6 +117,7 @@ private:
     std::deque<Unread> unread_{};
     broker::TicketCounts counts_{};  // of the latest page
     std::uint64_t sent_ = 0, last_id_ = 0;
+    std::uint64_t closed_jobs_ = 0;  // of `sent_`: in tickets that another reader has closed
     std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, cancelled_ = 0, without_program_ = 0;
     std::optional<std::uint64_t> collected_earlier_{};  // before this command began
     std::string first_without_program_;
@@ -138,7 +140,9 @@ private:
 /// A job that is refused ends the sending, so that the corrected input begins with the stored one.
 class BatchSender {
 public:
-    explicit BatchSender(ResultCollector& results) : results_(results) {
+    /// restarts  replace a ticket that was printed, but not before the input has proved readable.
+    explicit BatchSender(ResultCollector& results, bool restarts = false)
+        : results_(results), restarts_(restarts) {
         results.is_sender_ = true;
     }
 
@@ -151,8 +155,10 @@ public:
 
 private:
     Status send(std::span<const OutgoingMessage> jobs);
+    Status restart_once();
 
     ResultCollector& results_;
+    bool restarts_;
     std::vector<OutgoingMessage> waiting_{};
     std::size_t waiting_bytes_ = 0;
 };

@@ -48,11 +48,8 @@ struct Collecting {
 
     /// Does what `cmq send --results --attempts 1` does.
     Status send(std::uint32_t jobs) {
-        const client::SendOptions each{.ticket = queue.ticket, .attempts = 1, .halt = options.halt};
         if (queue.ticket == unnamed_ticket) {
-            for (const auto& body : numbered_bodies(jobs))
-                results.note_sent(
-                    client.put(client::sending("q", {&body, 1}, each).value()).value());
+            send_unnamed(jobs);
             return results.finish();
         }
         cmd::BatchSender batch(results);
@@ -63,6 +60,10 @@ struct Collecting {
         }
         return batch.finish(read);
     }
+    void send_unnamed(std::uint32_t jobs) {
+        for (const auto& body : numbered_bodies(jobs))
+            results.note_sent(client.put(client::sending("q", {&body, 1}, each).value()).value());
+    }
     bool said(const std::string& part) const {
         return errors.str().find(part) != std::string::npos;
     }
@@ -70,6 +71,7 @@ struct Collecting {
 
     JobQueue& queue;
     cmd::ResultOptions options;
+    client::SendOptions each{.ticket = queue.ticket, .attempts = 1, .halt = options.halt};
     VirtualSignal stop{queue.time};
     client::Client client = queue.broker.connect();
     std::unique_ptr<SimulatedOutput> monitor = std::make_unique<SimulatedOutput>(queue.time, stop);
@@ -136,6 +138,20 @@ TEST_SUITE("unit/flow") {
         if (runs >= 16) CHECK(incomplete > 0);
     }
 
+    TEST_CASE("a sender with unread results loses no later one when a reader closes its ticket") {
+        for (const bool is_unordered : {false, true}) {
+            JobQueue queue(unnamed_ticket);
+            Collecting sender(queue, {.is_unordered = is_unordered}), reader(queue);
+            queue.work(10ms);
+            sender.output.pipe_to_reader(5s);
+            sender.send_unnamed(3);
+            CHECK(sender.results.collect([] { return false; }).has_value());
+            CHECK(reader.results.finish().has_value());
+            CHECK(sender.send(2).has_value());
+            CHECK(sender.output.lines == Bodies{"1", "2", "3", "1", "2"});
+        }
+    }
+
     TEST_CASE("a collector says why it waits, and rides out a failover") {
         JobQueue queue("t");
         Collecting sender(queue);
@@ -167,6 +183,18 @@ TEST_SUITE("unit/flow") {
         CHECK(again.said("halted after 1 failure\n"));
         CHECK(again.counts().is_printed);
         CHECK(queue.runs == 2);
+    }
+
+    TEST_CASE("a sender that a halt has stopped says that a retry leaves input unsent") {
+        JobQueue queue("t");
+        Collecting sender(queue, {.halt = 1});
+        queue.work(10ms, 1);
+        cmd::BatchSender batch(sender.results);
+        for (const auto& body : numbered_bodies(2))
+            CHECK(batch.add({body, sender.each}).has_value());
+        CHECK(batch.flush().has_value());
+        CHECK_FALSE(batch.finish(sender.results.collect([] { return false; })).has_value());
+        CHECK(sender.said("--halt 1 --retry; then repeat the send\n"));
     }
 
     TEST_CASE("with an older broker, the collector halts the batch itself") {
