@@ -7,19 +7,10 @@ jobs:
     container: registry.example.org/build-with-cmq  # your image, with the package of cmq in it
     steps:
       - uses: actions/checkout@v4
-      - name: Start a broker with the queues
+      - name: Run the program with a temporary broker, and check what it sent
         run: |
-          cmq serve --dev --background --seed queues.yaml --print-env |
-              sed 's/^export //; s/=.\(.*\).$/=\1/' >> "$GITHUB_ENV"
-      - name: Run the program
-        run: |
-          cmq send orders '{"customer":"ann","price":12}'
-          cmq send orders '{"customer":"bob","price":7}'
-      - name: Check what it sent
-        run: cmq expect --file expected.yaml --junit orders.xml
-      - name: Stop the broker
-        if: always()
-        run: cmq stop
+          cmq with --seed queues.yaml -- \
+              cmq expect --file expected.yaml --junit orders.xml -- ./send_orders.sh
       - uses: actions/upload-artifact@v4
         if: always()
         with: {name: report, path: orders.xml}

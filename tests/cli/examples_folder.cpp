@@ -30,7 +30,6 @@ struct Copy {
         const auto binary = fs::absolute(cmq_binary()).parent_path().string();
         return {.environment = {{"HOME", home},
                                 {"PATH", binary + ':' + getenv("PATH")},
-                                {"GITHUB_ENV", home / "environment"},
                                 // So that no port is taken when several tests run.
                                 {"CMQ_PORT", "0"}},
                 .directory = work};
@@ -56,9 +55,17 @@ void check_good(const Outcome& outcome) {
     CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
 }
 
-void check_report(const Copy& copy) {
-    const auto report = read_file(copy.work / "orders.xml");
-    CHECK_MESSAGE(report.find("tests=\"3\" failures=\"0\"") != std::string::npos, report);
+/// The job passes, and then fails on the same runner with a program that sends nothing.
+void check_job(const std::string& script) {
+    const Copy copy;
+    check_good(copy.bash(script));
+    const auto report = [&copy] { return read_file(copy.work / "orders.xml"); };
+    CHECK_MESSAGE(std::regex_search(report(), std::regex("failures=\"0\".*errors=\"0\"")),
+                  report());
+    check_good(copy.bash(
+        "echo '#!/bin/sh' > send_orders.sh; sed -i 's/within: .*/within: 100ms/' expected.yaml"));
+    CHECK(copy.bash(script).status == 11);
+    CHECK_MESSAGE(report().find("<failure") != std::string::npos, report());
 }
 
 /// Metrics that `file` names are those of /metrics. Those about all shards have no samples without
@@ -84,26 +91,19 @@ TEST_SUITE("cli") {
             check_good(copy.bash(std::string("make ") + target));
     }
 
-    /// Each step has a shell of its own, with what the steps before wrote for it.
     SCENARIO("the job for GitHub does what it says") {
-        const Copy copy;
         const auto file = read_yaml("github.yml");
+        std::string script;
         for (const auto& step : at(at(at(file, "jobs"), "test"), "steps").items)
-            if (const auto* script = step.find("run"))
-                check_good(
-                    copy.bash("touch $GITHUB_ENV; set -a; . $GITHUB_ENV; set +a\n" + script->text));
-        check_report(copy);
+            if (const auto* run = step.find("run")) script += run->text + '\n';
+        check_job(script);
     }
 
     SCENARIO("the job for GitLab does what it says") {
-        const Copy copy;
         const auto file = read_yaml("gitlab.yml");
-        const auto& job = at(file, "orders");
         std::string script;
-        for (const auto* part : {"script", "after_script"})
-            for (const auto& line : at(job, part).items) script += line.text + '\n';
-        check_good(copy.bash(script));
-        check_report(copy);
+        for (const auto& line : at(at(file, "orders"), "script").items) script += line.text + '\n';
+        check_job(script);
     }
 
     SCENARIO("alerts and dashboard ask for metrics that there are") {
