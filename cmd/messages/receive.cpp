@@ -14,6 +14,7 @@
 #include "flow/consumer.h"
 #include "flow/delivery.h"
 #include "flow/observing.h"
+#include "flow/outgoing.h"
 #include "flow/process_tree.h"
 
 namespace cmq::cmd {
@@ -26,12 +27,6 @@ constexpr broker::Range failing_exit_statuses{1, 255, 1};
 constexpr broker::Range lambda_batch{1, 10, 10};
 
 /// The region that the program's AWS clients will use.
-std::string aws_region() {
-    for (const char* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})
-        if (const char* region = std::getenv(name); region && *region) return region;
-    return "us-east-1";
-}
-
 bool is_runnable(const std::string& name) { return check_program(name).has_value(); }
 
 /// Raises the soft limit, with a margin for connections to further nodes. Programs inherit it, and

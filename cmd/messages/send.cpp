@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "api/attributes.h"
 #include "api/errors.h"
 #include "api/limits.h"
 #include "api/message.h"
@@ -23,7 +24,9 @@
 #include "cli/text.h"
 #include "cmd/commands.h"
 #include "flow/outgoing.h"
+#include "flow/queue_watch.h"
 #include "flow/results.h"
+#include "wire/sqs_message.h"
 
 namespace cmq::cmd {
 namespace {
@@ -147,6 +150,8 @@ struct Putting : Command {
     virtual Outbox::Pace pace(Context&, client::Client&) { return Outbox::Pace::ahead; }
     /// Called with each message of a stream before it is sent.
     virtual void adapt(Context&, OutgoingMessage&) {}
+    /// Called once, with the first message that is stored.
+    virtual void review(Context&, client::Client&, const OutgoingMessage&) const {}
 
     void describe_input(Arguments& arguments, Words keys = keys_of(send_record({}))) {
         arguments.about(
@@ -217,10 +222,16 @@ protected:
         Status finished;
     };
 
+    bool is_stream() const { return has_lines || has_nuls || has_objects; }
+
     /// errors  those before the first message is read.
     Result<Sent> put(Context& context, Progress::Where where, Outbox::Stored stored) {
         auto client = CMQ_TRY(connect(context));
-        auto outbox = open_outbox(context, client, std::move(stored));
+        bool is_reviewed = false;
+        auto outbox = open_outbox(context, client, [&](auto messages, auto ids) {
+            stored(messages, ids);
+            if (!std::exchange(is_reviewed, true)) review(context, client, messages.front());
+        });
         auto finished = is_stream() ? put_stream(context, client, where, outbox,
                                                  Interrupt([&client] { client.cancel(); }))
                                     : put_single(context, outbox);
@@ -232,8 +243,6 @@ private:
     Deadline deadline_;
     bool has_warned_of_base64_ = false;
     ResultCollector* results_ = nullptr;  // while jobs are being sent
-
-    bool is_stream() const { return has_lines || has_nuls || has_objects; }
 
     Result<client::Client> connect(const Context& context) {
         auto broker = CMQ_TRY(context.client_options());
@@ -744,6 +753,9 @@ struct Import final : Send {
 };
 
 struct Publish final : Putting {
+    bool is_sns = false;
+    bool needs_dedup_id = false;  // as far as `pace` could find out
+
     Publish()
         : Putting("publish", "Publish messages to a topic and print their ids",
                   R"({"body":..., "tags":[...], "dedup_id":..., )"
@@ -760,6 +772,9 @@ struct Publish final : Putting {
         arguments.option(
             "--routing-key", common.routing_key,
             "routing key (dot-separated words), for a topic created with --by-routing-key");
+        arguments.flag("--sns", is_sns,
+                       "publish as SNS does: subscriptions with --content envelope get the message "
+                       "in an envelope");
         arguments.example("cmq publish news --tag sport 'home team wins'",
                           "publish to subscriptions that select the tag sport or have no filter");
     }
@@ -772,10 +787,56 @@ struct Publish final : Putting {
 
     Outbox::Target to() const override {
         const auto call = [this](auto bodies, const auto& options) {
-            return client::publishing(target, bodies, options);
+            return is_sns ? notifying(bodies, options)
+                          : client::publishing(target, bodies, options);
         };
-        return {
-            .name = target, .attempt = "publish to", .call = call, .kind = Error::Subject::topic};
+        return {.name = target,
+                .attempt = "publish to",
+                .call = call,
+                .kind = Error::Subject::topic,
+                .takes_batches = !is_sns,
+                .deduplicates = is_sns && broker::is_fifo_name(target)};
+    }
+
+    Outbox::Pace pace(Context&, client::Client& client) override {
+        if (is_sns && broker::is_fifo_name(target) && common.dedup_id.empty())
+            if (const auto topic = client.topics().find(target))  // The broker checks it, too.
+                needs_dedup_id = !topic->attributes.dedup_by_content;
+        return Outbox::Pace::ahead;
+    }
+
+    Result<client::Call> notifying(std::span<const std::string> bodies,
+                                   const client::SendOptions& options) const {
+        if (!options.tags.empty() || !options.routing_key.empty())
+            return fail(Code::invalid, "with --sns a message has no tags and no routing key");
+        if (!amazon::is_xml_text(bodies.front()))
+            return fail(Code::invalid,
+                        "SNS takes only UTF-8 text without control characters; try --base64");
+        if (options.group.empty() && broker::is_fifo_name(target))
+            return fail(Code::invalid, "with --sns a message for a FIFO topic needs --group");
+        if (options.dedup_id.empty() && needs_dedup_id)
+            return fail(Code::invalid,
+                        "with --sns a message needs --dedup-id, unless the FIFO topic has "
+                        "--dedup-by-content on");
+        auto call = CMQ_TRY(client::publishing(target, bodies, options));
+        call.action = "SnsPublishMessage";
+        call.parameters.emplace_back("awsRegion", aws_region());
+        return call;
+    }
+
+    /// Only on a development broker, as other keys may lack the right to inspect the topic. The
+    /// message is stored, so an error here is no error of the command.
+    void review(Context& context, client::Client& client,
+                const OutgoingMessage& first) const override {
+        if (is_sns || !client.admin().is_development().value_or(false)) return;
+        const auto reached = is_stream()
+                                 ? client.topics().subscriptions(target)
+                                 : client.topics().matching(target, first.options, first.body);
+        if (!reached) return;
+        for (const auto& one : *reached)
+            if (delivers_envelopes(client, target, one))
+                context.err << "cmq: warning: "
+                            << bare_body_warning(target + '.' + one.name, one.address) << '\n';
     }
 };
 

@@ -143,6 +143,7 @@ def add_cmq_topics():
     cmq("MatchSubscriptions", INSPECT, **topic)
     cmq("QueryTopicRoute", ANY_KEY, **topic)
     cmq("PublishMessage", SEND, msgBody="m", **topic)
+    cmq("SnsPublishMessage", SEND, msgBody="m", **topic)
     cmq("BatchPublishMessage", SEND, msgBody__0="m", **topic)
     cmq("Subscribe", RECEIVE, protocol="pull", **new)
     cmq("Subscribe", RECEIVE | SEND, protocol="pull", deadLetterQueueName="@-to", maxReceiveCount=3, **new)

@@ -5,6 +5,7 @@
 
 #include "amazon/content.h"
 #include "api/attributes.h"
+#include "api/quotas.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/catalog/confirmation.h"
@@ -81,6 +82,35 @@ std::string envelope_of(const Publication& publication, std::string_view message
     // Members are written in alphabetical order, so this one comes last.
     rest["UnsubscribeURL"] = unsubscribe_url(origin, topic_arn) + ':';
     return envelope_head(id) + to_text(rest).substr(1);
+}
+
+std::optional<broker::Refusal> add_envelope(broker::Publish& publish,
+                                            const Publication& publication,
+                                            std::forward_list<std::string>& texts) {
+    using enum broker::Reason;
+    auto& properties = publish.properties;
+    const auto body = publish.bodies.front();
+    const bool is_fifo = broker::is_fifo_name(publish.topic);
+    if (!is_plain_arn_of(publication.topic_arn, "sns", publish.topic))
+        return broker::Refusal{out_of_range, "awsRegion"};
+    if (!is_xml_text(body)) return broker::Refusal{out_of_range, "msgBody"};
+    if (!properties.tags.empty()) return broker::Refusal{out_of_range, "msgTag"};
+    if (!properties.routing_key.empty()) return broker::Refusal{out_of_range, "routingKey"};
+    if (is_fifo && properties.group.empty()) return broker::Refusal{out_of_range, "msgGroup"};
+    // A repeated request gets another envelope, so the content cannot be compared.
+    const bool is_by_content = is_fifo && publish.dedup_id.empty();
+    publish.dedup_by = is_by_content ? broker::DedupBy::content : broker::DedupBy::id;
+    if (is_by_content) publish.dedup_id = texts.emplace_front(hex_sha256(body));
+    std::erase_if(properties.attributes, [](const auto& one) {
+        return one.first == notification_note || one.first == dedup_note;  // of an exported copy
+    });
+    if (is_fifo) properties.attributes.emplace_back(dedup_note, publish.dedup_id);
+    properties.attributes.emplace_back(notification_note, texts.emplace_front(publication.id));
+    publish.bodies.emplace_back(texts.emplace_front(envelope_of(publication, body, properties)));
+    publish.has_envelope = true;
+    if (broker::stored_size(publish.bodies.back(), properties) > broker::answer_bytes_max)
+        return broker::Refusal{body_too_large, "msgBody"};
+    return std::nullopt;
 }
 
 Notice notification_for(const broker::PushTarget& target, const broker::Delivery& delivery,

@@ -6,10 +6,13 @@
 // Source: SNS Developer Guide, "Parsing message formats".
 #pragma once
 
+#include <forward_list>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/ids.h"
+#include "broker/command.h"
 #include "broker/reply.h"
 #include "wire/sqs_message.h"
 
@@ -36,6 +39,12 @@ struct Publication {
 };
 std::string envelope_of(const Publication& publication, std::string_view message,
                         const broker::Properties& properties);
+
+/// Turns a publish of one message through the CMQ API into one of SNS, which points into `texts`.
+/// Returns why SNS would refuse it; nothing: it would not.
+std::optional<broker::Refusal> add_envelope(broker::Publish& publish,
+                                            const Publication& publication,
+                                            std::forward_list<std::string>& texts);
 
 /// What is posted to the endpoint of an HTTP subscription.
 struct Notice {

@@ -115,6 +115,7 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"Unsubscribe", in::unsubscribe, out::nothing},
     // Not part of CMQ: for the command line.
     {"TestSubscription", in::test_subscription, out::listed},
+    {"SnsPublishMessage", in::publish_message, out::message_id},  // The server adds the envelope.
     {"MatchSubscriptions", in::match_subscriptions, out::listed},
     {"ChangeMessageVisibility", in::change_message_visibility, out::next_visible_time},
     {"CancelMessage", in::cancel_message, out::next_visible_time},

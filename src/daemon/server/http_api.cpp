@@ -2,8 +2,10 @@
 
 #include <array>
 #include <charconv>
+#include <forward_list>
 #include <utility>
 
+#include "amazon/envelope.h"
 #include "cluster/legacy/old_follower.h"
 #include "cluster/legacy/old_leader.h"
 #include "wire/form.h"
@@ -52,6 +54,7 @@ public:
 
     void release_request() override {
         asked_.parameters.reset();
+        texts_.clear();
         server::Exchange::release_request();
     }
 
@@ -105,7 +108,23 @@ private:
         action = protocol::action_name(parsed);
         auto& space = request->space = caller->space;
         if (const auto named = protocol::named_namespace(parsed)) space = CMQ_TRY(resolve(*named));
-        return protocol::decode(parsed, space, request->header("User-Agent"));
+        auto call = protocol::decode(parsed, space, request->header("User-Agent"));
+        if (!call || action != "SnsPublishMessage") return call;
+        const auto refusal = add_envelope(*call, parsed.fields->find("awsRegion"));
+        if (refusal) return tl::unexpected(protocol::wire_error(*refusal));
+        return call;
+    }
+    std::optional<broker::Refusal> add_envelope(protocol::Call& call,
+                                                std::optional<std::string_view> region) {
+        auto& publish = std::get<broker::Publish>(std::get<broker::Command>(call.what).action);
+        const amazon::Scope scope{std::string(region.value_or("us-east-1")),
+                                  api_.options_.account_id};
+        const auto host = request->header("Host").substr(0, 300);  // empty over TCP
+        const auto origin = std::string(request->secure ? "https://" : "http://")
+                                .append(host.empty() ? "localhost" : host);
+        const auto id = amazon::uuid_of(random_bytes(16));
+        const auto arn = scope.arn_of("sns", publish.topic);
+        return amazon::add_envelope(publish, {id, arn, origin, {}, service.clock.wall()}, texts_);
     }
     /// Only an operator learns whether another namespace exists.
     protocol::Decoded<broker::Namespace> resolve(std::string_view named) const {
@@ -131,6 +150,7 @@ private:
 
     HttpApi& api_;
     protocol::Requested asked_;
+    std::forward_list<std::string> texts_;  // that the call points into, beside the request
 };
 
 class HttpApi::Client final : public FormExchange, public cluster::Relayable {

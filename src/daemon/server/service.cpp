@@ -464,7 +464,7 @@ void Service::begin(const Shared& exchange, protocol::Call&& call) {
     if (const auto objection = objection_to(call)) return refuse(*exchange, *objection);
     // A test that waits for its program must not use up the faults that are meant for that.
     if (call.for_development || exchange->action == "DescribeActivity" ||
-        exchange->action == "Diagnose")
+        exchange->action == "Diagnose" || exchange->action == "DescribeNode")
         return submit(exchange, std::move(call));
     const auto fault = faults.next({refusal, delay, lost_answer}, exchange->action);
     if (!fault) return submit(exchange, std::move(call));

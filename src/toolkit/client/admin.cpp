@@ -89,6 +89,10 @@ Result<broker::Activity> Admin::activity() {
     return decode_activity(answer);
 }
 
+Result<bool> Admin::is_development() {
+    return decode_development(CMQ_TRY(session_.preview("DescribeNode", {})));
+}
+
 Result<broker::OutboxList> Admin::outboxes() {
     return decode_outboxes(CMQ_TRY(session_.call("ListOutboxes", {}, Session::Repeat::elsewhere)));
 }

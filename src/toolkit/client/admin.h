@@ -66,6 +66,8 @@ public:
     Result<std::vector<TrackEvent>> track(const std::string& id, std::string_view queue, Stamp from,
                                           std::uint32_t limit);
 
+    /// Any key may ask. errors  invalid: the broker is of an older release.
+    Result<bool> is_development();
     // Only for a broker in development. errors  invalid: this one is not.
     /// Moves the broker's clock forward by `by`. Afterwards the clock stands still (true), runs
     /// (false), or does what it did before (nothing).

@@ -543,6 +543,10 @@ Result<TopicDetails> decode_topic_details(std::string_view answer) {
     return listed_in<TopicDetails>(CMQ_TRY(fields_of(answer)));
 }
 
+Result<bool> decode_development(std::string_view answer) {
+    return truth(CMQ_TRY(fields_of(answer)), "development");
+}
+
 Result<SubscriptionList> decode_subscriptions(std::string_view answer) {
     return listed_in<SubscriptionList>(CMQ_TRY(fields_of(answer)));
 }

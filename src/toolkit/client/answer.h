@@ -63,6 +63,7 @@ Result<ClusterDetails> decode_cluster(std::string_view answer);
 Result<PlannedShard> decode_shard_plan(std::string_view answer);
 Result<broker::ShardContents> decode_shard_contents(std::string_view answer);
 Result<broker::Diagnosis> decode_diagnosis(std::string_view answer);
+Result<bool> decode_development(std::string_view answer);  // of DescribeNode
 Result<broker::Activity> decode_activity(std::string_view answer);
 Result<broker::OutboxList> decode_outboxes(std::string_view answer);
 Result<std::string> decode_join_token(std::string_view answer);

@@ -109,6 +109,22 @@ Json json_of(const std::string& body) {
     return Json::parse(body, nullptr, false);
 }
 
+const std::string* payload_in(const Json& json) {
+    const auto text = [&json](const char* key) {
+        const auto found = json.find(key);
+        return found == json.end() ? nullptr : found->get_ptr<const std::string*>();
+    };
+    const auto* type = text("Type");
+    return type && *type == "Notification" && text("TopicArn") ? text("Message") : nullptr;
+}
+
+std::optional<std::string> opened_for(const std::string& pointer, const Json& json) {
+    const auto* payload = pointer.starts_with("/Message/") ? payload_in(json) : nullptr;
+    if (!payload || !Json::accept(*payload)) return {};
+    const std::string_view bom = payload->starts_with("\xef\xbb\xbf") ? "\xef\xbb\xbf" : "";
+    return R"({"Message":)" + payload->substr(bom.size()) + '}';
+}
+
 bool fulfils(const std::string& body, std::span<const Condition> conditions, Attributes attributes,
              Attributes origin) {
     if (conditions.empty()) return true;
@@ -281,12 +297,30 @@ std::optional<Condition::Fault> Condition::fault_in(const std::string& body, con
         if (holds(body)) return {};
         return Fault{"the body is " + shortened(body)};
     }
+    if (const auto opened = opened_for(pointer_, json)) return fault_in(*opened, json_of(*opened));
     if (const auto* value = value_at(json, pointer_)) return fault_in_value(pointer_, *value, body);
     if (!json.is_discarded()) return fault_without_value(pointer_);
     if (is_deeper_than(depth_max, body))
         return Fault{"the body is nested more than " + std::to_string(depth_max) + " deep", 3,
                      true};
     return Fault{"the body is not JSON", 3, test_ == Test::differs || test_ == Test::missing};
+}
+
+std::optional<std::string> Condition::meant_for_payload(const std::string& body,
+                                                        const Json& json) const {
+    const auto* payload = payload_in(json);
+    if (!payload || !attribute_.empty() || pointer_.starts_with("/Message/")) return {};
+    const auto inner = json_of(*payload);
+    if (!is_about_body() && !value_at(inner, pointer_)) return {};
+    const auto outside = fault_in(body, json), inside = fault_in(*payload, inner);
+    // What the condition has found in the envelope, it was meant to find there.
+    if (!outside && test_ != Test::differs && test_ != Test::missing) return {};
+    if (outside && inside ? outside->is_undecided == inside->is_undecided : !outside && !inside)
+        return {};
+    if (!is_about_body()) return "/Message" + text_;
+    if (test_ == Test::matches) return "/Message ~ " + written(Json(value_));
+    if (is_ordering()) return "a pattern after /Message";
+    return (test_ == Test::equals ? "/Message == " : "/Message != ") + written(Json(value_));
 }
 
 std::optional<Condition::Fault> Condition::fault_in_attribute(Attributes attributes) const {

@@ -12,7 +12,8 @@
 //     attributes.zone ...  as after a pointer; compared with a number, its text is read as one
 //     dead_letter_from ... the same for each of `origin_keys`
 //
-// A pointer ends at the first blank, so its keys may contain any operator.
+// A pointer ends at the first blank, so its keys may contain any operator. In an SNS envelope,
+// /Message/card leads into the JSON text of the payload.
 #pragma once
 
 #include <array>
@@ -61,6 +62,10 @@ public:
     /// json_of(body).
     std::optional<Fault> fault_in(const std::string& body, const nlohmann::json& json,
                                   Attributes attributes = {}, Attributes origin = {}) const;
+    /// Returns the condition that was probably meant, if `json` is an SNS envelope whose payload
+    /// would decide this one otherwise.
+    std::optional<std::string> meant_for_payload(const std::string& body,
+                                                 const nlohmann::json& json) const;
     const std::string& text() const { return text_; }
     /// Prints a warning if the condition is valid, but probably not what was meant.
     void warn(std::ostream& err) const;
@@ -95,6 +100,12 @@ private:
 /// A discarded value if the body is not JSON, or is nested so deeply that parsing it could exhaust
 /// the stack.
 nlohmann::json json_of(const std::string& body);
+
+/// Returns the payload of an SNS envelope; null: `json` is no envelope.
+const std::string* payload_in(const nlohmann::json& json);
+/// If `pointer` enters the JSON payload of an envelope, returns a JSON text in which it can be
+/// followed like any other.
+std::optional<std::string> opened_for(const std::string& pointer, const nlohmann::json& json);
 
 /// Whether a message with this body and these attributes meets all conditions.
 bool fulfils(const std::string& body, std::span<const Condition> conditions,

@@ -74,6 +74,8 @@ bool Judge::take(const std::string& id, const std::string& body, Time now, Attri
     int distance = 0;
     bool is_ruled_out = false;
     for (const auto& condition : expectation_.conditions) {
+        if (const auto meant = condition.meant_for_payload(body, json))
+            note_envelope(condition.text(), *meant);
         const auto fault = condition.fault_in(body, json, attributes, origin);
         if (!fault) continue;
         faults += (faults.empty() ? " " : ", ") + fault->text;
@@ -88,6 +90,7 @@ bool Judge::take(const std::string& id, const std::string& body, Time now, Attri
         if (counted_ == wanted) complete_ = now;
         if (counted_ == wanted + 1)
             surplus_ = faults.empty() ? shown : shown + " (" + faults.substr(1) + ')';
+        check_payload(json);
         check_order(id, json);
         check_unique(id, body, json);
         return known->second = counted_ <= wanted;
@@ -99,10 +102,31 @@ bool Judge::take(const std::string& id, const std::string& body, Time now, Attri
     return false;
 }
 
+void Judge::note_envelope(const std::string& written, const std::string& meant) {
+    envelope_warnings_.insert(printable(
+        expectation_.queue + expectation_.topic + ": " + written +
+        " looks at an SNS envelope, and its payload would decide otherwise; write " + meant));
+}
+
+/// Checks whether the order or the uniqueness was meant for the payload.
+void Judge::check_payload(const Json& json) {
+    const auto* payload = payload_in(json);
+    if (!payload) return;
+    for (const auto& [option, key] : {std::pair{"order_by ", expectation_.order_by},
+                                      std::pair{"unique_by ", expectation_.unique_by}})
+        if (key.starts_with('/') && !key.starts_with("/Message/") && !value_at(json, key) &&
+            value_at(json_of(*payload), key))
+            note_envelope(option + key, "/Message" + key);
+    if (expectation_.unique_by == "body" && !payloads_.insert(*payload).second)
+        note_envelope("unique_by body", "/Message");
+}
+
 /// Numbers are compared by value, texts byte by byte. Null, and values of different types, have no
 /// order.
 void Judge::check_order(const std::string& id, const Json& json) {
     if (expectation_.order_by.empty() || !disorder_.empty()) return;
+    if (const auto opened = opened_for(expectation_.order_by, json))
+        return check_order(id, json_of(*opened));
     const auto* value = value_at(json, expectation_.order_by);
     if (value && value->is_null()) value = nullptr;
     const auto follows = [value](const Json& last) {
@@ -121,6 +145,8 @@ void Judge::check_order(const std::string& id, const Json& json) {
 void Judge::check_unique(const std::string& id, const std::string& body, const Json& json) {
     const auto& key = expectation_.unique_by;
     if (key.empty() || !repeated_.empty()) return;
+    if (const auto opened = opened_for(key, json))
+        return check_unique(id, *opened, json_of(*opened));
     const auto* value = key == "body" ? nullptr : value_at(json, key);
     if (key != "body" && !value) {
         repeated_ = id + ": " + key + " is missing";

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -56,9 +57,13 @@ public:
     bool is_met_at_end() const { return verdict_so_far() != Verdict::failed && !needs_more(); }
     /// Says what came instead, in lines.
     std::vector<std::string> difference() const;
+    /// Warnings about what the payload of an SNS envelope would have decided otherwise.
+    const std::set<std::string>& envelope_warnings() const { return envelope_warnings_; }
 
 private:
     Verdict judge(Time now) const;
+    void note_envelope(const std::string& written, const std::string& meant);
+    void check_payload(const nlohmann::json& json);
     void check_order(const std::string& id, const nlohmann::json& json);
     void check_unique(const std::string& id, const std::string& body, const nlohmann::json& json);
 
@@ -73,7 +78,9 @@ private:
     std::string surplus_;                         // the first message beyond those that are wanted
     std::string disorder_;  // the first message that came too late; empty: none
     std::map<std::string, std::string> first_with_;  // ids, by the value of unique_by
-    std::string repeated_;  // the first message whose value is not unique; empty: none
+    std::string repeated_;            // the first message whose value is not unique; empty: none
+    std::set<std::string> payloads_;  // of the envelopes so far, if whole bodies must be unique
+    std::set<std::string> envelope_warnings_;
     Verdict verdict_ = Verdict::open;
 };
 

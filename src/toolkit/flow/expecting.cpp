@@ -45,7 +45,8 @@ Expecting::Expecting(client::Client& client, const Interrupt& interrupt,
       interrupt_(interrupt),
       mode_(mode),
       cases_(expectations.begin(), expectations.end()),
-      backlog_(client, expectations, strictness.ignored) {
+      backlog_(client, expectations, strictness.ignored),
+      envelopes_(client, strictness.ignored) {
     if (strictness.is_on) {
         const auto held = strict_.emplace(client, backlog_, expectations, strictness).start();
         for (auto& one : cases_) {
@@ -59,6 +60,7 @@ Expecting::Expecting(client::Client& client, const Interrupt& interrupt,
         if (last || !is_silence(last.error().code)) last = start(index);
         cases_[index].health = last;
     }
+    if (watches_any()) envelopes_.start();
 }
 
 /// A missing queue is no error yet: it may be created while earlier expectations are checked.
@@ -111,6 +113,7 @@ void Expecting::poll() {
             return;
         }
     }
+    envelopes_.poll();
 }
 
 Status Expecting::poll(const std::string& queue, Source& source) {
@@ -206,7 +209,9 @@ void Expecting::note_unreceived(const broker::Activity& activity) {
 }
 
 std::vector<std::string> Expecting::doubts() {
-    std::vector<std::string> all;
+    auto of_envelopes = envelopes_.warnings();
+    for (const auto& one : cases_) of_envelopes.merge(std::set(one.judge.envelope_warnings()));
+    std::vector<std::string> all(of_envelopes.begin(), of_envelopes.end());
     for (const auto& one : cases_) {
         // This only leads to a warning, so an error must not change the verdict.
         const auto phases = phases_of(client_, one.queue(), one.delayed);
@@ -353,6 +358,7 @@ Status Expecting::consume(std::size_t index) {
 }
 
 Status Expecting::close() {
+    envelopes_.close();
     for (auto& entry : sources_)
         if (entry.second.health) entry.second.watch.close();
     Status all = strict_ ? strict_->release() : Status{};

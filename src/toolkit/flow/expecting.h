@@ -109,6 +109,7 @@ private:
     std::map<std::string, Source> sources_;  // by queue
     std::uint64_t arrivals_ = 0;
     Backlog backlog_;
+    EnvelopeWatch envelopes_;
     std::string unreceived_;  // input that `advance` did not wait for
     std::optional<StrictRun> strict_;
     std::optional<Status> ended_;  // the strict run

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstdlib>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -234,6 +235,12 @@ bool is_told(std::uint64_t number, const Error& error) { return number > 0 && is
 
 }  // namespace
 
+std::string aws_region() {
+    for (const char* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})
+        if (const char* region = std::getenv(name); region && *region) return region;
+    return "us-east-1";
+}
+
 Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions others) {
     const auto object = CMQ_TRY(parse_json_object(line));
     if (!object.contains("body") && !object.contains("body_base64"))
@@ -273,7 +280,7 @@ Status Outbox::add(OutgoingMessage message) {
         note_failure(message, checked.error());
         return {};
     }
-    constexpr auto batch_max = static_cast<std::size_t>(broker::batch.most);
+    const auto batch_max = static_cast<std::size_t>(target_.takes_batches ? broker::batch.most : 1);
     constexpr auto bytes_max = static_cast<std::size_t>(broker::batch_bytes_max);
     const bool is_full = waiting_.size() == batch_max ||
                          waiting_bytes_ + message.body.size() > bytes_max ||
@@ -329,8 +336,9 @@ Result<client::Call> Outbox::call_of(const std::vector<OutgoingMessage>& message
     std::vector<std::string> bodies;
     for (const auto& message : messages) bodies.push_back(message.body);
     auto options = messages.front().options;
-    if (options.dedup_id.empty()) options.dedup_id = dedup_id_of(messages);
+    if (options.dedup_id.empty() && !target_.deduplicates) options.dedup_id = dedup_id_of(messages);
     auto call = CMQ_TRY(target_.call(bodies, options));
+    call.may_repeat |= target_.deduplicates;
     const auto first = messages.front().number, last = messages.back().number;
     call.messages = first == 0 ? "the message" : "message " + std::to_string(first);
     if (last != first) call.messages += " to " + std::to_string(last);
@@ -385,7 +393,7 @@ Status Outbox::settle(const Batch& batch, Result<std::vector<std::string>> ids) 
     ids.error() = api::about(ids.error(), target_.kind, target_.name);
     const auto& first = batch.messages.front();
     const bool is_only = first.number == 0 && first.options.dedup_id.empty();
-    if (is_only && ids.error().code == Code::unknown_outcome)
+    if (is_only && !target_.deduplicates && ids.error().code == Code::unknown_outcome)
         ids.error().message +=
             "; to retry without creating a duplicate: --dedup-id " + dedup_id_in(batch.call);
     const bool is_about_some = is_about_one(ids.error());

@@ -34,6 +34,9 @@ struct OutgoingMessage {
     bool was_exported = false, was_received = false, was_dead_letter = false;  // as its line says
 };
 
+/// Returns the region for the ARNs in envelopes and events, from the environment.
+std::string aws_region();
+
 // Limits of a line of NDJSON, beside record_bytes_max.
 inline constexpr std::size_t ndjson_depth_max = 8, ndjson_values_max = 1'000;
 
@@ -72,6 +75,9 @@ public:
         Error::Subject kind = Error::Subject::queue;
         /// Pauses at a full queue, and returns whether to try again; see await_retry.
         std::function<bool(const Error&, Steady since)> awaits_room{};
+        bool takes_batches = true;
+        /// A message without a deduplication id gets none: the target derives one from its content.
+        bool deduplicates = false;
     };
     using Stored = std::function<void(std::span<const OutgoingMessage> messages,
                                       std::span<const std::string> ids)>;

@@ -3,10 +3,14 @@
 // sampled.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "flow/observing.h"
 
@@ -46,6 +50,43 @@ private:
     std::optional<client::Watched> first_page_;  // came with the start, and is not read yet
     bool is_sampling_ = false;
     bool has_failed_ = false;  // the last request
+};
+
+/// Whether `subscription` of `topic` gives SNS envelopes to a queue; false if that is not known.
+bool delivers_envelopes(client::Client& client, std::string_view topic,
+                        const client::SubscriptionName& subscription);
+/// The warning for such a subscription, named TOPIC.NAME, that has delivered a bare body.
+std::string bare_body_warning(const std::string& subscription, const std::string& queue);
+
+/// Watches the queues that get SNS envelopes on a development broker, to find bodies that were
+/// published without one. A message does not say whether it was sent or published, so a bare body
+/// counts only if the subscriptions have delivered more messages than envelopes have arrived.
+///
+/// This only leads to warnings, so it ignores errors: they must not change a verdict.
+class EnvelopeWatch {
+public:
+    /// `client` outlives this. `ignored` has names of queues, topics and subscriptions.
+    EnvelopeWatch(client::Client& client, const std::vector<std::string>& ignored)
+        : client_(client), ignored_(ignored.begin(), ignored.end()) {}
+
+    void start();
+    void poll();  // Call it often, so that the broker's buffers stay small.
+    std::set<std::string> warnings();
+    void close();
+
+private:
+    struct Target {
+        QueueWatch watch;
+        bool is_lost = false;
+        std::uint64_t delivered = 0;            // by its subscriptions, at the last comparison
+        std::uint64_t envelopes = 0, bare = 0;  // arrivals since then
+    };
+    void compare();
+
+    client::Client& client_;
+    std::set<std::string> ignored_, warnings_;
+    bool is_on_ = false;
+    std::map<std::string, Target> targets_;  // by queue
 };
 
 }  // namespace cmq::cmd

@@ -1,0 +1,155 @@
+// SNS envelopes in `cmq publish`, `cmq expect` and conditions.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+
+#include "tests/support/broker.h"
+#include "tests/support/process.h"
+#include "tests/support/text.h"
+
+using namespace cmq::support;
+
+namespace {
+
+using Words = std::vector<std::string>;
+
+/// A broker whose topic "pay" gives envelopes to the queue "wrapped", and bodies to "raw".
+struct Payments {
+    Broker own{{}, {{"CMQ_ACCOUNT_ID", "123456789012"}, {"AWS_REGION", "eu-west-1"}}};
+
+    Payments() {
+        good({"topic", "create", "pay"});
+        good({"queue", "create", "wrapped"});
+        good({"queue", "create", "raw"});
+        good({"subscribe", "pay", "sns", "--to", "queue:wrapped", "--content", "envelope"});
+        good({"subscribe", "pay", "plain", "--to", "queue:raw"});
+    }
+    Outcome good(const Words& words, const std::string& input = {}) const {
+        auto outcome = own.cmq(words, input);
+        REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
+        return outcome;
+    }
+    Outcome expect(Words words, const std::string& queue = "wrapped") const {
+        words.insert(words.begin(), {"expect", queue, "--within", "20ms"});
+        return own.cmq(words);
+    }
+    bool is_met_silently(const Words& words, const std::string& queue = "wrapped") const {
+        const auto outcome = expect(words, queue);
+        CHECK(outcome.err == "");
+        return outcome.status == 0;
+    }
+};
+
+const std::string bare_warning =
+    "cmq: warning: pay.sns has content envelope, but gives wrapped a bare body, which SNS never "
+    "would; use cmq publish --sns\n";
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("publish --sns makes envelopes, and a pointer enters them") {
+        const Payments pay;
+        const auto published =
+            pay.good({"publish", "pay", "--sns", "--lines", "--attribute", "price:Number=12"},
+                     "{\"card\":1,\"big\":100000000000000000001}\n{\"card\":2,\"big\":"
+                     "100000000000000000002}\n"
+                     "{\"card\":2,\"big\":100000000000000000003}\n");
+        CHECK(published.err == "");
+        CHECK(std::ranges::count(published.out, '\n') == 3);
+        CHECK(pay.is_met_silently({"--count", "3", "--match", "/card > 0"}, "raw"));
+        CHECK(pay.is_met_silently({"--count", "3", "--match",
+                                   R"(/TopicArn == "arn:aws:sns:eu-west-1:123456789012:pay")",
+                                   "--match", R"(/MessageAttributes/price/Type == "Number")",
+                                   "--match", "/Message ~ card", "--match", "/Message/cvc missing",
+                                   "--match", "/Subject missing", "--match", "~ Notification",
+                                   "--unique-by", "/Message/big", "--order-by", "/Message/card"}));
+        CHECK(pay.is_met_silently({"--none", "--match", "/Message/big == 100000000000000000000"}));
+        CHECK(pay.expect({"--none", "--match", "/Message/card exists"}).status == 11);
+        CHECK(has(pay.expect({"--unique-by", "/Message/card"}).err, "/Message/card is 2, as in"));
+        const auto found = pay.good({"queue", "peek", "wrapped", "--match", "/Message/card == 1"});
+        CHECK(std::ranges::count(found.out, '\n') == 1);
+
+        pay.good({"send", "raw", R"({"Message":"{\"card\":1}"})"});  // This is no envelope.
+        CHECK(pay.is_met_silently({"--none", "--match", "/Message/card exists"}, "raw"));
+    }
+
+    SCENARIO("expect warns where the payload would decide otherwise") {
+        const Payments pay;
+        pay.good({"publish", "pay", "--sns", "--lines"},
+                 "{\"card\":1,\"Type\":\"paid\"}\nhello\nhello\n");
+        struct Case {
+            Words words;
+            int status;
+            std::string written, meant;
+        };
+        for (const auto& one : std::vector<Case>{
+                 {{"--none", "--match", "/card exists"}, 0, "/card exists", "/Message/card exists"},
+                 {{"--match", "/card missing"}, 0, "/card missing", "/Message/card missing"},
+                 {{"--match", "/card == 1"}, 11, "/card == 1", "/Message/card == 1"},
+                 {{"--none", "--match", "/Type ~ paid"}, 0, "/Type ~ paid", "/Message/Type ~ paid"},
+                 {{"--none", "--match", "== hello"}, 0, "== hello", R"(/Message == "hello")"},
+                 {{"--none", "--match", "~ ^hel"}, 0, "~ ^hel", R"(/Message ~ "^hel")"},
+                 {{"--unique-by", "body"}, 0, "unique_by body", "/Message"},
+                 {{"--unique-by", "/card"}, 11, "unique_by /card", "/Message/card"},
+                 {{"--order-by", "/card"}, 11, "order_by /card", "/Message/card"}}) {
+            const auto outcome = pay.expect(one.words);
+            CAPTURE(outcome.err);
+            CHECK(outcome.status == one.status);
+            CHECK(has(
+                outcome.err,
+                "cmq: warning: wrapped: " + one.written +
+                    " looks at an SNS envelope, and its payload would decide otherwise; write " +
+                    one.meant + '\n'));
+        }
+        CHECK(pay.is_met_silently({"--none", "--match", "/card == 2"}));
+        CHECK(pay.is_met_silently({"--count", "3", "--match", R"(/Type == "Notification")"}));
+    }
+
+    SCENARIO("publish and expect warn of a bare body for a subscription with envelopes") {
+        const Payments pay;
+        const auto cmq = cmq_binary();
+        // A message that is sent to the queue itself is meant to be bare.
+        const auto* mixed = R"("$0" publish pay --sns a && "$0" send wrapped b)";
+        CHECK(pay.is_met_silently({"--", "sh", "-c", mixed, cmq}, "raw"));
+        CHECK(pay.is_met_silently({"--count", "2"}));
+        pay.good({"receive", "wrapped", "--drain"});
+
+        // No expectation names the queue, and its consumer is fast.
+        const auto* consumed = R"("$0" publish pay c 2> /dev/null && "$0" receive wrapped)";
+        const auto during = pay.expect({"--", "sh", "-c", consumed, cmq}, "raw");
+        CHECK(during.status == 0);
+        CHECK(during.err == bare_warning);
+        CHECK(pay.is_met_silently({}, "raw"));
+
+        CHECK(pay.good({"publish", "pay", "d"}).err == bare_warning);
+        CHECK(pay.good({"publish", "pay", "--lines"}, std::string("e\nf\n")).err == bare_warning);
+        CHECK(pay.expect({}).err == bare_warning);
+        pay.good({"subscription", "set", "pay", "sns", "--tag", "rare"});
+        CHECK(pay.good({"publish", "pay", "filtered"}).err == "");
+    }
+
+    SCENARIO("publish --sns keeps the rules of SNS") {
+        const Payments pay;
+        const auto refuses = [&pay](const Words& words, const std::string& cause) {
+            const auto outcome = pay.own.cmq(words);
+            CAPTURE(outcome.err);
+            CHECK(outcome.status == 2);
+            CHECK(has(outcome.err, cause));
+        };
+        refuses({"publish", "pay", "--sns", "a", "--tag", "t"}, "no tags");
+        refuses({"publish", "pay", "--sns", "a\x01"}, "control characters");
+        pay.good({"topic", "create", "pay.fifo"});
+        pay.good({"queue", "create", "in.fifo", "--fifo"});
+        pay.good({"subscribe", "pay.fifo", "s", "--to", "queue:in.fifo", "--content", "envelope"});
+        refuses({"publish", "pay.fifo", "--sns", "a"}, "--group");
+        const Words grouped{"publish", "pay.fifo", "--sns", "a", "--group", "g"};
+        refuses(grouped, "--dedup-id");
+        pay.good({"topic", "set", "pay.fifo", "--dedup-by-content", "on"});
+        CHECK(pay.good(grouped).out == pay.good(grouped).out);
+        CHECK(pay.is_met_silently({"--no-extra", "--match", R"(/Message == "a")"}, "in.fifo"));
+
+        pay.good({"chaos", "--lose-next", "1", "--action", "PublishMessage"});
+        pay.good({"publish", "pay", "--sns", "once"});
+        CHECK(pay.is_met_silently({"--no-extra"}));
+    }
+}
