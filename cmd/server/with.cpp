@@ -13,7 +13,9 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "base/text.h"
 #include "cli/description.h"
@@ -158,6 +160,19 @@ public:
         const auto said = config::read_text(directory_ / "1.log").value_or("");
         for (const auto line : split(said, '\n'))
             if (line.starts_with("cmq: warning: ")) err << line << '\n';
+    }
+
+    /// Repeats what the brokers have logged for --strict-aws, each warning once.
+    void show_leniencies(std::ostream& err) const {
+        constexpr std::string_view event = " warning lenient ", key = " detail=\"";
+        std::set<std::string> details;
+        for (std::size_t number = 1; number <= processes_.size(); ++number) {
+            std::ifstream log(directory_ / (std::to_string(number) + ".log"));
+            for (std::string line; std::getline(log, line);)
+                if (const auto at = line.find(key); at != line.npos && line.find(event) < at)
+                    details.insert(line.substr(at + key.size(), line.rfind('"') - at - key.size()));
+        }
+        for (const auto& detail : details) err << "cmq: warning: --strict-aws: " << detail << '\n';
     }
 
     /// Returns the addresses of all listeners, separated by commas.
@@ -376,6 +391,7 @@ struct With final : Command {
             explain_unfinished_junit(junit_file_of(words), report.substr(report.find(' ') + 1));
             context.status = exit_code::failed;
         }
+        brokers.show_leniencies(context.err);
         warn_of_leftovers(context.err, brokers);
         if (keeps && context.status != exit_code::done)
             context.err << "cmq: data and logs of the broker are in "

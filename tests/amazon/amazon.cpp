@@ -1,10 +1,13 @@
 // The APIs of SQS and SNS, through the real binary and Amazon's own clients.
 #include <doctest/doctest.h>
 
+#include <array>
 #include <cstdlib>
 #include <iostream>
+#include <sstream>
 #include <string_view>
 
+#include "amazon/leniencies.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
@@ -97,8 +100,34 @@ TEST_SUITE("amazon") {
     }
 
     SCENARIO("with --strict-aws a development broker refuses what Amazon refuses") {
-        passes({cmq_binary(), "with", "--strict-aws", "--queue", "seeded", "--", python({"boto3"}),
-                "tests/amazon/strict_aws.py"});
+        const auto said =
+            passes({"/bin/sh", "-c", R"("$@" 2>&1)", "sh", cmq_binary(), "with", "--strict-aws",
+                    "--queue", "seeded", "--", python({"boto3"}), "tests/amazon/strict_aws.py"});
+        const auto* warning =
+            "cmq: warning: --strict-aws: queue lacking0 has no Policy that lets topic guarded send "
+            "to it, so Amazon would not deliver its messages\n";
+        CHECK_MESSAGE(said.find(warning) != std::string::npos, said);
+        CHECK(said.find(warning) == said.rfind(warning));
+    }
+
+    SCENARIO("the manual lists the leniencies that --strict-aws knows") {
+        const auto page = read_file("man/sqs-reference.md");
+        const auto begin = page.find("### More lenient");
+        std::istringstream section(page.substr(begin, page.find("\n#", begin) - begin));
+        std::vector<std::string> rows;
+        for (std::string line; std::getline(section, line);) {
+            CHECK_FALSE(line.starts_with("- "));
+            if (line.starts_with('|')) rows.push_back(line);
+        }
+        REQUIRE(rows.size() == 2 + cmq::amazon::leniencies.size());
+        const std::array<std::string, 3> handlings{"| Refused: ", "| Warned: ", "| Exempt: "};
+        for (std::size_t at = 2; const auto& one : cmq::amazon::leniencies) {
+            const auto& row = rows[at++];
+            CAPTURE(row);
+            CHECK(row.starts_with("| `" + std::string(one.name) + "` |"));
+            const auto cell = row.find(handlings.at(static_cast<std::size_t>(one.handling)));
+            CHECK((!one.detail.empty() && row.find(one.detail, cell) != std::string::npos));
+        }
     }
 
     SCENARIO("a broker in production guards the endpoints of SNS, and honours their links") {

@@ -1,10 +1,12 @@
-"""Requests that only --strict-aws refuses.
+"""Requests that only --strict-aws refuses, or warns of.
 
     cmq with --strict-aws --queue seeded -- python3 tests/amazon/strict_aws.py
 """
 
 import os
+import re
 import subprocess
+from pathlib import Path
 
 from client import Client, advance, bodies, cmq
 from drivers import Boto3
@@ -87,6 +89,45 @@ def a_telephone_number_must_be_well_formed(aws):
         topic.call("Subscribe", Protocol="sms", Endpoint=right)
 
 
+def a_message_is_hidden_for_12_hours_in_all(aws):
+    queue = aws.queue()
+    message = queue.in_flight()
+    queue.hide(message, 43200)
+    advance(100)
+    queue.hide(message, 43100)
+    with refused("InvalidParameterValue"):
+        queue.hide(message, 43101)
+    assert "beyond the limit [43200 seconds]" in str(aws.calls[-1][2])
+    entries = [{"ReceiptHandle": message["ReceiptHandle"], "VisibilityTimeout": seconds} for seconds in (43101, 0)]
+    assert queue.batch("ChangeMessageVisibilityBatch", entries)[1] == {0: "InvalidParameterValue"}
+    queue.hide(queue.receive_one(), 43200)
+
+
+def a_queue_must_let_its_topic_send(aws):
+    topic = aws.topic("guarded")
+    sns = {"Effect": "Allow", "Principal": {"Service": "sns.amazonaws.com"}, "Action": "sqs:SendMessage",
+           "Resource": "*", "Condition": {"ArnEquals": {"aws:SourceArn": topic.arn}}}
+    allowing = [sns, [{**sns, "Effect": "Deny", "Action": "sqs:PurgeQueue"}, sns], {**sns, "Principal": "*"},
+                {**sns, "Principal": {"AWS": ["*"]}, "Action": ["SQS:Send*"]}, {**sns, "Action": "*", "Condition": {}},
+                {**sns, "Condition": {"ArnLike": {"AWS:SourceArn": ["arn:aws:sns:*:*:guard*"]}}}]
+    lacking = [None, [], 7, {**sns, "Effect": "Deny"}, {**sns, "Action": "sqs:ReceiveMessage"},
+               {**sns, "Principal": {"AWS": "123456789012"}}, {**sns, "Resource": "arn:aws:sqs:us-east-1:1:other"},
+               {**sns, "Condition": {"ArnEquals": {"aws:SourceArn": topic.arn + "2"}}}]
+    queues = []
+    for kind, statements in (("allowing", allowing), ("lacking", lacking)):
+        for number, statement in enumerate(statements):
+            queues.append(topic.subscribe(aws.queue(f"{kind}{number}")).queue)
+            if statement is not None:
+                queues[-1].set(Policy={"Statement": statement})
+    topic.call("Subscribe", Protocol="email", Endpoint="ann@example.com")
+    topic.publish()
+    topic.call("PublishBatch", PublishBatchRequestEntries=[{"Id": "a", "Message": "again"}])
+    assert all(queue.counts() == (2, 0, 0) for queue in queues)
+    log = Path(os.environ["CMQ_WITH"], "1.log").read_text()
+    warned = re.findall(r'lenient leniency=queue_policy detail="queue (\S+)', log)
+    assert sorted(warned) == sorted([f"lacking{number}" for number in range(len(lacking))] * 2), log
+
+
 def a_reset_ends_the_waits(aws):
     for _ in range(2):
         aws.existing_queue("seeded").call("PurgeQueue")
@@ -104,10 +145,17 @@ def the_option_needs_a_development_broker():
 
 cmq("clock", "freeze")
 strict = Client(Boto3())
-a_fifo_handle_expires_with_its_visibility_timeout(strict)
+cases = {"early_create": a_purge_and_a_deletion_last_60_seconds,
+         "early_purge": a_purge_and_a_deletion_last_60_seconds,
+         "late_fifo_handle": a_fifo_handle_expires_with_its_visibility_timeout,
+         "long_visibility": a_message_is_hidden_for_12_hours_in_all,
+         "delivery_ranges": a_delivery_policy_must_be_in_range,
+         "phone_number": a_telephone_number_must_be_well_formed,
+         "queue_policy": a_queue_must_let_its_topic_send}
+manual = Path("man/sqs-reference.md").read_text()
+assert re.findall(r"^\| `(\w+)` \|.*\| (?:Refused|Warned): ", manual, re.MULTILINE) == list(cases)
+for case in dict.fromkeys(cases.values()):
+    case(strict)
 the_handle_of_a_standard_queue_does_not(strict)
-a_purge_and_a_deletion_last_60_seconds(strict)
-a_delivery_policy_must_be_in_range(strict)
-a_telephone_number_must_be_well_formed(strict)
 a_reset_ends_the_waits(strict)
 the_option_needs_a_development_broker()

@@ -138,8 +138,14 @@ void Talk::remember(std::string_view event, std::string_view subject) const {
     if (strict) strict->add(event_key(*this, event, subject));
 }
 
+std::optional<Stamp::duration> Talk::age_of(std::string_view event,
+                                            std::string_view subject) const {
+    return strict ? strict->age(event_key(*this, event, subject)) : std::nullopt;
+}
+
 bool Talk::is_recent(std::string_view event, std::string_view subject) const {
-    return strict && strict->contains(event_key(*this, event, subject));
+    const auto age = age_of(event, subject);
+    return age && *age < std::chrono::minutes{1};
 }
 
 std::string Talk::url_of(std::string_view queue) const {

@@ -14,6 +14,7 @@
 
 #include "amazon/conversation.h"
 #include "amazon/flat_json.h"
+#include "amazon/leniencies.h"
 #include "amazon/wire.h"
 
 namespace cmq::amazon {
@@ -67,9 +68,13 @@ struct Talk {
     /// The router checks the rights of each call. An action with several calls also checks those of
     /// its main command first, so that a refusal changes and reveals nothing. errors  forbidden.
     Checked<void> permits(broker::Action command) const;
-    /// Records an event of this namespace for `is_recent`. Does nothing unless `strict` is set.
+    bool is_strict_about(const Leniency& one) const {
+        return strict && one.handling != Leniency::Handling::exempt;
+    }
+    /// Records an event of this namespace for `age_of`. Does nothing unless `strict` is set.
     void remember(std::string_view event, std::string_view subject) const;
-    bool is_recent(std::string_view event, std::string_view subject) const;
+    std::optional<Stamp::duration> age_of(std::string_view event, std::string_view subject) const;
+    bool is_recent(std::string_view event, std::string_view subject) const;  // within 60 seconds
 
     std::forward_list<std::string> kept{};
     std::uint64_t uuids = 0;
@@ -77,6 +82,7 @@ struct Talk {
     auth::Key client{};                // null until it is authenticated
     bool is_link = false;     // the request has a token instead of a signature (link_token.h)
     std::string unapplied{};  // as in Turn
+    decltype(Turn::warnings) warnings{};
     std::optional<RecentEvents> strict{};  // as in Options
     std::optional<Failure> own_refusal{};  // see Conversation
 };

@@ -266,6 +266,7 @@ struct Conversation::Parts {
             if (step && peeks_in_json)
                 turn.response = peek_in_json(*std::move(turn.response), *step->result, id());
         }
+        turn.warnings = std::exchange(talk.warnings, {});
         if (!step) return turn;
         then = std::move(step->then);
         turn.calls = std::move(step->calls);

@@ -22,6 +22,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -63,12 +64,14 @@ struct Turn {
     std::optional<std::chrono::seconds> wait{};  // of a receive; nothing: as the queue says
     std::chrono::milliseconds pause{0};          // before the calls
     std::string unapplied{};  // for the log: what was accepted, but has no effect
+    /// For the log: the name of a leniency (amazon/leniencies.h), and what Amazon would do.
+    std::vector<std::pair<std::string_view, std::string>> warnings{};
 };
 
-/// The events of the last 60 seconds, by the broker's clock.
+/// The latest events, timed by the broker's clock.
 struct RecentEvents {
     std::function<void(const std::string& event)> add;
-    std::function<bool(const std::string& event)> contains;
+    std::function<std::optional<Stamp::duration>(const std::string& event)> age;
 };
 
 struct Options {
@@ -83,7 +86,7 @@ struct Options {
     std::function<bool(const std::string& host)> refuses_host{};
     /// Returns the version that is in force. Null: the latest.
     std::function<broker::FormatVersion()> format{};
-    /// Set by --strict-aws: requests that only Amazon would refuse are refused here, too.
+    /// Set by --strict-aws: see amazon/leniencies.h.
     std::optional<RecentEvents> strict{};
 };
 

@@ -88,7 +88,7 @@ tl::unexpected<Failure> refuse_receipt(const Talk& talk, const std::string& rece
 /// a delete can be repeated.
 Checked<Work> deleting(Talk& talk, std::string_view queue, Input input) {
     const auto handle = CMQ_TRY(handle_in(input, queue));
-    if (!talk.strict || !broker::is_fifo_name(queue))
+    if (!talk.is_strict_about(leniency("late_fifo_handle")) || !broker::is_fifo_name(queue))
         return Work{broker::DeleteMessages{queue, {handle}, true}, no_result};
     const auto result = [&talk, receipt = receipt_of(queue, handle)](
                             const broker::Outcome& outcome) -> Checked<Texts> {
@@ -102,15 +102,30 @@ Checked<Work> deleting(Talk& talk, std::string_view queue, Input input) {
     return Work{broker::DeleteMessages{queue, {handle}}, result};
 }
 
+/// Amazon counts the 12 hours from the receive. It may or may not count a fraction of a second.
+Checked<void> check_total_visibility(const Talk& talk, const std::string& receipt,
+                                     std::int64_t timeout) {
+    const auto held = talk.age_of("ReceiveMessage", receipt).value_or(Stamp::duration{});
+    if (std::chrono::floor<std::chrono::seconds>(held).count() + timeout <=
+        broker::visibility_timeout.most)
+        return {};
+    return refuse_parameter(
+        "VisibilityTimeout", std::to_string(timeout),
+        "Total VisibilityTimeout for the message is beyond the limit [43200 seconds]");
+}
+
 Checked<Work> changing_visibility(Talk& talk, std::string_view queue, Input input) {
     const auto handle = CMQ_TRY(handle_in(input, queue));
     const auto timeout =
         CMQ_TRY(input.number("VisibilityTimeout", 0, broker::visibility_timeout.most));
     if (!timeout)
         return refuse(errors::missing, "The request must contain the parameter VisibilityTimeout.");
+    if (timeout > 0 && talk.is_strict_about(leniency("long_visibility")))
+        CMQ_TRY(check_total_visibility(talk, receipt_of(queue, handle), *timeout));
     broker::ChangeVisibility change{queue, handle, *timeout};
     if (timeout == 0) change.delay = 0;  // not the queue's retry delay
-    change.needs_lease = talk.strict && broker::is_fifo_name(queue) &&
+    change.needs_lease = talk.is_strict_about(leniency("late_fifo_handle")) &&
+                         broker::is_fifo_name(queue) &&
                          format_in_force(talk) >= broker::successor_format;
     const auto result = [&talk, change](const broker::Outcome& outcome) -> Checked<Texts> {
         if (!is_refused(outcome, broker::Reason::handle_invalid)) return no_result(outcome);
@@ -179,6 +194,9 @@ Next receive_message(Talk& talk) {
         const auto& outcome = answers[0].outcome;
         if (is_refused(outcome, broker::Reason::no_message)) return finish(Json::object());
         if (!outcome) return refuse(outcome.error());
+        if (talk.strict)
+            for (const auto& delivery : std::get<broker::Received>(*outcome).deliveries)
+                talk.remember("ReceiveMessage", receipt_of(queue, delivery.handle.value));
         return finish_writing(
             [&](Output& out) { write_messages(out, talk, queue, names, answers[0]); });
     };

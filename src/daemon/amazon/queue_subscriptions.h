@@ -31,6 +31,9 @@ Step subscribe_queue(Talk& talk, const broker::Subscribe& command,
                      const broker::SetSubscription& given, CompareSubscription compare);
 
 bool has_inbox(std::string_view protocol_name);
+/// Its subscription is named after the protocol and a digest of the endpoint.
+inline constexpr std::size_t inbox_digest_digits = 24;
+bool is_inbox_subscription(const broker::SubscriptionView& view);
 /// Returns the name of the inbox, such as "email-ann-example-com". errors  invalid.
 Checked<std::string> inbox_for(std::string_view protocol_name, std::string_view endpoint);
 /// Creates the queue that `command` names unless it exists, and subscribes it.

@@ -289,7 +289,8 @@ Next create_queue(Talk& talk) {
     };
     auto creating =
         if_allowed(talk, queue, given, attempt(broker::Command{talk.space, create}, created));
-    if (!talk.is_recent("DeleteQueue", queue)) return creating;
+    if (!talk.is_strict_about(leniency("early_create")) || !talk.is_recent("DeleteQueue", queue))
+        return creating;
     // Another API may have created it again.
     return ask<QueueView>(broker::Query{talk.space, broker::GetQueue{queue}},
                           {&errors::deleted_recently,
@@ -457,7 +458,7 @@ Next delete_queue(Talk& talk) {
 
 Next purge_queue(Talk& talk) {
     const auto queue = CMQ_TRY(talk.queue());
-    if (!talk.is_recent("PurgeQueue", queue))
+    if (!talk.is_strict_about(leniency("early_purge")) || !talk.is_recent("PurgeQueue", queue))
         return finish_remembering(talk, "PurgeQueue", broker::ClearQueue{queue});
     CMQ_TRY(talk.permits(broker::ClearQueue{queue}));
     return ask_for_queue(talk, queue, [](const QueueView& view) -> Next {

@@ -10,6 +10,7 @@
 #include "amazon/delivery_policy.h"
 #include "amazon/envelope.h"
 #include "amazon/kept.h"
+#include "amazon/queue_policy.h"
 #include "amazon/queue_subscriptions.h"
 #include "amazon/redrive_policy.h"
 #include "amazon/web_subscriptions.h"
@@ -75,7 +76,8 @@ Checked<broker::AttributeChanges> topic_changes(Talk& talk, std::string_view top
             keep_attribute(talk, changes, name, value);  // Amazon shows the default only if set.
         } else {
             CMQ_TRY(check_topic_attribute(talk, topic, name, value));
-            if (name == "DeliveryPolicy" && talk.strict) CMQ_TRY(check_delivery_ranges(value, ""));
+            if (name == "DeliveryPolicy" && talk.is_strict_about(leniency("delivery_ranges")))
+                CMQ_TRY(check_delivery_ranges(value, ""));
             if (name == "DeliveryPolicy") note_unapplied_delivery(talk, value);
             keep_attribute(talk, changes, name, value);
         }
@@ -327,7 +329,7 @@ Checked<broker::SetSubscription> subscription_changes(Talk& talk, std::string_vi
                 return refuse(errors::invalid,
                               "FilterPolicyScope must be MessageAttributes or MessageBody.");
             set.policy_of_body = value == "MessageBody";
-        } else if (name == "DeliveryPolicy" && talk.strict) {
+        } else if (name == "DeliveryPolicy" && talk.is_strict_about(leniency("delivery_ranges"))) {
             CMQ_TRY(check_delivery_ranges("", value));
         } else if (!is_kept_for_subscription(name)) {
             return refuse(errors::invalid,
@@ -387,12 +389,13 @@ Next subscribe(Talk& talk) {
     if (is_web) return subscribe_by_web(talk, topic, protocol, given);
     note_needless_delivery(talk, attributes);
     const auto endpoint = CMQ_TRY(talk.input().required("Endpoint"));
-    if (talk.strict && protocol == "sms") CMQ_TRY(check_phone_number(endpoint));
+    if (protocol == "sms" && talk.is_strict_about(leniency("phone_number")))
+        CMQ_TRY(check_phone_number(endpoint));
     const auto queue = talk.keep(CMQ_TRY(subscribed_queue(topic, protocol, endpoint)));
     CMQ_TRY(check_redrive_order(queue, given.attributes));
-    const auto name =
-        talk.keep(is_inbox ? std::string(protocol) + '-' + hex_sha256(endpoint).substr(0, 24)
-                           : subscription_name_for(queue));
+    const auto name = talk.keep(is_inbox ? std::string(protocol) + '-' +
+                                               hex_sha256(endpoint).substr(0, inbox_digest_digits)
+                                         : subscription_name_for(queue));
     broker::Subscribe command{topic, name, {broker::Protocol::queue, queue, {}}};
     command.attributes = given.attributes;
     command.content = given.content.value_or(broker::Content::envelope);
@@ -672,8 +675,9 @@ Next publish(Talk& talk) {
         CMQ_TRY(topic_in(talk, talk.input().find("TargetArn") ? "TargetArn" : "TopicArn"));
     auto work = CMQ_TRY(publishing(talk, topic, talk.input()));
     const auto bytes = work.bytes;
-    return within_size_limit(talk, topic, bytes, errors::invalid,
-                             finish_with(talk, std::move(work)));
+    return within_size_limit(
+        talk, topic, bytes, errors::invalid,
+        after_checking_policies(talk, topic, finish_with(talk, std::move(work))));
 }
 
 Next publish_batch(Talk& talk) {
@@ -686,7 +690,8 @@ Next publish_batch(Talk& talk) {
     };
     auto step =
         CMQ_TRY(finish_batch(talk, "PublishBatchRequestEntries", notification_bytes_max, work_of));
-    return within_size_limit(talk, topic, bytes, errors::long_batch, std::move(step));
+    return within_size_limit(talk, topic, bytes, errors::long_batch,
+                             after_checking_policies(talk, topic, std::move(step)));
 }
 
 }  // namespace

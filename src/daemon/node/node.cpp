@@ -85,7 +85,7 @@ amazon::RecentEvents recent_events(server::Faults& faults, const engine::Engine&
         return group.time + std::chrono::floor<Stamp::duration>(clock.steady() - group.time_at);
     };
     return {[&faults, now](const std::string& event) { faults.remember(event, now()); },
-            [&faults, now](const std::string& event) { return faults.is_recent(event, now()); }};
+            [&faults, now](const std::string& event) { return faults.age_of(event, now()); }};
 }
 
 /// A page of metrics without the lines that name a namespace or one of its queues.
@@ -344,7 +344,8 @@ Status Node::Parts::start_listeners() {
             [this](const auth::Key& caller) {
                 return node_facts(options, identity, neighbours.get(), *keys->keyring().table(),
                                   caller);
-            }},
+            },
+            options.account_id},
         keyring, *service);
     const auto any_key = options.dev && !options.keys.empty() ? options.keys.front().id : "";
     amazon::Options amazon_options{options.amazon_timestamp_window, any_key, options.cors_origins,

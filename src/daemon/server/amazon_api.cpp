@@ -109,6 +109,8 @@ void AmazonApi::Visit::carry_out(amazon::Turn&& turn) {
         log::warn("not_applied", {{"key", conversation_.key()},
                                   {"action", conversation_.action()},
                                   {"detail", turn.unapplied}});
+    for (const auto& [name, detail] : turn.warnings)
+        log::warn("lenient", {{"leniency", name}, {"detail", detail}});
     if (turn.response) respond(*std::move(turn.response));
     if (turn.calls.empty()) return;
     if (turn.pause.count() == 0) return ask(turn);

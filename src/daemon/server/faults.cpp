@@ -8,8 +8,8 @@ using protocol::Fault;
 
 namespace {
 
-/// A fault of an action applies to its batch form, too: "BatchSendMessage".
-constexpr std::string_view batch = "Batch";
+/// A fault of an action applies to its batch form, too: "BatchSendMessage", and to that for SNS.
+constexpr std::string_view batch = "Batch", sns = "Sns";
 constexpr std::size_t recent_events_max = 100'000;
 
 }  // namespace
@@ -27,9 +27,10 @@ std::optional<Fault> Faults::next(std::initializer_list<Fault::Kind> kinds,
     if (!are_any_) return std::nullopt;
     const std::lock_guard lock(mutex_);
     const auto found = std::ranges::find_if(left_, [&](const Fault& fault) {
-        const bool is_batch =
-            action.starts_with(batch) && action.substr(batch.size()) == fault.action;
-        const bool is_meant = fault.action.empty() || fault.action == action || is_batch;
+        const auto is_form = [&](std::string_view prefix) {
+            return action.starts_with(prefix) && action.substr(prefix.size()) == fault.action;
+        };
+        const bool is_meant = fault.action.empty() || is_form("") || is_form(batch) || is_form(sns);
         return is_meant && std::ranges::find(kinds, fault.kind) != kinds.end();
     });
     if (found == left_.end()) return std::nullopt;
@@ -57,10 +58,11 @@ void Faults::remember(const std::string& event, Stamp now) {
     event_order_.pop_front();
 }
 
-bool Faults::is_recent(const std::string& event, Stamp now) {
+std::optional<Stamp::duration> Faults::age_of(const std::string& event, Stamp now) {
     const std::lock_guard lock(mutex_);
     const auto found = events_.find(event);
-    return found != events_.end() && now < found->second + std::chrono::minutes{1};
+    if (found == events_.end()) return std::nullopt;
+    return now - found->second;
 }
 
 }  // namespace cmq::server

@@ -24,9 +24,10 @@ public:
                                         std::string_view action);
     std::uint64_t pending();  // how many requests are still to be affected
 
-    /// Remembers an event for 60 seconds of state time, or until the faults are cleared.
+    /// Remembers an event at this state time, until newer ones displace it or the faults are
+    /// cleared.
     void remember(const std::string& event, Stamp now);
-    bool is_recent(const std::string& event, Stamp now);
+    std::optional<Stamp::duration> age_of(const std::string& event, Stamp now);
 
 private:
     std::atomic<bool> are_any_ = false;

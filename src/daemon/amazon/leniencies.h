@@ -1,0 +1,50 @@
+// amazon/leniencies.h: where the broker is more lenient than Amazon, and what --strict-aws does
+// about it. cmq-sqs-reference(7) has the same table, and a test compares them.
+//
+// A request is refused only if Amazon would refuse it whatever the set-up. What a test may merely
+// have left out of its set-up gets a warning.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <string_view>
+
+namespace cmq::amazon {
+
+struct Leniency {
+    enum class Handling : std::uint8_t { refused, warned, exempt };
+
+    std::string_view name;
+    Handling handling = Handling::exempt;
+    std::string_view detail;  // the error, the time of the warning, or the reason for the exemption
+};
+
+inline constexpr auto leniencies = [] {
+    using enum Leniency::Handling;
+    return std::to_array<Leniency>({
+        {"early_create", refused, "QueueDeletedRecently"},
+        {"early_purge", refused, "PurgeQueueInProgress"},
+        {"late_fifo_handle", refused, "The receipt handle has expired"},
+        {"long_visibility", refused, "beyond the limit"},
+        {"delivery_ranges", refused, "InvalidParameter"},
+        {"phone_number", refused, "InvalidParameter"},
+        {"queue_policy", warned, "at a publish to the topic"},
+        {"other_policies", exempt, "the broker does not know your IAM users and roles"},
+        {"any_signature", exempt, "tests use made-up keys"},
+        {"foreign_arn", exempt, "the broker does not know your accounts and regions"},
+        {"kms_key", exempt, "the broker does not know your KMS keys"},
+        {"email_confirmation", exempt, "a test has no mailbox"},
+        {"exact_results", exempt, "Amazon may give the same results"},
+        {"old_handle", exempt, "Amazon also reports success"},
+        {"filter_precision", exempt, "it changes which messages match, not which requests succeed"},
+        {"wider_settings", exempt, "the option affects only the SQS and SNS APIs"},
+    });
+}();
+
+/// Does not compile for an unknown name.
+consteval Leniency leniency(std::string_view name) {
+    return *std::ranges::find(leniencies, name, &Leniency::name);
+}
+
+}  // namespace cmq::amazon
