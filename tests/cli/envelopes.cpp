@@ -73,6 +73,14 @@ TEST_SUITE("cli") {
         CHECK(pay.is_met_silently({"--none", "--match", "/Message/card exists"}, "raw"));
     }
 
+    SCENARIO("publish --sns keeps the order of its input") {
+        const Payments pay;
+        std::string lines;
+        for (int number = 0; number < 100; ++number) lines += std::to_string(number) + '\n';
+        pay.good({"publish", "pay", "--sns", "--lines"}, lines);
+        CHECK(pay.good({"receive", "raw", "--drain"}).out == lines);
+    }
+
     SCENARIO("expect warns where the payload would decide otherwise") {
         const Payments pay;
         pay.good({"publish", "pay", "--sns", "--lines"},

@@ -337,15 +337,12 @@ Status Node::Parts::start_listeners() {
                                post_after, std::bind_front(&KeyCalls::serve, key_calls()),
                                [this] { return chores.lacks_first_shard(); }},
         clock, *router, *api_figures);
+    const auto addresses = [this](std::string_view host) { return tcp_routes.addresses(host); };
+    const auto facts = [this](const auth::Key& caller) {
+        return node_facts(options, identity, neighbours.get(), *keys->keyring().table(), caller);
+    };
     api = std::make_unique<server::HttpApi>(
-        server::HttpApi::Options{
-            options.timestamp_window,
-            [this](std::string_view host) { return tcp_routes.addresses(host); },
-            [this](const auth::Key& caller) {
-                return node_facts(options, identity, neighbours.get(), *keys->keyring().table(),
-                                  caller);
-            },
-            options.account_id},
+        server::HttpApi::Options{options.timestamp_window, addresses, facts, options.account_id},
         keyring, *service);
     const auto any_key = options.dev && !options.keys.empty() ? options.keys.front().id : "";
     amazon::Options amazon_options{options.amazon_timestamp_window, any_key, options.cors_origins,
