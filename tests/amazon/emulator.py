@@ -129,6 +129,17 @@ def the_health_page_lists_the_services(at):
     assert json.loads(text)["services"].keys() == {"sns", "sqs", "sts"}
 
 
+def the_init_pages_say_that_the_seed_is_applied(at):
+    for stage, completed in ("ready", "true"), ("READY", "true"), ("boot", "true"), ("shutdown", "false"):
+        status, _, text = ask(at, "/_localstack/init/" + stage)
+        assert status == 200 and f'"completed": {completed}' in text and json.loads(text)["scripts"] == [], text
+    status, _, text = ask(at, "/_localstack/init")
+    assert status == 200 and '"READY": true' in text, text
+    assert json.loads(text) == {
+        "completed": {"BOOT": True, "START": True, "READY": True, "SHUTDOWN": False}, "scripts": []}
+    assert [ask(at, "/_localstack/init" + rest)[0] for rest in ("/other", "ready", "/ready/1")] == [404] * 3
+
+
 def the_image_says_when_its_queues_are_ready():
     settings = {"PATH": os.path.dirname(CMQ), "CMQ_DEV": "true", "CMQ_LISTEN": "127.0.0.1", "CMQ_PORT": "0",
                 "CMQ_QUEUE": "jobs", "CMQ_ACCOUNT_ID": "123456789012", "CMQ_STRICT_AWS": "true"}
@@ -162,7 +173,7 @@ with socket.socket() as reserved:
     reserved.bind(("127.0.0.1", 0))
     chosen = reserved.getsockname()[1]
     wrong_options_are_refused(min(chosen, 65531))
-    for route in ("/readyz", "/servingz", "/health", "/_localstack/health"):
+    for route in ("/readyz", "/servingz", "/health", "/_localstack/health", "/_localstack/init/ready"):
         ready_means_seeded(chosen, route)
     with broker("--listen", "127.0.0.1", "--http-port", str(chosen), "--name", "queues.example") as endpoint:
         assert urlsplit(endpoint).port == chosen
@@ -171,6 +182,7 @@ with socket.socket() as reserved:
         web_pages_are_refused(endpoint)
         assert ask(endpoint, CREATE, Origin=PAGE)[0] == 403
         the_health_page_lists_the_services(endpoint)
+        the_init_pages_say_that_the_seed_is_applied(endpoint)
 the_image_says_when_its_queues_are_ready()
 with broker("--cors", PAGE + "/") as endpoint:
     an_allowed_page_is_served(endpoint, PAGE)

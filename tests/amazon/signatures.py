@@ -58,6 +58,7 @@ def check_signatures(at):
     check_refused(signed(at, None, "Action=GetUser", OWN, "iam"), 400, "InvalidAction")
     check_refused(AWSRequest("GET", at + "/?Action=ListQueues&Version=2012-11-05"), 403, "MissingAuthenticationToken")
     assert ask(AWSRequest("GET", at + "/_localstack/health"))[0] == 404
+    assert ask(AWSRequest("GET", at + "/_localstack/init/ready"))[0] == 404
     check_refused(signed(at + "/_aws/sqs/messages", "ReceiveMessage", {"QueueUrl": "q"}, OWN), 404, "InvalidAddress")
 
     other_body, other_action, added_action = listing(), listing(), signed(at, None, "{}", OWN)

@@ -53,6 +53,31 @@ struct Own {
 }  // namespace
 
 TEST_SUITE("cli") {
+    SCENARIO(
+        "the file of another emulator is refused with the name of the table that translates it") {
+        const TemporaryDirectory files;
+        const auto refusal_of = [&files](const std::string& text) {
+            const auto file = files.write("settings", text).string();
+            const auto applied = broker().cmq({"apply", file});
+            CHECK(applied.status == 2);
+            const auto seeded = broker().cmq({"with", "--seed", file, "--", "true"});
+            CHECK(seeded.status == 2);
+            CHECK(has(seeded.err, "cmq-sqs(7)") == has(applied.err, "cmq-sqs(7)"));
+            return applied.err;
+        };
+        const std::string table = "Settings of ElasticMQ and GoAws";
+        CHECK(has(read_file("man/sqs.md"), "### " + table + '\n'));
+        for (const auto* text :
+             {"include classpath(\"application.conf\")\n",
+              "queues{\r\n  a { delay = 5 seconds }\r\n}", "// local\nrest-sqs.bind-port = 9324\n",
+              "queues = {\n  a {}\n}\n"})
+            CHECK(has(refusal_of(text), "of ElasticMQ, not a seed file. The table \"" + table));
+        CHECK(has(refusal_of("Local:\n  Port: 4100\n  Queues:  # at startup\n    - Name: a\n"),
+                  "of GoAws, not a seed file. The table \"" + table));
+        for (const auto* text : {"queues: {a: {delai: 5s}}\n", "queues : [\n", "Queues:\n  a:\n"})
+            CHECK_FALSE(has(refusal_of(text), table));
+    }
+
     SCENARIO("a file is applied as often as one likes, and changes what differs") {
         const Own own;
         const auto first = own.apply(description);

@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/text.h"
 #include "server/amazon_api.h"
 #include "server/console.h"
 #include "server/join_api.h"
@@ -35,14 +36,33 @@ net::Response readiness_page(const Status& ready) {
     return {ready ? 200 : 503, "application/json", page.dump() + "\n", false};
 }
 
-/// Scripts search this for text such as `"sqs": "running"`, so the blanks matter.
-net::Response localstack_page(const Status& ready, const std::string& version) {
-    nlohmann::json page{{"edition", "cmq"}, {"version", version}};
-    for (const auto* service : {"sns", "sqs", "sts"})
-        page["services"][service] = ready ? "running" : "starting";
+/// Scripts search these pages for text such as `"sqs": "running"`, so the blanks matter.
+net::Response localstack_page(const Status& ready, const nlohmann::json& page) {
     auto text = page.dump(0);
     std::erase(text, '\n');
     return {ready ? 200 : 503, "application/json", text + "\n", false};
+}
+
+net::Response localstack_health(const Status& ready, const std::string& version) {
+    nlohmann::json page{{"edition", "cmq"}, {"version", version}};
+    for (const auto* service : {"sns", "sqs", "sts"})
+        page["services"][service] = ready ? "running" : "starting";
+    return localstack_page(ready, page);
+}
+
+/// Returns the page for all stages of LocalStack's init hooks, or for one such as "/ready". The
+/// seed file takes the place of their scripts.
+std::optional<net::Response> localstack_init(const Status& ready, std::string_view stage) {
+    const nlohmann::json stages{
+        {"BOOT", true}, {"START", true}, {"READY", ready.has_value()}, {"SHUTDOWN", false}};
+    const auto page = [&ready](const nlohmann::json& completed) {
+        return localstack_page(ready,
+                               {{"completed", completed}, {"scripts", nlohmann::json::array()}});
+    };
+    if (stage.empty()) return page(stages);
+    for (const auto& one : stages.items())
+        if (equal_ignoring_case(stage, '/' + one.key())) return page(one.value());
+    return std::nullopt;
 }
 
 /// Decodes no values. A malformed form counts if it looks like a call: the API names its fault.
@@ -89,7 +109,11 @@ std::optional<net::Response> Pages::find(const net::Request& request) const {
     if (reads && path == "/healthz") return liveness_page();
     if (reads && path == "/readyz") return readiness_page(ready(Readiness::storing));
     if (reads && development && path == "/_localstack/health")
-        return localstack_page(ready(Readiness::storing), version);
+        return localstack_health(ready(Readiness::storing), version);
+    constexpr std::string_view init = "/_localstack/init";
+    if (reads && development && path.starts_with(init))
+        if (auto page = localstack_init(ready(Readiness::storing), path.substr(init.size())))
+            return page;
     if ((reads && path == "/metrics") || is_for_cmq_api(request) || AmazonApi::is_for(request) ||
         JoinApi::is_for(request))
         return {};

@@ -43,7 +43,7 @@ enum class Readiness : std::uint8_t {
 
 struct Pages {
     std::function<Status(Readiness)> ready;  // an error says why not
-    bool development = false;                // then there is /_localstack/health, too
+    bool development = false;                // then there are pages under /_localstack, too
     std::string version{};                   // of the program
     bool console = true;
     std::string cluster{};                                  // its id, for /nodes

@@ -1,6 +1,7 @@
 #include "cli/description.h"
 
 #include <algorithm>
+#include <array>
 
 #include "api/cluster.h"
 #include "base/text.h"
@@ -334,14 +335,45 @@ Argument& describe_variables(Arguments& arguments, Pairs& variables) {
     return option;
 }
 
-Result<Description> read_description(const std::filesystem::path& file, const Pairs& variables,
-                                     std::ostream& err) {
-    const auto text = CMQ_TRY(config::read_text(file == "-" ? "/dev/stdin" : file));
+namespace {
+
+/// Returns the emulator whose settings `text` seems to have; empty: none.
+std::string emulator_of(std::string_view text) {
+    constexpr std::array hocon{"queues",  "rest-sqs",       "node-address",
+                               "include", "queues-storage", "rest-stats"};
+    constexpr std::array goaws{"Queues:", "Topics:", "QueueAttributeDefaults:", "AccountId:"};
+    for (const auto line : split(text, '\n')) {
+        const auto word = line.substr(0, line.find_first_of(" \t{=."));
+        const auto rest = trimmed(line.substr(word.size()));
+        if (std::ranges::count(hocon, word) > 0 && !rest.empty() && !rest.starts_with(':'))
+            return "ElasticMQ";
+        const auto is_key = [line](const char* key) { return trimmed(line).starts_with(key); };
+        if (line.starts_with(' ') && std::ranges::any_of(goaws, is_key)) return "GoAws";
+    }
+    return {};
+}
+
+Result<Description> parse_description(const std::string& text, const std::filesystem::path& file,
+                                      const Pairs& variables, std::ostream& err) {
     auto root = CMQ_TRY(config::parse_yaml(text, file.string()));
     const config::VariableValues values(variables.rbegin(), variables.rend());  // the last counts
     root = CMQ_TRY(config::with_variables(std::move(root), values, file.string(), err));
     config::warn_of_lookalikes(root, file.string(), err);
     return DescriptionReader(file.string()).read(root);
+}
+
+}  // namespace
+
+Result<Description> read_description(const std::filesystem::path& file, const Pairs& variables,
+                                     std::ostream& err) {
+    const auto text = CMQ_TRY(config::read_text(file == "-" ? "/dev/stdin" : file));
+    auto description = parse_description(text, file, variables, err);
+    if (const auto emulator = description ? "" : emulator_of(text); !emulator.empty())
+        description.error().message +=
+            "\nThis looks like a configuration of " + emulator +
+            ", not a seed file. The table \"Settings of ElasticMQ and GoAws\" in cmq-sqs(7) "
+            "translates it.";
+    return description;
 }
 
 }  // namespace cmq::cmd
