@@ -10,6 +10,7 @@
 #include "cli/interrupt.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
+#include "cmd/messages/flow_report.h"
 #include "cmd/messages/junit.h"
 #include "config/files.h"
 #include "config/lookalikes.h"
@@ -367,7 +368,7 @@ struct Expect final : Command {
         Expecting expecting(client, interrupt, all,
                             consumes ? Expecting::Mode::consume : Expecting::Mode::observe,
                             strictness);
-        auto done = check(context, interrupt, all, expecting);
+        auto done = check(context, client, interrupt, all, expecting);
         if (const auto closed = expecting.close(); done && !closed)
             context.err << "cmq: " << closed.error().message << '\n';
         return done;
@@ -433,8 +434,10 @@ private:
     }
 
     /// With --consume nothing is "ok" before its messages are deleted.
-    Status check(Context& context, const Interrupt& interrupt, const std::vector<Expectation>& all,
-                 Expecting& expecting) const {
+    Status check(Context& context, client::Client& client, const Interrupt& interrupt,
+                 const std::vector<Expectation>& all, Expecting& expecting) const {
+        std::optional<FlowReport> flow;
+        if (expecting.watches_any()) flow.emplace(client, all);
         Status done;
         if (!ready_file.empty() && expecting.watches_any())
             done = tell_ready(context, interrupt, all, expecting);
@@ -477,6 +480,7 @@ private:
         if (!done)
             outcomes.push_back({name_of(all[results.size()]), done.error().message, {}, true});
         if (rest) outcomes.push_back(told(context, rest->name, *rest));
+        if (done && flow) flow->add_to(outcomes, context.err);
         CMQ_TRY(finish_junit(junit, outcomes));
         return done;
     }

@@ -171,6 +171,7 @@ def add_cmq_control():
     cmq("SetScale", OPERATOR, errors=[10350], replicas=4)
     cmq("PlanShard", OPERATOR, errors=[11150, 11152], dryRun="true")
     cmq("DescribeActivity", OPERATOR)
+    cmq("DescribeFlow", ANY_KEY)
     cmq("Diagnose", ANY_KEY)
     cmq("RemoveShard", OPERATOR, errors=[11151], shard=99, dryRun="true")
     cmq("ListOutboxes", OPERATOR)

@@ -30,6 +30,9 @@ class Hook(http.server.BaseHTTPRequestHandler):
         self.failures[self.path] += 1
         self.good(200 if before else 503)
 
+    def missing(self):
+        self.good(404)
+
     def redirects(self):
         self.good(302, headers=[("Location", "/good")])
 

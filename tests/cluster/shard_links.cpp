@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <regex>
 #include <string>
 
 #include "tests/support/shards.h"
@@ -216,6 +217,9 @@ void check_room_and_outage(FarQueue& far) {
     far.await_bodies("near", numbered_lines(1, 2));
     const auto shown = good(far.shards.cmq({"queue", "show", "near"}));
     CHECK_MESSAGE(shown.err.find("shard 2 did not say") != std::string::npos, shown.err);
+    const auto unmet = far.shards.cmq({"expect", "near", "--none"});
+    CHECK(unmet.status == 11);
+    CHECK_MESSAGE(unmet.err.find("rows may be missing") != std::string::npos, unmet.err);
 }
 
 }  // namespace
@@ -265,6 +269,9 @@ TEST_SUITE("cluster") {
         await_output({"queue", "peek", "inbox", "-o", "template={id}"}, ids);
         CHECK(out({"receive", "inbox", "--drain", "-o", "template={body}"}) == "one\ntwo\nthree\n");
         await_output({"subscription", "show", "events.all", "-o", "template={delivered}"}, "3\n");
+        const auto flow = shards.cmq({"expect", "inbox", "--within", "0s"}).err;
+        for (const auto* row : {"events.all +3 +0 +0 +0 +3 ", "queue inbox +3 +0 +0 +3 +3 "})
+            CHECK_MESSAGE(std::regex_search(flow, std::regex(row)), flow);
 
         const auto id = out({"send", "jobs", "work"});
         CHECK(shards.cmq({"receive", "jobs", "--exec", "false"}).status == 1);

@@ -8,6 +8,7 @@
 #include "api/consumers.h"
 #include "api/diagnosis.h"
 #include "api/fields.h"
+#include "api/flow.h"
 #include "api/outcomes.h"
 #include "api/results.h"
 #include "api/scale_rows.h"
@@ -494,6 +495,32 @@ void fields(auto& visit, Extends<Activity> auto& activity) {
     if (!visit.has("held", activity.is_held)) return;
     visit("progress", activity.progress);
     visit("incidentList", activity.incidents);
+}
+
+void fields(auto& visit, Extends<FlowError> auto& error) {
+    visit(1, "kind", error.kind, Shown::any_bytes);
+    visit(2, "text", error.text, Shown::any_bytes);
+    visit(3, "count", error.count);
+}
+
+void fields(auto& visit, Extends<FlowRow> auto& row) {
+    visit(1, "type", row.type);
+    visit(2, "name", row.name, Shown::any_bytes);
+    visit(3, "epoch", row.counts.epoch);
+    visit(4, "whole", row.counts.is_whole);
+    visit(5, "arrived", row.counts.arrived);
+    visit(6, "filtered", row.counts.filtered);
+    visit(7, "deduplicated", row.counts.deduplicated);
+    visit(8, "received", row.counts.received);
+    visit(9, "deleted", row.counts.deleted);
+    visit(10, "dead", row.counts.dead);
+    visit(11, "left", row.left);
+    visit(12, "errorList", row.counts.errors);
+}
+
+void fields(auto& visit, Extends<FlowList> auto& list) {
+    visit(1, "flowList", list.rows);
+    visit(2, "partial", list.is_partial);
 }
 
 void fields(auto& visit, Extends<Finding> auto& finding) {

@@ -147,6 +147,7 @@ struct RecentRefusal {
     std::string detail{};  // the text of the last error
     std::uint64_t count = 0, total = 0;  // within `refusal_count_window`, and in all
     std::chrono::seconds ago{0};         // of the last one
+    bool is_delete = false;
 
     bool may_warn() const {
         return ago < refusal_window && (!is_receive || reason != Reason::queue_missing);
@@ -166,6 +167,7 @@ struct NodeHealth {
     std::vector<std::string> seed_conflicts{};  // entries of --seed that its start skipped
     /// See node/shared_settings.h. Empty if the node runs 0.3.0 or older.
     std::map<std::string, std::string> settings{};
+    std::vector<RecentRefusal> refused_deletes{};  // only for DescribeFlow
 };
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.

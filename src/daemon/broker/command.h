@@ -838,13 +838,15 @@ struct GetTraffic {
 };
 /// The same for all of that kind that the caller may inspect.
 struct SumTraffic {};
+/// Ours: the running totals of all that the caller may inspect. Since version 18.
+struct DescribeFlow {};
 using AnyQuestion =
     std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
                  ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
                  FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
                  ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
                  ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
-                 PeekLoss>;
+                 PeekLoss, DescribeFlow>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

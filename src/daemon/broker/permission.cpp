@@ -39,6 +39,7 @@ Demand demand_for(const GetQueue& get) { return {Verb::inspect, get.queue}; }
 Demand demand_for(const ListConsumers& list) { return {Verb::inspect, list.queue}; }
 Demand demand_for(const GetTraffic& get) { return {Verb::inspect, get.queue}; }
 Demand demand_for(const SumTraffic&) { return {any_key}; }
+Demand demand_for(const DescribeFlow&) { return {any_key}; }
 Demand demand_for(const GetTopic& get) { return {Verb::inspect, get.topic}; }
 Demand demand_for(const GetSubscription& get) { return {Verb::inspect, get.topic}; }
 Demand demand_for(const MatchSubscriptions& match) { return {Verb::inspect, match.topic}; }

@@ -14,6 +14,7 @@
 #include "api/activity.h"
 #include "api/cluster.h"
 #include "api/consumers.h"
+#include "api/flow.h"
 #include "api/outcomes.h"
 #include "api/refusal.h"
 #include "api/traffic.h"
@@ -152,7 +153,7 @@ using AnyReply =
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
                  KeyChanged, KeysDeclared, AuditPage, Rotated, ShardState, ShardPlan, OutboxList,
                  TargetsProbed, Activity, ShardContents, ConsumerList, ShardFacts, Diagnosis,
-                 TrafficHistory, TicketList, LossPeeked>;
+                 TrafficHistory, TicketList, LossPeeked, FlowList>;
 struct Reply : LargeVariant<AnyReply> {
     using LargeVariant::LargeVariant;
 };

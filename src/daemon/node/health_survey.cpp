@@ -56,6 +56,13 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
         one.total = in.varint();
         one.ago = std::chrono::seconds{in.zigzag()};
     }
+    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left) {
+        auto& one = health.refused_deletes.emplace_back(read_refusal(in));
+        one.is_delete = true;
+        one.code = in.text();
+        one.detail = in.text();
+        one.total = in.varint();
+    }
     return in.ok() ? std::optional(health) : std::nullopt;
 }
 
@@ -112,6 +119,11 @@ std::string health_answer(const broker::NodeHealth& own) {
         write_refusal(out, one);
         out.u8(one.is_receive ? 1 : 0).text(one.code).text(one.detail);
         out.varint(one.count).varint(one.total).zigzag(one.ago.count());
+    }
+    out.varint(own.refused_deletes.size());
+    for (const auto& one : own.refused_deletes) {
+        write_refusal(out, one);
+        out.text(one.code).text(one.detail).varint(one.total);
     }
     return answer;
 }

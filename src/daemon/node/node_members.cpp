@@ -153,6 +153,8 @@ broker::NodeHealth Node::Parts::health() const {
     own.lacks_files = overview_metrics.lacks_files;
     own.pending_faults = service->faults.pending();
     own.refusals = router->refusals.recent(clock.steady());
+    own.refused_deletes =
+        router->refusals.recent(clock.steady(), cluster::RefusalLog::Requests::deletes);
     if (chores.is_seeded) own.seed_conflicts = chores.seed_conflicts;
     own.settings = shared_settings(options);
     return own;

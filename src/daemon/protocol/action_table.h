@@ -62,7 +62,7 @@ Decoder create_namespace, set_namespace, delete_namespace, get_namespace, list_n
     create_key, import_key, set_key, rotate_key, delete_key, get_key, list_keys, list_audit,
     set_audit_retention;
 Decoder start_rotation, finish_rotation, set_scale, plan_shard, match_subscriptions, list_outboxes,
-    diagnose, describe_activity;
+    diagnose, describe_activity, describe_flow;
 Decoder describe_node, get_traffic, peek_loss;
 Decoder cancel_split, remove_shard;
 Decoder list_consumers, get_results, delete_results, read_ticket, list_tickets, change_ticket;
@@ -157,6 +157,7 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"RemoveShard", in::remove_shard, out::listed},
     {"Diagnose", in::diagnose, out::listed},
     {"DescribeActivity", in::describe_activity, out::activity},
+    {"DescribeFlow", in::describe_flow, out::listed},
     {"ListOutboxes", in::list_outboxes, out::listed},
     {"CreateNamespace", in::create_namespace, out::tenants},
     {"SetNamespace", in::set_namespace, out::tenants},

@@ -199,6 +199,10 @@ Decoded<Call> describe_activity(const Fields&, broker::Namespace space) {
     return call_of(space, broker::Question{broker::DescribeActivity{}});
 }
 
+Decoded<Call> describe_flow(const Fields&, broker::Namespace space) {
+    return call_of(space, broker::Question{broker::DescribeFlow{}});
+}
+
 Decoded<Call> move_clock(const Fields& fields, broker::Namespace space) {
     const auto by = CMQ_TRY(within(fields, "milliseconds", broker::clock_move));
     const auto still = CMQ_TRY(truth(fields, "standStill"));

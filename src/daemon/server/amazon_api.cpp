@@ -98,7 +98,11 @@ void AmazonApi::Visit::begin(net::Request&& request) {
     const auto fault =
         turn.response ? std::nullopt
                       : service_.faults.next({refusal, delay, lost_answer}, conversation_.action());
-    if (fault && fault->kind == refusal) return respond(conversation_.refusal(fault->error));
+    if (fault && fault->kind == refusal) {
+        if (!turn.calls.empty())
+            service_.note_fault(std::get_if<broker::Command>(&turn.calls.front()), fault->error);
+        return respond(conversation_.refusal(fault->error));
+    }
     loses_answer_ = fault && fault->kind == lost_answer;
     if (fault && fault->kind == delay) turn.pause = fault->delay;
     carry_out(std::move(turn));

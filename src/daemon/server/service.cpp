@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "broker/codec.h"
+#include "broker/permission.h"
 #include "net/call/http_client.h"
 #include "server/next_receive.h"
 #include "wire/sqs_message.h"
@@ -120,6 +121,35 @@ void add_refusals(broker::Activity& activity, const broker::ClusterView& cluster
     for (const auto& [key, total] : totals)
         activity.incidents.push_back({key.first, "refused", key.second, total});
     activity.keep_first();
+}
+
+/// Adds the requests of `space` that any node has refused, for the names that `rights` may inspect.
+void add_refusals(broker::FlowList& list, const broker::ClusterView& cluster,
+                  broker::Namespace space, const broker::Rights& rights) {
+    const auto add = [&](const broker::RecentRefusal& one) {
+        if (one.space != space.value || one.name.empty() ||
+            one.reason == broker::Reason::nobody_subscribes ||  // The state notes that.
+            !broker::permits(rights, broker::Verb::inspect, one.name))
+            return;
+        const auto is_named = [&one](const broker::FlowRow& row) {
+            return row.name == one.name && (row.type == "topic") == one.is_topic;
+        };
+        if (std::ranges::none_of(list.rows, is_named))
+            list.add({one.is_topic ? "topic" : "queue", one.name});
+        const auto row = std::ranges::find_if(list.rows, is_named);
+        const std::string request = one.is_delete    ? "delete"
+                                    : one.is_receive ? "receive"
+                                    : one.is_topic   ? "publish"
+                                                     : "send";
+        if (row != list.rows.end())
+            row->counts.note("refusal " + request + ' ' + one.code,
+                             request + " refused: " + one.detail, one.total);
+    };
+    for (const auto& node : cluster.nodes) {
+        if (!node.health) continue;
+        std::ranges::for_each(node.health->refusals, add);
+        std::ranges::for_each(node.health->refused_deletes, add);
+    }
 }
 
 std::string terms_of_plan(const broker::PlanShard& wish) {
@@ -464,10 +494,12 @@ void Service::begin(const Shared& exchange, protocol::Call&& call) {
     if (const auto objection = objection_to(call)) return refuse(*exchange, *objection);
     // A test that waits for its program must not use up the faults that are meant for that.
     if (call.for_development || exchange->action == "DescribeActivity" ||
-        exchange->action == "Diagnose" || exchange->action == "DescribeNode")
+        exchange->action == "DescribeFlow" || exchange->action == "Diagnose" ||
+        exchange->action == "DescribeNode")
         return submit(exchange, std::move(call));
     const auto fault = faults.next({refusal, delay, lost_answer}, exchange->action);
     if (!fault) return submit(exchange, std::move(call));
+    if (fault->kind == refusal) note_fault(std::get_if<broker::Command>(&call.what), fault->error);
     if (fault->kind == refusal) return refuse(*exchange, fault->error);
     exchange->loses_answer = fault->kind == lost_answer;
     if (fault->kind != delay) return submit(exchange, std::move(call));
@@ -529,8 +561,9 @@ void Service::submit(const Shared& exchange, protocol::Call&& call) {
         return options_.on_tenants(asked, [exchange](const broker::Answer& answer) {
             exchange->answered(broker::Answer(answer));
         });
-    if (options_.development && exchange->action == "DescribeActivity")
-        return describe_activity(exchange);
+    if (options_.development &&
+        (exchange->action == "DescribeActivity" || exchange->action == "DescribeFlow"))
+        return describe_with_refusals(exchange);
     // An older leader gets the request as it came, and only deletes.
     if (call.next_count > 0 && router.format() >= broker::call_format)
         return delete_and_receive(exchange, call.next_count, call.next_worker);
@@ -546,17 +579,22 @@ void Service::submit(const Shared& exchange, protocol::Call&& call) {
     router.ask(exchange, exchange->session.get());
 }
 
-/// While the clock is held, the answer includes the refusals that the nodes have counted.
-void Service::describe_activity(const Shared& exchange) {
+/// Adds the refusals that the nodes have counted; to an Activity only while the clock is held.
+void Service::describe_with_refusals(const Shared& exchange) {
     const auto described = [this, exchange](const broker::Answer& answer) {
-        if (!answer.outcome || !std::get<broker::Activity>(*answer.outcome).is_held)
+        const auto* activity =
+            answer.outcome ? std::get_if<broker::Activity>(&*answer.outcome) : nullptr;
+        if (!answer.outcome || (activity && !activity->is_held))
             return exchange->answered(broker::Answer(answer));
-        const auto surveyed = [exchange, answer](const broker::Answer& survey) {
+        const auto surveyed = [this, exchange, answer](const broker::Answer& survey) {
             if (!survey.outcome) return exchange->answered(broker::Answer(survey));
             auto whole = answer;
-            add_refusals(std::get<broker::Activity>(*whole.outcome),
-                         std::get<broker::ClusterView>(*survey.outcome),
-                         namespace_of_call(*exchange->call()));
+            const auto& cluster = std::get<broker::ClusterView>(*survey.outcome);
+            const auto space = namespace_of_call(*exchange->call());
+            if (auto* flow = std::get_if<broker::FlowList>(&*whole.outcome))
+                add_refusals(*flow, cluster, space, router.rights_of(exchange->call()->client));
+            else
+                add_refusals(std::get<broker::Activity>(*whole.outcome), cluster, space);
             exchange->answered(std::move(whole));
         };
         options_.later({},
@@ -607,6 +645,17 @@ bool Service::submit_about_shards(const Shared& exchange, const protocol::Call& 
         options_.on_own(broker::DescribeCluster{}, done);
     }
     return true;
+}
+
+void Service::note_fault(const broker::Command* command, const protocol::WireError& error) {
+    if (const auto* deletion =
+            command ? std::get_if<broker::DeleteMessages>(&command->action) : nullptr)
+        router.refusals.add("DeleteMessage",
+                            {.space = broker::space_of(command->space, broker::Kind::queue).value,
+                             .name = std::string(deletion->queue),
+                             .code = "fault",
+                             .detail = "a fault of cmq chaos: " + error.text},
+                            clock.steady());
 }
 
 void Service::note_forbidden(std::string_view remote, std::string_view key, std::string_view action,

@@ -151,6 +151,8 @@ public:
     /// for the diagnosis. The router counts what it refuses.
     void refuse(Exchange& exchange, const protocol::WireError& error, broker::Namespace space,
                 std::string_view name);
+    /// Counts an injected fault for DescribeFlow, if `command` is a delete.
+    void note_fault(const broker::Command* command, const protocol::WireError& error);
     /// Counts and logs a call that was refused because its key lacks a right.
     void note_forbidden(std::string_view remote, std::string_view key, std::string_view action,
                         std::string_view detail);
@@ -174,7 +176,7 @@ private:
     void submit(const Shared& exchange, protocol::Call&& call);
     bool answer_here(const Shared& exchange, const protocol::Call& call);
     void delete_and_receive(const Shared& deletion, std::uint32_t count, broker::WorkerId worker);
-    void describe_activity(const Shared& exchange);
+    void describe_with_refusals(const Shared& exchange);
     bool submit_about_shards(const Shared& exchange, const protocol::Call& call);
     void log_refusal(const Exchange& exchange, const protocol::WireError& error) const;
 

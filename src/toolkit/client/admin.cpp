@@ -93,6 +93,10 @@ Result<bool> Admin::is_development() {
     return decode_development(CMQ_TRY(session_.preview("DescribeNode", {})));
 }
 
+Result<broker::FlowList> Admin::flow() {
+    return decode_flow(CMQ_TRY(session_.preview("DescribeFlow", {})));
+}
+
 Result<broker::OutboxList> Admin::outboxes() {
     return decode_outboxes(CMQ_TRY(session_.call("ListOutboxes", {}, Session::Repeat::elsewhere)));
 }

@@ -8,6 +8,7 @@
 
 #include "api/activity.h"
 #include "api/diagnosis.h"
+#include "api/flow.h"
 #include "api/scale_rows.h"
 #include "base/result.h"
 #include "client/messages.h"
@@ -57,6 +58,7 @@ public:
     /// errors  invalid: the broker is too old.
     Result<broker::Diagnosis> diagnose(std::chrono::seconds idle);
     Result<broker::Activity> activity();  // of all namespaces and shards, at one moment
+    Result<broker::FlowList> flow();      // errors  invalid, exists: the broker is too old
 
     Result<broker::LossPeeked> peek_loss(const broker::PeekLoss& change);
     /// Returns the earliest possible rewind. An older broker answers for `estimate` instead.

@@ -692,6 +692,10 @@ Result<broker::Diagnosis> decode_diagnosis(std::string_view answer) {
     return listed_in<broker::Diagnosis>(CMQ_TRY(fields_of(answer)));
 }
 
+Result<broker::FlowList> decode_flow(std::string_view answer) {
+    return listed_in<broker::FlowList>(CMQ_TRY(fields_of(answer)));
+}
+
 Result<broker::Activity> decode_activity(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of(answer));
     auto activity = CMQ_TRY(listed_in<broker::Activity>(fields));

@@ -13,6 +13,7 @@
 #include "api/activity.h"
 #include "api/diagnosis.h"
 #include "api/errors.h"
+#include "api/flow.h"
 #include "api/tenant_requests.h"
 #include "base/result.h"
 #include "client/messages.h"
@@ -65,6 +66,7 @@ Result<broker::ShardContents> decode_shard_contents(std::string_view answer);
 Result<broker::Diagnosis> decode_diagnosis(std::string_view answer);
 Result<bool> decode_development(std::string_view answer);  // of DescribeNode
 Result<broker::Activity> decode_activity(std::string_view answer);
+Result<broker::FlowList> decode_flow(std::string_view answer);
 Result<broker::OutboxList> decode_outboxes(std::string_view answer);
 Result<std::string> decode_join_token(std::string_view answer);
 Result<Rotation> decode_rotation(std::string_view answer);

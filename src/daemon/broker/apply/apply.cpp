@@ -41,6 +41,7 @@ void forget_use(Core& core, Queue& queue) {
     queue.throttle = {};
     queue.attributes.pause = 0;
     queue.attributes.labels.reset();
+    restart_flow(core, queue);
     if (auto* subscription = core.topics.subscription(queue.id()))
         core.topics.note(*subscription, "", core.clock);
 }

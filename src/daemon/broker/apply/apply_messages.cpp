@@ -152,7 +152,7 @@ void conclude_by_delete(Core& core, const Context& context, Queue& queue, const 
 }
 
 /// Held messages are in memory, so they keep the standard error only of a run that may be the last.
-void note_release(Core& core, const Context& context, const Queue& queue, Held& held,
+void note_release(Core& core, const Context& context, Queue& queue, Held& held,
                   const ChangeVisibility& change) {
     note_failure(core, queue, held, change.reason.empty() ? "released" : change.reason);
     if (!change.report || !queue.attributes.results) return;
@@ -226,6 +226,7 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
     const bool is_repeated = !taken.leased.empty();
     if (!is_repeated) taken = take_messages(core, queue, receive, context.now);
     const auto& leased = taken.leased;
+    if (!is_repeated) queue.flow.received += leased.size();
     if (!is_repeated && !leased.empty() && receive.attempt != 0)
         remember_attempt(core, queue, receive.attempt, leased, context.now);
     const auto hides_for = is_unhidden    ? 0
@@ -277,6 +278,8 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
         auto* held = find_deletable(queue, command, handle, context.now);
         if (held == nullptr) {
             deleted.failed.push_back(handle);
+            queue.flow.note("delete",
+                            "delete failed: the receipt handle is invalid or has expired");
             if (core.format >= outcome_format)
                 deleted.outcomes.push_back(outcome_of_ended(core, queue, handle));
         } else {

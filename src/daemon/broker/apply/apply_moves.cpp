@@ -76,6 +76,7 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
     if (!to || !takes(*to, group_of(core.store, queue, held.sequence()))) return false;
     const bool was_full = !has_room(queue, 1);
     ++core.dead_letters;
+    ++queue.flow.dead;
     if (auto* subscription = core.topics.subscription(queue.id())) {
         count_dead_letter(core, *subscription, *to);
         core.wake(queue);  // It may have held up others.
@@ -274,7 +275,8 @@ bool is_there(Store& store, Queue& queue, const Selected& selected) {
            store.blocks.get(queue.id(), number).stored(sequence).id == selected.id;
 }
 
-void note_failure(Core& core, const Queue& queue, Held& held, std::string_view reason) {
+void note_failure(Core& core, Queue& queue, Held& held, std::string_view reason) {
+    queue.flow.note("attempt", reason);
     if (core.format < jobs_format) return;
     note_attempt(core, queue, held, reason);
     if (dead_letter_queue_of(core, queue).empty() && !held.reason) return;
@@ -439,6 +441,7 @@ void Core::fire_waking(Queue& queue, Stamp now, std::int64_t& budget) {
         auto& held = *queue.held.find(first->second);
         if (held.phase == HeldPhase::leased) {
             note_failure(*this, queue, held, "timeout");
+            queue.flow.note("attempt", "not deleted within the visibility timeout", 0);
             come_back(queue, held, first->first, Happening::lapsed);
         } else {
             const auto lease = held.lease;

@@ -567,6 +567,7 @@ private:
             return drop(held, reason);
         }
         ++core_.dead_letters;
+        ++feeder_.queue->flow.dead;
         count_dead_letter(core_, subscription, *to);
         core_.track(waiting, held.stored.id, Happening::dead, "to ", redrive_queue, ": ", why);
         core_.move(outbox_, held, *to, core_.clock,

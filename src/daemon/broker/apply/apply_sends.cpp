@@ -352,6 +352,16 @@ std::optional<Outcome> sent_before(const Core& core, const Queue& queue, const S
     return earlier->sent;
 }
 
+/// Returns `answer`, which sent_before has given for `sending`.
+template <class Sending>
+Outcome count_duplicate(Queue& queue, const Sending& sending, Outcome answer) {
+    if (answer) queue.flow.deduplicated += std::get<Sent>(*answer).count;
+    queue.flow.note("duplicate", sending.dedup_by == DedupBy::content
+                                     ? "deduplicated by content"
+                                     : "reused deduplication id " + std::string(sending.dedup_id));
+    return answer;
+}
+
 template <class Sending>
 void remember(Core& core, Queue& queue, const Context& context, const Sending& sending, Sent sent) {
     if (sending.dedup_id.empty()) return;
@@ -391,6 +401,8 @@ void give_up_on(Core& core, Subscription& subscription, Arrival message,
                 const Undeliverable& cause) {
     const auto& [reason, why] = cause;
     auto& waiting = core.waiting_for(subscription);
+    ++waiting.flow.arrived;
+    waiting.flow.note("attempt", why);
     const auto& redrive_queue = subscription.attributes.redrive_queue;
     auto* to = way_to(core, waiting, space_of(waiting.space, Kind::queue), redrive_queue);
     if (!to || !takes(*to, message.grouping)) {
@@ -399,6 +411,7 @@ void give_up_on(Core& core, Subscription& subscription, Arrival message,
         return count_dropped(core, subscription, 1);
     }
     ++core.dead_letters;
+    ++waiting.flow.dead;
     count_dead_letter(core, subscription, *to);
     core.track(waiting, message.first.id, Happening::dead, "to ", redrive_queue, ": ", why);
     core.track(*to, message.first.id, Happening::arrived, "from ", waiting.name);
@@ -447,6 +460,7 @@ Undeliverable why_undeliverable(const Core& core, const Subscription& subscripti
 
 /// Behind an outbox, ConfirmOutbox counts the message instead.
 void count_forwarded(Core& core, Queue& waiting, const Queue& way) {
+    ++waiting.flow.deleted;
     if (is_outbox(way)) return;
     count_delivered(core, waiting);
     take_permits(core, waiting, 1);
@@ -457,6 +471,7 @@ void count_forwarded(Core& core, Queue& waiting, const Queue& way) {
 void deliver(Core& core, Subscription& subscription, const Publish& publish, const Arrival& message,
              std::size_t bytes) {
     auto& waiting = core.waiting_for(subscription);
+    ++waiting.published;
     if (subscription.protocol != Protocol::queue) {
         core.track(waiting, message.first.id, Happening::waits);
         return append_waiting(core, subscription, message, bytes);
@@ -473,6 +488,7 @@ void deliver(Core& core, Subscription& subscription, const Publish& publish, con
             core.track(*target, message.first.id, Happening::arrived, "from ", waiting.name);
         else
             core.track(waiting, message.first.id, Happening::moved, "to ", subscription.address);
+        ++waiting.flow.arrived;
         count_forwarded(core, waiting, *target);
         return put_with_delay(core, *target, message);
     }
@@ -567,6 +583,22 @@ bool is_new_and_valid(Core& core, Namespace space, std::string_view name, const 
 
 std::size_t count_subscriptions(const std::vector<Copy>& copies, std::uint32_t place) {
     return static_cast<std::size_t>(std::ranges::count(copies, place, &Copy::place));
+}
+
+/// Counts published messages in Queue::flow of their topic.
+void count_routed(Queue& topic, std::size_t messages, const std::vector<Copy>& copies) {
+    topic.published += messages;
+    topic.flow.arrived += messages;
+    for (std::uint32_t at = 0; at < messages; ++at)
+        if (std::ranges::find(copies, at, &Copy::place) == copies.end()) ++topic.flow.filtered;
+}
+
+/// Returns `refusal`, which says why a publish has no copies.
+Outcome count_unrouted(Queue& topic, std::size_t messages, const Refusal& refusal) {
+    if (refusal.reason != Reason::out_of_range) count_routed(topic, messages, {});
+    if (refusal.reason == Reason::nobody_subscribes)
+        topic.flow.note("filter", "the topic has no subscription");
+    return tl::unexpected(refusal);
 }
 
 /// Checks a message that an edit makes larger by `growth` bytes. The API that sent it is not known,
@@ -712,7 +744,8 @@ Outcome on(Core& core, const Context& context, const Send& send) {
     if (auto refusal = check(core, queue, send, send.bodies, send.counted_bytes))
         return tl::unexpected(std::move(*refusal));
     const auto known_jobs = CMQ_TRY(check_jobs(core, context, queue, send));
-    if (auto answer = sent_before(core, queue, send, context.now)) return *std::move(answer);
+    if (auto answer = sent_before(core, queue, send, context.now))
+        return count_duplicate(queue, send, *std::move(answer));
     if (!has_predecessors(queue, send, context.now))
         return refuse(Reason::out_of_range, std::string(follows_field));
     const auto skipped = known_jobs + taken_before(core, queue, send.stream);
@@ -785,9 +818,13 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         return tl::unexpected(std::move(*refusal));
     if (auto refusal = check(publish.properties, topic->routes.type()))
         return tl::unexpected(std::move(*refusal));
-    if (auto answer = sent_before(core, queue, publish, context.now)) return *std::move(answer);
-    if (topic->subscriptions.empty()) return refuse(Reason::nobody_subscribes);
-    const auto copies = CMQ_TRY(plan_copies(*topic, publish, messages, core.format));
+    if (auto answer = sent_before(core, queue, publish, context.now))
+        return count_duplicate(queue, publish, *std::move(answer));
+    const auto planned = topic->subscriptions.empty()
+                             ? refuse(Reason::nobody_subscribes)
+                             : plan_copies(*topic, publish, messages, core.format);
+    if (!planned) return count_unrouted(queue, messages.size(), planned.error());
+    const auto& copies = *planned;
     if (auto refusal = check_quotas(core, queue.space, publish, copies))
         return tl::unexpected(std::move(*refusal));
     const Subscription* last = nullptr;
@@ -815,6 +852,7 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         // The queue's limit on the size of a message does not count the envelope.
         deliver(core, *copy.to, publish, arrival, messages[copy.place].size());
     }
+    count_routed(queue, messages.size(), copies);
     if (core.format >= shard_format) core.topics.count_published(*topic, messages.size());
     const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, copies.size()};
     remember(core, queue, context, publish, sent);

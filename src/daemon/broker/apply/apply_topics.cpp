@@ -320,6 +320,7 @@ void fail_push(Core& core, Subscription& subscription, Held& held, const Settle&
     core.track(waiting, held.stored.id, is_dropped ? Happening::given_up : Happening::not_taken,
                subscription.address, ": ", settle.failure);
     if (is_dropped) {
+        waiting.flow.note("attempt", settle.reason.empty() ? settle.failure : settle.reason);
         finish(core.store, waiting, held, Ending::final_answer, Fate::deleted);
         return count_dropped(core, subscription, 1);
     }
@@ -424,6 +425,7 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
     its.sqs_sizes = false;
     auto& waiting = create(core, space, name, its, context.now);
     auto& subscription = core.topics.subscribe(topic, waiting.id(), filter);
+    restart_flow(core, waiting);
     set(core, subscription, command.to);
     subscription.secret = command.to.secret;
     subscription.attributes = *attributes;

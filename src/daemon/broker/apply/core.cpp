@@ -210,6 +210,7 @@ Queue& Core::create(Namespace space, std::string_view name) {
     if (format >= ledger_format) queue.ledger.emplace();
     store.flush.add(queue);
     link(queue);
+    restart_flow(*this, queue);
     return queue;
 }
 

@@ -302,7 +302,7 @@ bool waits_for_group(Store& store, Queue& queue, std::uint64_t sequence);
 
 /// Keeps why `held` failed, cut to reason_bytes_max, for the case that it becomes a dead letter.
 /// Does nothing before `jobs_format`. Without a dead-letter queue, only a job's result keeps it.
-void note_failure(Core& core, const Queue& queue, Held& held, std::string_view reason);
+void note_failure(Core& core, Queue& queue, Held& held, std::string_view reason);
 /// Moves `held`, in any phase, to the dead-letter queue with the reason that was noted last.
 /// Returns false, and changes nothing, if there is no such queue or it has no room.
 bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now);
@@ -365,6 +365,10 @@ SecretsView secrets_of(Core& core, const std::optional<std::string>& root_key);
 Activity activity_of(Core& core, Namespace own, Stamp now);
 /// Updates Core::hold after a command.
 void record_for_hold(Core& core, const Command& command);
+
+// flow.cpp
+void restart_flow(Core& core, Queue& queue);  // begins a new epoch of Queue::flow
+FlowList flow_of(Core& core, Namespace space, const Rights& rights);
 
 // facts.cpp
 ShardFacts collect_facts(Core& core, Namespace only, std::uint64_t from, Stamp now);

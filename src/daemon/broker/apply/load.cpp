@@ -143,6 +143,7 @@ Status Core::load() {
     CMQ_TRY(audit_log.load(rows));
     for (auto& [id, queue] : queues) {
         link(queue);
+        queue.flow.epoch = applied.value;
         if (const auto* subscription = topics.subscription(queue.id())) attend_later(*subscription);
     }
     mark_foreign_at_start(*this);

@@ -233,6 +233,10 @@ Outcome on(Core& core, Namespace space, Stamp, const SumTraffic&, const Rights& 
     return history;
 }
 
+Outcome on(Core& core, Namespace space, Stamp, const DescribeFlow&, const Rights& rights) {
+    return flow_of(core, space, rights);
+}
+
 /// errors  as for queues; null: its row was lost.
 tl::expected<Topic*, Refusal> look_up_topic(Core& core, Namespace space, std::string_view name) {
     const auto queue = core.look_up(space_of(space, Kind::topic), name);

@@ -319,6 +319,7 @@ void take_back(Store& store, Queue& queue, Held& held) {
     }
     give_back(store, queue, held);
     --held.receives;
+    if (queue.flow.received > 0) --queue.flow.received;
     if (held.receives == held.earlier) held.first_received.reset();
 }
 

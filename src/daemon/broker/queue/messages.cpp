@@ -127,6 +127,7 @@ void append(Store& store, Queue& queue, const Arrival& arrival) {
     auto member = member_for(queue, grouping);
     store.flush.touch(queue);
     if (queue.ledger) queue.ledger->entered += count;
+    queue.flow.arrived += count;
     store.stripes.add(first.body.index, count);
     queue.arrivals.add(count, first.born);
     for (std::uint32_t placed = 0; placed < count;) {
@@ -229,7 +230,9 @@ void count_ended(Store& store, Queue& queue, Ending ending, std::uint64_t count)
         store.flush.touch(queue);
         (*queue.ledger)[ending] += count;
     }
+    if (ending == Ending::deleted) queue.flow.deleted += count;
     if (!is_drop(ending)) return;
+    queue.flow.note("drop", "dropped: " + std::string(to_string(ending)), count);
     if (queue.ledger) queue.ledger->add_to_run(ending, count, store.applied_at);
     store.dropped[ending] += count;
     const auto [news, is_first] = store.new_drops.try_emplace(queue.id());

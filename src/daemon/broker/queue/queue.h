@@ -7,6 +7,7 @@
 #include <string>
 
 #include "api/attributes.h"
+#include "api/flow.h"
 #include "broker/ledger.h"
 #include "broker/queue/chunk.h"
 #include "broker/queue/dedup.h"
@@ -160,6 +161,11 @@ public:
     bool keeps_expired = false;        // until they are dead letters; see note_expiry_rule
     Arrivals arrivals;                 // since this state was loaded; replicas may differ
     Tally tally;                       // sum over chunks; changed by recount
+    FlowCounts flow;                   // replicas may differ
+    /// For FlowCounts::filtered of subscriptions. A topic counts all its messages, and a
+    /// subscription those that it took or that preceded its epoch, so a publish need not visit the
+    /// others.
+    std::uint64_t published = 0;
     std::map<std::uint64_t, Chunk> chunks;
     HeldSet held;
     std::unique_ptr<Groups> groups;  // null: the queue is neither FIFO nor ranked

@@ -88,7 +88,8 @@ std::optional<WantedPage> page_wanted_by(const Call& call) {
 }
 
 bool is_list_of_shards(const Call& call) {
-    return page_wanted_by(call) || question_in<broker::SumTraffic>(call);
+    return page_wanted_by(call) || question_in<broker::SumTraffic>(call) ||
+           question_in<broker::DescribeFlow>(call);
 }
 
 broker::TrafficHistory merged_traffic(const PartAnswers& answers) {
@@ -437,6 +438,7 @@ private:
     void add_missing_targets();
     void add_usage();
     void add_key_links();
+    void list_flow();
     void list_outboxes();
     void check_stopped_outboxes(broker::Activity first);
     void confirm_idle(std::uint64_t progress);
@@ -600,10 +602,31 @@ void FanOut::conclude(std::optional<broker::Refusal> refusal) const {
     ports_.done(broker::Answer{tl::unexpected(*std::move(refusal)), {}});
 }
 
+/// Every `cmq expect` asks this first, so it must not wait for a shard that it may not need.
+void FanOut::list_flow() {
+    auto parts = parts_of_list(query().space, query().question);
+    if (parts.size() > 1)
+        for (auto& part : parts) part.deadline = ports_.clock->steady() + sources_timeout;
+    ask_each(parts, [this](PartAnswers& answers) {
+        broker::FlowList all;
+        for (auto& answer : answers) {
+            if (widen(answer)) return list();
+            auto* part = reply_in<broker::FlowList>(answer);
+            if (!part && !is_unanswered(answer) && !is_refused_for(answer, Reason::moved))
+                return ports_.done(answer);
+            all.is_partial |= !part || part->is_partial;
+            if (part)
+                for (auto& row : part->rows) all.add(std::move(row));
+        }
+        finish(std::move(all));
+    });
+}
+
 void FanOut::list() {
     if (question_in<broker::SumTraffic>(*call_))
         return ask_all(parts_of_list(query().space, query().question),
                        [this](PartAnswers& answers) { finish(merged_traffic(answers)); });
+    if (question_in<broker::DescribeFlow>(*call_)) return list_flow();
     if (asked_.size() == 1) {
         auto whole = parts_of_list(query().space, query().question);
         return ports_.ask(std::move(whole.front()),

@@ -82,6 +82,8 @@ void RefusalLog::add(const Call& call, const broker::Refusal& refusal, const bro
                                 refusal.field.starts_with(broker::quota_field)};
     const auto* send = command ? std::get_if<broker::Send>(&command->action) : nullptr;
     const auto* publish = command ? std::get_if<broker::Publish>(&command->action) : nullptr;
+    const auto* deletion =
+        command ? std::get_if<broker::DeleteMessages>(&command->action) : nullptr;
     if (send || publish) {
         entry.is_topic = publish != nullptr;
         entry.name = send ? send->queue : publish->topic;
@@ -90,6 +92,9 @@ void RefusalLog::add(const Call& call, const broker::Refusal& refusal, const bro
                receive && broker::kind_of(command->space) != broker::Kind::transaction) {
         entry.is_receive = true;
         entry.name = receive->queue;
+    } else if (deletion && !entry.is_quota) {
+        entry.is_delete = true;
+        entry.name = deletion->queue;
     }
     if (entry.is_quota && (reason == throttled || reason == too_frequent)) {
         const auto rate =
@@ -109,7 +114,9 @@ void RefusalLog::add(const Call& call, const broker::Refusal& refusal, const bro
 void RefusalLog::add(std::string_view action, broker::RecentRefusal refusal, Steady now) {
     refusal.is_topic = action.ends_with("PublishMessage");
     refusal.is_receive = action.ends_with("ReceiveMessage");
-    if (refusal.is_topic || refusal.is_receive || action.ends_with("SendMessage"))
+    refusal.is_delete = action.ends_with("DeleteMessage");
+    if (refusal.is_topic || refusal.is_receive || refusal.is_delete ||
+        action.ends_with("SendMessage"))
         count(std::move(refusal), now);
 }
 
@@ -119,7 +126,7 @@ void RefusalLog::count(broker::RecentRefusal refusal, Steady now) {
     const std::lock_guard lock(mutex_);
     auto& [last, time, by_minute] =
         by_namespace_[refusal.space][{refusal.name, refusal.reason, refusal.code, refusal.is_quota,
-                                      refusal.is_topic, refusal.is_receive}];
+                                      refusal.is_topic, refusal.is_receive, refusal.is_delete}];
     refusal.total = last.total + 1;
     last = std::move(refusal);
     time = now;
@@ -146,11 +153,12 @@ void RefusalLog::evict(Steady now) {
     --entries_;
 }
 
-std::vector<broker::RecentRefusal> RefusalLog::recent(Steady now) {
+std::vector<broker::RecentRefusal> RefusalLog::recent(Steady now, Requests which) {
     const std::lock_guard lock(mutex_);
     std::vector<broker::RecentRefusal> all;
     for (const auto& [space, entries] : by_namespace_)
         for (const auto& [key, entry] : entries) {
+            if (entry.last.is_delete != (which == Requests::deletes)) continue;
             auto& one = all.emplace_back(entry.last);
             one.ago = std::chrono::duration_cast<std::chrono::seconds>(now - entry.time);
             for (const auto& [minute, requests] : entry.by_minute)

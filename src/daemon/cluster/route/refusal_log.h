@@ -1,5 +1,5 @@
-// cluster/route/refusal_log.h: counts the sends, publishes and receives that this node has refused
-// its clients, as a refusal leaves no trace in the state.
+// cluster/route/refusal_log.h: counts the sends, publishes, receives and deletes that this node has
+// refused its clients, as a refusal leaves no trace in the state.
 #pragma once
 
 #include <cstdint>
@@ -24,12 +24,13 @@ public:
     /// Counts a refusal by the router or the broker. `quotas` are those of the call's namespace.
     void add(const Call& call, const broker::Refusal& refusal, const broker::Quotas& quotas,
              Steady now);
-    /// Counts a request that an API has refused by itself, if `action` sends or receives.
+    /// Counts a request that an API has refused by itself, if `action` is one of these.
     void add(std::string_view action, broker::RecentRefusal refusal, Steady now);
-    std::vector<broker::RecentRefusal> recent(Steady now);
+    enum class Requests : std::uint8_t { deletes, others };
+    std::vector<broker::RecentRefusal> recent(Steady now, Requests which = Requests::others);
 
 private:
-    using Key = std::tuple<std::string, broker::Reason, std::string, bool, bool, bool>;
+    using Key = std::tuple<std::string, broker::Reason, std::string, bool, bool, bool, bool>;
     struct Entry {
         broker::RecentRefusal last{};
         Steady time{};

@@ -1,0 +1,58 @@
+// api/flow.h: the action DescribeFlow: running totals of where the messages of a namespace went.
+//
+// The totals are kept in memory, and no rule of the broker reads them.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace cmq::broker {
+
+inline constexpr std::size_t flow_rows_max = 10'000, flow_text_bytes_max = 400;
+
+/// The latest event of one kind that kept a message from its consumer.
+struct FlowError {
+    std::string kind{};       // "attempt", "delete", "duplicate", "drop", "filter", "refusal ..."
+    std::string text{};       // for people
+    std::uint64_t count = 0;  // rises with each such event
+};
+
+struct FlowCounts {
+    /// The log index at which counting began. Totals compare only within one epoch.
+    std::uint64_t epoch = 0;
+    bool is_whole = false;  // counting began with a creation or a reset, not with a node's start
+    std::uint64_t arrived = 0, filtered = 0, deduplicated = 0, received = 0, deleted = 0, dead = 0;
+    std::vector<FlowError> errors{};
+
+    void note(std::string_view kind, std::string_view text, std::uint64_t count = 1) {
+        const auto known = std::ranges::find(errors, kind, &FlowError::kind);
+        auto& error =
+            known == errors.end() ? errors.emplace_back(FlowError{std::string(kind)}) : *known;
+        error.text = text.substr(0, flow_text_bytes_max);
+        error.count += count;
+    }
+};
+
+struct FlowRow {
+    std::string type{};  // "topic", "subscription" or "queue"
+    std::string name{};
+    FlowCounts counts{};     // has the epoch 0 if the name occurs only in refused requests
+    std::uint64_t left = 0;  // undeleted messages
+};
+
+struct FlowList {
+    std::vector<FlowRow> rows{};
+    bool is_partial = false;
+
+    void add(FlowRow row) {
+        is_partial |= rows.size() == flow_rows_max;
+        if (rows.size() < flow_rows_max) rows.push_back(std::move(row));
+    }
+};
+
+}  // namespace cmq::broker
