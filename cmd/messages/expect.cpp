@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <functional>
 #include <map>
+#include <sstream>
 
 #include "cli/attributes.h"
 #include "cli/description.h"
@@ -18,7 +19,7 @@
 #include "config/yaml.h"
 #include "expect/expectation.h"
 #include "flow/child.h"
-#include "flow/expecting.h"
+#include "flow/testing/expecting.h"
 #include "launch/ready_file.h"
 
 namespace cmq::cmd {
@@ -175,10 +176,12 @@ Result<Expectation> read_expectation(const config::Yaml& map, const std::string&
 }
 
 /// Adds a setting of the file to those of the command line, which take precedence.
-Status take_strictness(Strictness& strictness, const std::string& name, const config::Yaml& value) {
+Status take_strictness(testing::Settings& strictness, const std::string& name,
+                       const config::Yaml& value) {
     if (name == "ignore") return parse_value(value.line(), strictness.ignored);
-    if (name == "strict") {
-        strictness.is_on |= CMQ_TRY(config::parse_truth(value.line()));
+    if (name == "strict" || name == "fail_on_warning") {
+        auto& is_on = name == "strict" ? strictness.is_strict : strictness.fails_on_warning;
+        is_on |= CMQ_TRY(config::parse_truth(value.line()));
         return {};
     }
     auto& period = name == "lease_grace" ? strictness.lease_grace : strictness.quiet_period;
@@ -188,7 +191,8 @@ Status take_strictness(Strictness& strictness, const std::string& name, const co
 
 /// Reads a list of expectations, or a map with settings and that list.
 Result<std::vector<Expectation>> read_expectations(const fs::path& file, const Pairs& variables,
-                                                   Strictness& strictness, std::ostream& err) {
+                                                   testing::Settings& strictness,
+                                                   std::ostream& err) {
     const auto name = file.string();
     const auto text = CMQ_TRY(config::read_text(file));
     auto root = CMQ_TRY(config::parse_yaml(text, name));
@@ -202,8 +206,9 @@ Result<std::vector<Expectation>> read_expectations(const fs::path& file, const P
             name, list->place, "a list is needed: - queue: orders (alone, or under expect:)"));
     config::warn_of_lookalikes(root, name, err);
     if (list != &root)
-        CMQ_TRY(read_keys(root, {"expect", "strict", "ignore", "quiet_period", "lease_grace"}, name,
-                          std::bind_front(take_strictness, std::ref(strictness))));
+        CMQ_TRY(read_keys(
+            root, {"expect", "strict", "fail_on_warning", "ignore", "quiet_period", "lease_grace"},
+            name, std::bind_front(take_strictness, std::ref(strictness))));
     std::vector<Expectation> all;
     for (const auto& item : list->items) all.push_back(CMQ_TRY(read_expectation(item, name)));
     return all;
@@ -232,13 +237,14 @@ struct Expect final : Command {
     Expectation given;
     std::vector<std::string> conditions, program;
     bool consumes = false;
-    Strictness strictness;
+    testing::Settings strictness;
     Pairs variables;
     fs::path file, ready_file, junit;
 
     static void describe_headings(Arguments& arguments) {
-        arguments.heading("Expected messages", {"--count", "--match", "--none", "--no-extra",
-                                                "--order-by", "--unique-by", "--consume"});
+        arguments.heading("Expected messages",
+                          {"--count", "--match", "--none", "--no-extra", "--order-by",
+                           "--unique-by", "--consume", "--fail-on-warning"});
         arguments.heading("Topics", {"--topic", "--tag", "--binding-key"});
         arguments.heading("Time", {"--within", "--settle", "--advance"});
         arguments.heading("Strict mode", {"--strict", "--ends-empty", "--ignore", "--quiet-period",
@@ -310,6 +316,8 @@ struct Expect final : Command {
         arguments.flag(
             "--consume", consumes,
             "delete the expected messages once the expectation is met; other messages are kept");
+        arguments.flag("--fail-on-warning", strictness.fails_on_warning,
+                       "treat every warning as a failed expectation");
         arguments
             .option("--file", file,
                     "read a list of expectations from this YAML file; each names a `queue` or a "
@@ -349,15 +357,14 @@ struct Expect final : Command {
     }
 
     Status run_expectations(Context& context) {
-        const auto all = CMQ_TRY(expectations(context.err));
-        if (!strictness.is_on &&
+        Warnings warnings(context.err);
+        const auto all = CMQ_TRY(expectations(warnings));
+        if (!strictness.is_strict &&
             (strictness.quiet_period || strictness.lease_grace || !strictness.ignored.empty() ||
              std::ranges::any_of(all, &Expectation::ends_empty)))
             return fail(Code::invalid,
                         "--ends-empty, --ignore, --quiet-period and --lease-grace, and their keys "
                         "in a file, need --strict");
-        for (const auto& expectation : all)
-            for (const auto& condition : expectation.conditions) condition.warn(context.err);
         // The file of an earlier run would mislead programs that wait for this one.
         std::error_code none;
         if (fs::is_regular_file(ready_file, none))
@@ -365,10 +372,10 @@ struct Expect final : Command {
         auto client = CMQ_TRY(context.connect());
         const Interrupt interrupt([&client] { client.cancel(); }, -1,
                                   program.empty() ? std::function<void()>() : kill_children);
-        Expecting expecting(client, interrupt, all,
+        Expecting expecting(client, interrupt, context.err, warnings, all,
                             consumes ? Expecting::Mode::consume : Expecting::Mode::observe,
                             strictness);
-        auto done = check(context, client, interrupt, all, expecting);
+        auto done = check(context, client, interrupt, all, expecting, warnings);
         if (const auto closed = expecting.close(); done && !closed)
             context.err << "cmq: " << closed.error().message << '\n';
         return done;
@@ -378,7 +385,7 @@ private:
     using Results = std::vector<Result<expect::Outcome>>;
 
     void describe_strictness(Arguments& arguments) {
-        arguments.flag("--strict", strictness.is_on,
+        arguments.flag("--strict", strictness.is_strict,
                        "freeze a development broker's clock, check the expectations at the end, "
                        "and fail if a message is dropped, refused or left over");
         arguments.flag("--ends-empty", given.ends_empty,
@@ -394,9 +401,19 @@ private:
             .assign = std::bind_front(take_period, std::ref(strictness.quiet_period));
         arguments
             .option("--lease-grace", strictness.lease_grace,
-                    "with --strict, let the clock skip a visibility timeout once the queue's "
-                    "consumers have been inactive for this long (default: 3s)")
+                    "with --strict, let the clock skip a visibility timeout once its consumer "
+                    "has been inactive for this long (default: 3s)")
             .assign = std::bind_front(take_period, std::ref(strictness.lease_grace));
+    }
+
+    Result<std::vector<Expectation>> expectations(Warnings& warnings) {
+        std::ostringstream lines;
+        auto all = expectations(lines);
+        if (all)
+            for (const auto& expectation : *all)
+                for (const auto& condition : expectation.conditions) condition.warn(lines);
+        warnings.add_lines(lines.str());
+        return all;
     }
 
     Result<std::vector<Expectation>> expectations(std::ostream& err) {
@@ -420,7 +437,8 @@ private:
             return fail(
                 Code::invalid,
                 "with --file, write what is expected into the file: the only other options allowed "
-                "are --consume, --ready-file, --junit, --var, and --strict with its settings");
+                "are --consume, --ready-file, --junit, --var, --fail-on-warning, and --strict with "
+                "its settings");
         return read_expectations(file, variables, strictness, err);
     }
 
@@ -435,7 +453,8 @@ private:
 
     /// With --consume nothing is "ok" before its messages are deleted.
     Status check(Context& context, client::Client& client, const Interrupt& interrupt,
-                 const std::vector<Expectation>& all, Expecting& expecting) const {
+                 const std::vector<Expectation>& all, Expecting& expecting,
+                 Warnings& warnings) const {
         std::optional<FlowReport> flow;
         if (expecting.watches_any()) flow.emplace(client, all);
         Status done;
@@ -448,17 +467,15 @@ private:
         if (!ran && !interrupt.wait_for({}))
             outcomes.push_back(
                 told(context, "run " + printable(program[0]), tl::unexpected(ran.error())));
-        bool has_warned = false;
         Results results;
         const auto tell_results = [&, first = outcomes.size()] {
             for (auto at = outcomes.size() - first; at < results.size(); ++at)
-                outcomes.push_back(told(context, name_of(all[at]), results[at]));
+                outcomes.push_back(told(context, testing::name_of(all[at]), results[at]));
         };
         while (done && results.size() < all.size()) {
             auto result = expecting.check(results.size());
             if (interrupt.happened()) break;
-            if (expecting.is_sampling() && !std::exchange(has_warned, true))
-                context.err << sampling_warning;
+            if (expecting.is_sampling()) warnings.add_lines(sampling_warning);
             if (!result && is_silence(result.error().code)) {  // the others would fail, too
                 done = tl::unexpected(result.error());
                 break;
@@ -468,18 +485,20 @@ private:
         }
         const auto rest = expecting.check_rest();
         if (done && !interrupt.happened())
-            for (const auto& doubt : expecting.doubts())
-                context.err << "cmq: warning: " << doubt << '\n';
-        if (consumes && done && ran && (!rest || rest->failure.empty()) && !interrupt.happened())
-            delete_expected(expecting, results);
+            for (const auto& doubt : expecting.doubts()) warnings.add(doubt);
+        const auto warned = strictness.fails_on_warning ? warnings.as_failure() : std::nullopt;
+        const bool is_sound = done && ran && (!rest || rest->failure.empty()) && !warned;
+        if (consumes && is_sound && !interrupt.happened()) delete_expected(expecting, results);
         if (interrupt.happened()) {
             context.status = exit_code::interrupted;
             return {};
         }
         tell_results();
         if (!done)
-            outcomes.push_back({name_of(all[results.size()]), done.error().message, {}, true});
+            outcomes.push_back(
+                {testing::name_of(all[results.size()]), done.error().message, {}, true});
         if (rest) outcomes.push_back(told(context, rest->name, *rest));
+        if (warned) outcomes.push_back(told(context, warned->name, *warned));
         if (done && flow) flow->add_to(outcomes, context.err);
         CMQ_TRY(finish_junit(junit, outcomes));
         return done;

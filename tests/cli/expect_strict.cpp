@@ -38,6 +38,13 @@ public:
         CHECK(outcome.status == status);
         for (const auto& text : texts) CHECK_MESSAGE(has(outcome.out + outcome.err, text), text);
     }
+    /// The script, which ends in `cmq expect`, passes with this warning unless that is forbidden.
+    void check_warning(const std::string& script, const std::string& text) const {
+        const std::string purge = "for q in jobs out failed; do cmq queue purge $q --yes; done; ";
+        check(purge + script, 0, {"cmq: warning: " + text});
+        check(purge + script + " --fail-on-warning", 11,
+              {"expected no warning (--fail-on-warning)\n     " + text});
+    }
     bool is_frozen() const {
         return has(shell("cmq expect out --within 0s").err, "the clock is frozen");
     }
@@ -128,7 +135,9 @@ TEST_SUITE("cli") {
         test.check(
             "cmq queue set jobs --max-receives 1; cmq send jobs a; cmq receive jobs --no-ack; " +
                 command,
-            11, {"the broker was busy for 20s", "use --strict", "--lease-grace"});
+            11,
+            {"the broker was busy for 20s", "use --strict", "--lease-grace",
+             "still testing after 1"});
         test.check(command + " --strict --lease-grace 1ms --quiet-period 1ms", 0, {});
     }
 
@@ -145,6 +154,92 @@ TEST_SUITE("cli") {
                 test.strict("{queue: failed, count: 2, advance: 1h}, {queue: out, within: 1m}") +
                 command,
             11, {"too late: jobs", "raise --lease-grace"});
+    }
+
+    SCENARIO("a failed message is left over even in a queue that an expectation names") {
+        const StrictTest test;
+        const auto command = test.strict("{queue: jobs, within: 0s}");
+        test.check("cmq send jobs a; cmq receive jobs -- false || " + command, 11,
+                   {"left over: jobs: 1 message whose last delivery failed (exit status 1)"});
+        test.check(command + " --ignore jobs --fail-on-warning", 0, {});
+        test.check("cmq receive jobs -- true; cmq send jobs b; " + command + " --fail-on-warning",
+                   0, {});
+    }
+
+    SCENARIO("a warning names what an expectation would hide") {
+        const StrictTest test("topics:\n  news:\n");
+        const std::string take = "cmq receive jobs --no-ack -o 'template={handle}'";
+        test.check_warning("cmq send jobs a; " + take + "; " +
+                               test.strict("{queue: jobs, advance: 6m}") + " --lease-grace 1ms",
+                           "jobs: 1 message received and not deleted");
+        test.check_warning(
+            "cmq queue set jobs --max-receives 1; seq 2 | cmq send jobs --lines; "
+            "cmq receive jobs --drain -- false || " +
+                test.strict("{queue: failed, match: == 1}"),
+            "failed: 1 dead letter that no expectation counts, the first from jobs (exit status "
+            "1)");
+        test.check("cmq queue purge failed --yes", 0, {});
+        const auto publish =
+            test.strict("{topic: news}") + R"( --fail-on-warning -- "$0" publish news a)";
+        test.check(publish, 11, {"news: a message was published that no subscription got but"});
+        test.check("cmq subscribe news mail; " + test.strict("{topic: news}, {queue: news.mail}") +
+                       R"( --fail-on-warning -- "$0" publish news a)",
+                   0, {});
+    }
+
+    SCENARIO("a warning names an arrival after its deadline") {
+        const StrictTest test("schedules:\n  tick: {to: out, every: 40m, body: tick}\n");
+        test.check_warning(test.strict("{name: soon, queue: out, advance: 1m}, "
+                                       "{queue: failed, none: true, advance: 1h}"),
+                           "soon: a message arrived in out after ");
+    }
+
+    SCENARIO("a warning names a job that outlasts its visibility timeout") {
+        const StrictTest test;
+        test.check("cmq queue set jobs --visibility-timeout 1s; " +
+                       test.strict("{queue: jobs, ends_empty: true}") +
+                       R"( --fail-on-warning -- sh -ec '"$0" send jobs a
+                       handle=$("$0" receive jobs --no-ack -o "template={handle}")
+                       sleep 3; "$0" delete jobs $handle' "$0")",
+                   11, {"jobs: a job took longer than its visibility timeout of 1s"});
+    }
+
+    SCENARIO("strict mode waits for the job of cmq receive, unless that has died") {
+        const StrictTest test;
+        const auto command = test.strict("{queue: out, no_extra: true, advance: 1h, within: 1m}") +
+                             " --lease-grace 1ms --fail-on-warning";
+        for (const std::string how : {"", "--drain"})
+            test.check("cmq queue purge out --yes; cmq send jobs a; cmq receive jobs " + how +
+                           " --output-to out -- sh -c 'sleep 0.5; cat' & " + command,
+                       0, {});
+        test.check(
+            "cmq queue purge out --yes; "
+            "q=killed$$; cmq queue create $q --max-receives 1 --dead-letter failed; cmq send $q a; "
+            "cmq receive $q -- sh -c 'kill -KILL $PPID' || "
+            "cmq expect failed --strict --advance 1h --lease-grace 1ms --fail-on-warning",
+            0, {});
+    }
+
+    SCENARIO("--fail-on-warning ends a run in which a message is abandoned again and again") {
+        const StrictTest test;
+        test.check(
+            "cmq send ticks a; for n in 1 2 3 4 5; do cmq receive ticks --wait 1m --no-ack; done "
+            "& " +
+                test.expect("{strict: true, fail_on_warning: true, lease_grace: 1ms, "
+                            "expect: [{queue: out, advance: 1h, within: 1m}]}"),
+            11,
+            {"ticks: a message was received 5 times and never deleted; without max_receives",
+             "1m\n     ticks: the clock passed a lease", "of 1h, until a warning ended"});
+    }
+
+    SCENARIO("--fail-on-warning covers the warnings outside strict mode, and consumes nothing") {
+        const StrictTest test;
+        test.check_warning("cmq send out a --delay 1h; cmq expect out",
+                           "1 message in \"out\": count");
+        test.check(
+            "cmq send jobs '“a'; cmq expect jobs --match '== “a' --consume --fail-on-warning", 11,
+            {"expected no warning"});
+        test.check("cmq receive jobs", 0, {"“a"});
     }
 
     SCENARIO("expect warns when it counts a message that is still delayed") {

@@ -153,7 +153,9 @@ TEST_SUITE("cli") {
                        at_home(home));
         };
         // --strict adds a result. This case also runs with the README of the last release.
-        const std::string tests = has(block_with("cmq expect"), "--strict") ? "6" : "5";
+        const std::string tests =
+            std::to_string(count(read_file(home.path() / "flow.test.yaml"), "- name:") +
+                           (has(block_with("cmq expect"), "--strict") ? 1 : 0));
         const char* runs = std::getenv("PIPELINE_RUNS");
         std::list<Process> loops;
         while (runs && loops.size() < std::thread::hardware_concurrency())

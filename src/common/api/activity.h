@@ -63,6 +63,35 @@ struct Incident {
     std::uint64_t count = 0;  // only rises, and need not start at 0
 };
 
+/// The kinds of Activity::remarks. The first two count messages that are in the queue, and not in
+/// flight. The others count from the start of the hold.
+namespace remarks {
+inline constexpr auto failed = "failed";             // Their last delivery is known to have failed.
+inline constexpr auto undeleted = "undeleted";       // Any others that were received.
+inline constexpr auto abandoned = "abandoned";       // abandonments_max times, without max_receives
+inline constexpr auto watched_only = "watchedOnly";  // published, and only watchers got them
+}  // namespace remarks
+inline constexpr std::uint64_t abandonments_max = 5;
+
+/// Followed by digits, it names the temporary subscription of `cmq expect` or `cmq tail`.
+inline constexpr std::string_view watcher_prefix = "live-";
+inline bool is_watcher_name(std::string_view subscription) {
+    return subscription.starts_with(watcher_prefix) && subscription != watcher_prefix &&
+           subscription.find_first_not_of("0123456789", watcher_prefix.size()) ==
+               std::string_view::npos;
+}
+
+/// A message that a consumer holds.
+struct ActiveLease {
+    std::string name{};        // as in ActivityItem
+    std::uint64_t number = 0;  // unique in its queue
+    std::chrono::milliseconds due_in{};
+    std::uint64_t extensions = 0;
+    std::uint32_t consumer = 0;        // a ConsumerId
+    std::string program{}, address{};  // of that consumer, if the leader knows it
+    std::uint64_t queue = 0;           // its id; only for the leader
+};
+
 struct Activity {
     std::vector<ActivityItem> items{};  // work first, then by due time
     bool is_frozen = false;             // the clock
@@ -70,6 +99,10 @@ struct Activity {
     std::uint64_t progress = 0;
     std::vector<Incident> incidents{};
     bool is_held = false;  // the clock; only then do clients get `progress` and `incidents`
+    /// The clock is held, and the broker is new enough to report the next two.
+    bool tracks_leases = false;
+    std::vector<ActiveLease> leases{};
+    std::vector<Incident> remarks{};  // apart, as older clients fail for every kind of incident
 
     bool is_idle() const { return std::ranges::none_of(items, &ActivityItem::is_work); }
 
@@ -80,6 +113,8 @@ struct Activity {
         });
         items.resize(std::min(items.size(), activity_items_max));
         incidents.resize(std::min(incidents.size(), activity_items_max));
+        leases.resize(std::min(leases.size(), activity_items_max));
+        remarks.resize(std::min(remarks.size(), activity_items_max));
     }
 };
 

@@ -485,6 +485,16 @@ void fields(auto& visit, Extends<Incident> auto& incident) {
     visit(4, "count", incident.count);
 }
 
+void fields(auto& visit, Extends<ActiveLease> auto& lease) {
+    visit(1, "name", lease.name);
+    visit(2, "number", lease.number);
+    visit(3, "dueInMs", lease.due_in);
+    visit(4, "extensions", lease.extensions);
+    visit(5, "consumer", lease.consumer);
+    visit(6, "program", lease.program, Shown::any_bytes);
+    visit(7, "address", lease.address);
+}
+
 void fields(auto& visit, Extends<Activity> auto& activity) {
     visit("idle", activity.is_idle());
     visit(2, "frozen", activity.is_frozen);
@@ -492,6 +502,9 @@ void fields(auto& visit, Extends<Activity> auto& activity) {
     visit(3, activity.progress);
     visit({4, Since{16}}, activity.incidents);
     visit({5, Since{16}}, "held", activity.is_held, Shown::if_set);
+    visit({6, Since{17}}, "tracksLeases", activity.tracks_leases, Shown::if_set);
+    visit({7, Since{17}}, "leaseList", activity.leases, Shown::if_set);
+    visit({8, Since{17}}, "remarkList", activity.remarks, Shown::if_set);
     if (!visit.has("held", activity.is_held)) return;
     visit("progress", activity.progress);
     visit("incidentList", activity.incidents);

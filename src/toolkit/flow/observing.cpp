@@ -10,7 +10,6 @@
 namespace cmq::cmd {
 namespace {
 
-constexpr std::string_view prefix = "live-";
 constexpr std::chrono::seconds lifetime{300}, renewal_interval{60};
 
 }  // namespace
@@ -62,14 +61,11 @@ Result<LiveSubscription> LiveSubscription::begin(client::Client& client, const s
                                                  client::SubscribeOptions filter) {
     filter = CMQ_TRY(suited(client, topic, std::move(filter)));
     filter.lifetime = lifetime;
-    LiveSubscription begun(topic, std::string(prefix) + std::to_string(random_number()));
+    LiveSubscription begun(topic,
+                           std::string(broker::watcher_prefix) + std::to_string(random_number()));
     CMQ_TRY(explain(client, "subscribe to", topic,
                     client.topics().subscribe(topic, begun.name_, filter), Advice::create));
     return begun;
-}
-
-bool LiveSubscription::is_name(std::string_view subscription) {
-    return subscription.starts_with(prefix) && parse_digits(subscription.substr(prefix.size()));
 }
 
 void LiveSubscription::renew(client::Client& client) {

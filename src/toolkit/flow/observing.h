@@ -41,7 +41,7 @@ public:
     /// `filter` has tags or binding keys. errors  of the broker, explained.
     static Result<LiveSubscription> begin(client::Client& client, const std::string& topic,
                                           client::SubscribeOptions filter);
-    static bool is_name(std::string_view subscription);
+    static bool is_name(std::string_view name) { return broker::is_watcher_name(name); }
 
     std::string queue() const { return topic_ + '.' + name_; }
     /// To be called often: renews it once a minute.

@@ -97,6 +97,16 @@ bool has_concurrent_reader(int pipe) {
     return !std::ranges::includes(of_ancestors, of_others);
 }
 
+bool has_process_with(const std::vector<std::string>& arguments, pid_t only) {
+    const auto has_them = [&arguments](const ProcessStatus& process) {
+        std::set<std::string> missing(arguments.begin(), arguments.end());
+        std::ifstream words("/proc/" + std::to_string(process.id) + "/cmdline");
+        for (std::string one; std::getline(words, one, '\0') && one != "--";) missing.erase(one);
+        return missing.empty();
+    };
+    return only != 0 ? has_them({only}) : std::ranges::any_of(list_processes(), has_them);
+}
+
 Status ProcessTree::check_available() {
     std::error_code failed;  // then the result is empty
     if (std::filesystem::read_symlink("/proc/self", failed) == std::to_string(::getpid()))

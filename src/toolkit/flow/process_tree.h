@@ -21,6 +21,9 @@ namespace cmq::cmd {
 /// waiting for our exit instead, so it counts only if the pipe was given to it as its input.
 bool has_concurrent_reader(int pipe);
 
+/// Whether a process has all these arguments before any `--`. `only` limits the search to one.
+bool has_process_with(const std::vector<std::string>& arguments, pid_t only = 0);
+
 class ProcessTree {
 public:
     /// errors  invalid: /proc is not mounted, or belongs to another PID namespace.

@@ -103,17 +103,4 @@ std::chrono::milliseconds next_step(const broker::Activity& activity,
     return most;
 }
 
-Result<std::chrono::milliseconds> step_clock(client::Client& client,
-                                             const broker::Activity& activity,
-                                             std::chrono::milliseconds budget) {
-    const auto is_reason = [budget](const broker::ActivityItem& item) {
-        return item.kind != broker::ActivityKind::expiry && item.due_in && *item.due_in <= budget;
-    };
-    if (!activity.is_idle() || std::ranges::none_of(activity.items, is_reason))
-        return std::chrono::milliseconds{0};
-    const auto step = next_step(activity, budget);
-    CMQ_TRY(client.admin().move_clock_keeping_leases(step));
-    return step;
-}
-
 }  // namespace cmq::cmd

@@ -30,12 +30,4 @@ Result<broker::Activity> await_idle(client::Client& client, std::ostream& notice
 std::chrono::milliseconds next_step(const broker::Activity& activity,
                                     std::chrono::milliseconds most);
 
-/// If the broker was idle, and a retry, delay, schedule, pause or rate is due within `budget`,
-/// moves the clock to the next due time. Returns how far; 0: the clock was not moved. A maximum age
-/// alone is no reason to move, as a consumer may be about to start.
-/// errors  invalid: not a development broker.
-Result<std::chrono::milliseconds> step_clock(client::Client& client,
-                                             const broker::Activity& activity,
-                                             std::chrono::milliseconds budget);
-
 }  // namespace cmq::cmd

@@ -14,6 +14,7 @@ if [ $# = 0 ]; then
 fi
 
 order=$(cat)
+[ "$BUG" != slow ] || sleep 5 # This is no bug.
 customer=$(echo "$order" | cut -d '"' -f 4)
 case $BUG:$customer:$CMQ_MESSAGE_RECEIVES in
     starts-late-and-fails:* | *:bob:1) echo "cannot charge $customer" >&2; exit 1 ;;

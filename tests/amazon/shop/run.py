@@ -1,8 +1,8 @@
-"""Checks that one expectation file passes three sound shops, and fails each planted bug for the right reason.
+"""Checks that one expectation file passes four sound shops, and fails each planted bug for the right reason.
 
     run.py CMQ sample     one run of each shop, for CI
     run.py CMQ bugs       each bug in each shop
-    run.py CMQ sound      each sound shop; see --runs and --busy
+    run.py CMQ sound      each sound shop, one of them with jobs of 5 s; see --runs and --busy
 """
 
 import argparse
@@ -34,6 +34,7 @@ BUGS = {
     "starts-late-and-fails": (11, "found 0 messages", "cmq: nothing fails"),
     "wrong-queue": (11, "found 2 messages", "left over: refunds: 1 message"),
 }
+SLOW = [("receive", "slow")]  # Only `cmq receive` is waited for beyond --lease-grace.
 SAMPLE = [("receive", "drops-and-doubles"), ("boto3", "doubles"), ("sqs-consumer", "sound")]
 
 
@@ -51,25 +52,28 @@ def check(cmq, shop, bug):
                      "AWS_EC2_METADATA_DISABLED": "true"}
         done = subprocess.run(["timeout", "--foreground", "-k", "30", "360", *command], cwd=home, env=variables,
                               text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    status, *patterns = SOUND if bug == "sound" else BUGS[bug]
+    status, *patterns = SOUND if bug in ("sound", "slow") else BUGS[bug]
     wrong = [f"the output lacks {pattern!r}" for pattern in patterns if not re.search(pattern, done.stdout)]
     if done.returncode != status:
         wrong.append(f"the exit status is {done.returncode}, not {status}")
     if "cmq: warning: the command left" in done.stdout:
         wrong.append("processes are left")
+    if status == 0 and "cmq: warning:" in done.stdout:
+        wrong.append("there is a warning")
     return wrong, done.stdout
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("cmq", type=pathlib.Path)
-    parser.add_argument("which", choices=["sample", "bugs", "sound", *BUGS])
+    parser.add_argument("which", choices=["sample", "bugs", "sound", "slow", *BUGS])
     parser.add_argument("--runs", type=int, default=1, help="repeat each case this often")
     parser.add_argument("--busy", action="store_true", help="run a busy loop for each core")
     parser.add_argument("--verbose", action="store_true", help="show the output of every run")
     options = parser.parse_args()
     bugs = BUGS if options.which == "bugs" else [options.which]
-    cases = options.runs * (SAMPLE if options.which == "sample" else [(shop, bug) for bug in bugs for shop in SHOPS])
+    cases = [(shop, bug) for bug in bugs for shop in SHOPS]
+    cases = options.runs * {"sample": SAMPLE, "sound": cases + SLOW, "slow": SLOW}.get(options.which, cases)
     failed = 0
     with contextlib.ExitStack() as stack:
         for _ in os.sched_getaffinity(0) if options.busy else []:

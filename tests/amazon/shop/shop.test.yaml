@@ -1,4 +1,5 @@
 strict: true
+fail_on_warning: true
 expect:
   - name: each order is billed once, in order
     queue: invoices
@@ -11,3 +12,6 @@ expect:
   - name: nothing fails
     queue: failed.fifo
     none: true
+  - name: every order is handled
+    queue: orders.fifo
+    ends_empty: true

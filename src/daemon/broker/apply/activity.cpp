@@ -22,9 +22,13 @@ namespace {
 void record_passed_leases(Core& core, HoldRecord& record) {
     for (auto& [id, queue] : core.queues) {
         if (queue.role == QueueRole::transactions) continue;
-        for (const auto& [lease, held] : queue.held.by_lease())
-            if (held->phase == HeldPhase::leased && held->until <= core.clock)
-                record.leases[queue.id()].passed.insert(queue.handles->handle(lease).value);
+        for (const auto& [lease, held] : queue.held.by_lease()) {
+            if (held->phase != HeldPhase::leased || held->until > core.clock) continue;
+            auto& leases = record.leases[queue.id()];
+            if (leases.passed.insert(queue.handles->handle(lease).value).second &&
+                queue.attributes.max_receives == 0)
+                leases.abandoned += ++leases.abandonments[held->sequence()] == abandonments_max;
+        }
     }
 }
 
@@ -38,7 +42,7 @@ public:
         for (const auto& entry : core_.schedules.all()) scan(entry.second);
         for (const auto& outbox : ShardView(core_).busy_outboxes())
             if (outbox.waiting > 0) scan(outbox);
-        activity_.is_held = core_.hold.has_value();
+        activity_.is_held = activity_.tracks_leases = core_.hold.has_value();
         return std::move(activity_);
     }
 
@@ -86,6 +90,7 @@ private:
         if (core_.hold) scan_incidents(queue, *core_.hold);
         if (queue.due.listed <= now_) add(queue, ActivityKind::firing, 0);
         if (queue.role == QueueRole::transactions) return;  // Its leases only time check-backs.
+        if (core_.hold) scan_remarks(queue, *core_.hold);
         if (tally.leased > 0) scan_leased(queue);
         scan_delayed(queue);
         scan_ready(queue);
@@ -107,15 +112,49 @@ private:
             activity_.incidents.push_back({name, "undecided", {}, queue.tally.undeleted});
     }
 
+    /// A push ends with a delete unless it fails.
+    void scan_remarks(const Queue& queue, HoldRecord& record) {
+        const auto remark = [&](const char* kind, std::uint64_t count, std::string reason = {}) {
+            if (count == 0) return;
+            activity_.remarks.push_back(
+                {full_name(queue.space, queue.name), kind, std::move(reason), count});
+        };
+        std::uint64_t failed = 0, undeleted = 0;
+        std::string reason;
+        for (const auto& [sequence, held] : queue.held.by_sequence()) {
+            if (held.phase == HeldPhase::leased || held.receives <= held.earlier ||
+                sequence < queue.floors.retention)
+                continue;
+            const bool has_failed = held.has_failed || pushes(queue);
+            ++(has_failed ? failed : undeleted);
+            if (has_failed && held.reason) reason = *held.reason;
+        }
+        remark(remarks::failed, failed, reason);
+        remark(remarks::undeleted, undeleted);
+        remark(remarks::abandoned, record.leases[queue.id()].abandoned);
+        remark(remarks::watched_only, record.watched_only[queue.id()]);
+    }
+
     void scan_leased(const Queue& queue) {
         const auto kind = pushes(queue) ? ActivityKind::pushing : ActivityKind::in_flight;
         auto& item = add(queue, kind, queue.tally.leased);
         if (!core_.hold || kind == ActivityKind::pushing) return;
-        item.touches = queue.next_lease + core_.hold->leases[queue.id()].uses;
+        const auto& record = core_.hold->leases[queue.id()];
+        item.touches = queue.next_lease + record.uses;
         auto end = never;
-        for (const auto& [lease, held] : queue.held.by_lease())
-            if (held->phase == HeldPhase::leased && held->until > now_)
-                end = std::min(end, held->until);
+        for (const auto& [lease, held] : queue.held.by_lease()) {
+            if (held->phase != HeldPhase::leased || held->until <= now_) continue;
+            end = std::min(end, held->until);
+            if (activity_.leases.size() == activity_items_max) continue;
+            const auto extended = record.extensions.find(queue.handles->handle(lease).value);
+            activity_.leases.push_back(
+                {.name = item.name,
+                 .number = lease,
+                 .due_in = held->until - now_,
+                 .extensions = extended == record.extensions.end() ? 0 : extended->second,
+                 .consumer = held->holder,
+                 .queue = item.queue});
+        }
         if (end != never) item.due_in = end - now_;
     }
 
@@ -213,6 +252,7 @@ void record_for_hold(Core& core, const Command& command) {
         auto& leases = record.leases[(*queue)->id()];
         ++leases.uses;
         leases.late += leases.passed.erase(handle);
+        if (holds<ChangeVisibility>(action)) ++leases.extensions[handle];
     };
     if (const auto* change = std::get_if<ChangeVisibility>(&action)) use(change->handle);
     if (const auto* deletion = std::get_if<DeleteMessages>(&action))

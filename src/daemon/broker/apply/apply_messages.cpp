@@ -155,6 +155,7 @@ void conclude_by_delete(Core& core, const Context& context, Queue& queue, const 
 void note_release(Core& core, const Context& context, Queue& queue, Held& held,
                   const ChangeVisibility& change) {
     note_failure(core, queue, held, change.reason.empty() ? "released" : change.reason);
+    held.has_failed = !change.reason.empty() || change.report || change.dead_letter;
     if (!change.report || !queue.attributes.results) return;
     note_report(core, context, queue, held, *change.report);
     if (!change.dead_letter && !is_spent(queue, held) && queue.attributes.max_age == 0) return;

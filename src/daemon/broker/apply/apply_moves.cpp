@@ -442,6 +442,7 @@ void Core::fire_waking(Queue& queue, Stamp now, std::int64_t& budget) {
         if (held.phase == HeldPhase::leased) {
             note_failure(*this, queue, held, "timeout");
             queue.flow.note("attempt", "not deleted within the visibility timeout", 0);
+            held.has_failed = false;
             come_back(queue, held, first->first, Happening::lapsed);
         } else {
             const auto lease = held.lease;

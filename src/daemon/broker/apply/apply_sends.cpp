@@ -601,6 +601,17 @@ Outcome count_unrouted(Queue& topic, std::size_t messages, const Refusal& refusa
     return tl::unexpected(refusal);
 }
 
+std::uint64_t count_watched_only(const Core& core, const Queue& topic,
+                                 const std::vector<Copy>& copies) {
+    std::map<std::uint32_t, bool> has_subscriber;  // by place
+    for (const auto& copy : copies) {
+        const std::string_view name = core.queues.at(copy.to->id().value).name;
+        has_subscriber[copy.place] |= !is_watcher_name(name.substr(topic.name.size() + 1));
+    }
+    return static_cast<std::uint64_t>(
+        std::ranges::count_if(has_subscriber, [](const auto& one) { return !one.second; }));
+}
+
 /// Checks a message that an edit makes larger by `growth` bytes. The API that sent it is not known,
 /// so the limit is the highest that the queue or topic has.
 tl::expected<void, Refusal> check_growth(Core& core, const Queue& queue, const Send& edited,
@@ -827,6 +838,7 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
     const auto& copies = *planned;
     if (auto refusal = check_quotas(core, queue.space, publish, copies))
         return tl::unexpected(std::move(*refusal));
+    if (core.hold) core.hold->watched_only[queue.id()] += count_watched_only(core, queue, copies);
     const Subscription* last = nullptr;
     for (const auto& [to, place, copy] : copies) {  // first, as new dead letters need lower ids
         if (std::exchange(last, to) == to || to->protocol != Protocol::queue) continue;

@@ -88,8 +88,12 @@ struct HoldRecord {
     struct Leases {
         std::set<std::uint64_t> passed{};  // the handles of those that a step has ended
         std::uint64_t uses = 0, late = 0;  // deletes and extensions; those with such a handle
+        std::map<std::uint64_t, std::uint64_t> extensions{};    // by handle
+        std::map<std::uint64_t, std::uint64_t> abandonments{};  // by sequence
+        std::uint64_t abandoned = 0;                            // see remarks::abandoned
     };
     std::map<QueueId, Leases> leases{};
+    std::map<QueueId, std::uint64_t> watched_only{};  // by topic
 };
 
 /// How the latest leases ended that no delete ended. It is not stored, and no rule reads it.

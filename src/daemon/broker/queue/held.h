@@ -55,6 +55,8 @@ public:
     HeldPhase phase = HeldPhase::returned;
     /// Its latest receive came through SQS, so the lease has Amazon's rules. Since version 13.
     bool sqs_lease = false;
+    /// A consumer ended its last lease by reporting a failure. Not in the row; no rule reads it.
+    bool has_failed = false;
     ConsumerId holder = 0;                // of the lease; not in the row, and replicas differ
     std::uint64_t lease = 0;              // 0: none; unless it is leased, see keep_lease
     Stamp until;                          // leased: its end; delayed: when it is due

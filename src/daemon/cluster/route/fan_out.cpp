@@ -356,6 +356,9 @@ broker::Activity merged_activity(PartAnswers& answers) {
         auto& part = std::get<broker::Activity>(*answer.outcome);
         std::ranges::move(part.items, std::back_inserter(all.items));
         std::ranges::move(part.incidents, std::back_inserter(all.incidents));
+        std::ranges::move(part.leases, std::back_inserter(all.leases));
+        std::ranges::move(part.remarks, std::back_inserter(all.remarks));
+        all.tracks_leases |= part.tracks_leases;
         all.is_held |= part.is_held;
         all.is_frozen |= part.is_frozen;
         all.progress += part.progress;

@@ -78,6 +78,15 @@ void ConsumerTable::forget_half(ByQueue::iterator from, ByQueue::iterator to) {
     for (auto at = all.begin(); at != middle; ++at) known_.erase(*at);
 }
 
+void ConsumerTable::name_holders(broker::Activity& activity) const {
+    for (auto& lease : activity.leases) {
+        const auto found = known_.find({broker::QueueId{lease.queue}, lease.consumer});
+        if (found == known_.end()) continue;
+        lease.program = found->second.view.label.program;
+        lease.address = found->second.view.address;
+    }
+}
+
 void ConsumerTable::name_holders(broker::QueueId queue, broker::Peeked& page) const {
     for (auto& item : page.items)
         if (const auto found = known_.find({queue, item.holder_id}); found != known_.end())

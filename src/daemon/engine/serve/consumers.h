@@ -22,7 +22,8 @@ public:
     /// Notes another request of a consumer, unless that is unknown.
     void note(broker::QueueId queue, broker::ConsumerId id, Holding holding, Stamp now);
 
-    // Both complete an answer of the state, and may be repeated.
+    // These complete an answer of the state, and may be repeated.
+    void name_holders(broker::Activity& activity) const;
     void name_holders(broker::QueueId queue, broker::Peeked& page) const;
     void complete(broker::QueueId queue, broker::ConsumerList& list, const Waiting& waiting,
                   Stamp now) const;

@@ -112,6 +112,7 @@ Continuation Receives::marking_consumers(Continuation done) const {
         for (auto& item : activity->items)
             if (item.kind == broker::ActivityKind::ready && has_consumer({item.queue}))
                 item.kind = broker::ActivityKind::receiving;
+        table_.name_holders(*activity);
         activity->is_frozen = group_.time.stands_still();
         activity->is_held &= activity->is_frozen;  // A hold may have lapsed.
         activity->keep_first();
