@@ -47,6 +47,18 @@ const std::string bare_warning =
 }  // namespace
 
 TEST_SUITE("cli") {
+    SCENARIO("--fail-on-warning fails for a condition that misses the payload, and a bare body") {
+        const Payments pay;
+        pay.good({"publish", "pay", "--sns", R"({"card":1})"});
+        const auto missed = pay.expect({"--fail-on-warning", "--none", "--match", "/card exists"});
+        CHECK(missed.status == 11);
+        CHECK_MESSAGE(has(missed.err, "/Message/card"), missed.err);
+        const auto bare =
+            pay.expect({"--fail-on-warning", "--", cmq_binary(), "publish", "pay", "hello"});
+        CHECK(bare.status == 11);
+        CHECK_MESSAGE(has(bare.err, "(--fail-on-warning)\n     pay.sns has content"), bare.err);
+    }
+
     SCENARIO("publish --sns makes envelopes, and a pointer enters them") {
         const Payments pay;
         const auto published =
