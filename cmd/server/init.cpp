@@ -1,4 +1,4 @@
-#include "cmd/server/init.h"
+#include "recovery/server_file.h"
 
 #include <sys/stat.h>
 

@@ -23,7 +23,7 @@
 #include "cmd/commit.h"
 #include "cmd/resources/apply.h"
 #include "cmd/server/certificate.h"
-#include "cmd/server/init.h"
+#include "recovery/server_file.h"
 #include "cmd/server/joining.h"
 #include "cmd/server/reset.h"
 #include "config/contexts.h"

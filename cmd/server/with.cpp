@@ -25,7 +25,7 @@
 #include "cli/text.h"
 #include "cmd/commands.h"
 #include "cmd/messages/junit.h"
-#include "cmd/server/init.h"
+#include "recovery/server_file.h"
 #include "cmd/server/services.h"
 #include "config/files.h"
 #include "flow/execution.h"

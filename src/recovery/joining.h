@@ -11,7 +11,7 @@
 #include "api/node_id.h"
 #include "cli/cli.h"
 #include "cluster/join/join.h"
-#include "cmd/server/init.h"
+#include "recovery/server_file.h"
 #include "store/files.h"
 
 namespace cmq::cmd {

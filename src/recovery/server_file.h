@@ -1,4 +1,4 @@
-// cmd/server/init.h: what a new broker begins with: its cmq.yaml, and what its clients must be
+// recovery/server_file.h: what a new broker begins with: its cmq.yaml, and what its clients must be
 // told.
 #pragma once
 
