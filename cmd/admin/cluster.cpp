@@ -1,4 +1,4 @@
-// `cmq cluster ...`: the nodes of a cluster. New ones join by cmd/server/joining.cpp.
+// `cmq cluster ...`: the nodes of a cluster. New ones join by recovery/joining.cpp.
 #include <unistd.h>
 
 #include <algorithm>

@@ -8,8 +8,8 @@
 #include "base/text.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/server/backup.h"
 #include "node/offline.h"
+#include "recovery/backup.h"
 
 namespace cmq::cmd {
 namespace {
@@ -348,18 +348,6 @@ struct Repair final : Command {
 };
 
 }  // namespace
-
-std::string ranges(const std::vector<broker::MessageId>& messages) {
-    std::string text;
-    for (std::size_t at = 0; at < messages.size(); ++at) {
-        const auto first = messages[at].value;
-        while (at + 1 < messages.size() && messages[at + 1].value == messages[at].value + 1) ++at;
-        if (!text.empty()) text += ", ";
-        text += std::to_string(first);
-        if (messages[at].value > first) text += " to " + std::to_string(messages[at].value);
-    }
-    return text;
-}
 
 MadeCommand make_verify() { return std::make_unique<Verify>(); }
 MadeCommand make_repair() { return std::make_unique<Repair>(); }

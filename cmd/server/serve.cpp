@@ -23,8 +23,6 @@
 #include "cmd/commit.h"
 #include "cmd/resources/apply.h"
 #include "cmd/server/certificate.h"
-#include "recovery/server_file.h"
-#include "cmd/server/joining.h"
 #include "cmd/server/reset.h"
 #include "config/contexts.h"
 #include "config/files.h"
@@ -46,6 +44,8 @@
 #include "node/node.h"
 #include "node/place.h"
 #include "node/shards/renewal.h"
+#include "recovery/joining.h"
+#include "recovery/server_file.h"
 
 extern "C" const char __executable_start, etext;  // by the linker
 

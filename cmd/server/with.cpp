@@ -25,13 +25,13 @@
 #include "cli/text.h"
 #include "cmd/commands.h"
 #include "cmd/messages/junit.h"
-#include "recovery/server_file.h"
 #include "cmd/server/services.h"
 #include "config/files.h"
 #include "flow/execution.h"
 #include "flow/process_tree.h"
 #include "launch/announcing.h"
 #include "launch/seed.h"
+#include "recovery/server_file.h"
 #include "store/files.h"
 
 namespace cmq::cmd {

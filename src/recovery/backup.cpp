@@ -21,12 +21,7 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cluster/join/lost_identity.h"
-#include "cmd/commands.h"
-#include "cmd/server/backup.h"
-#include "cmd/server/backup_follow.h"
-#include "cmd/server/joining.h"
 #include "net/addresses.h"
-#include "node/config/server.h"
 #include "node/identity/backup_secrets.h"
 #include "node/identity/joined.h"
 #include "node/identity/secrets_file.h"
@@ -34,49 +29,15 @@
 #include "node/node.h"
 #include "node/offline.h"
 #include "node/place.h"
+#include "recovery/backup.h"
+#include "recovery/backup_files.h"
+#include "recovery/backup_follow.h"
+#include "recovery/joining.h"
 
 namespace cmq::cmd {
 namespace {
 
 namespace fs = std::filesystem;
-
-constexpr auto unfinished = "unfinished";
-/// The root of an ext4 volume has this directory, which only root may read.
-constexpr auto lost_and_found = "lost+found";
-constexpr std::uint64_t MiB = 1u << 20;
-
-/// Files may come and go meanwhile.
-std::uint64_t bytes_in(const fs::path& directory) {
-    std::uint64_t sum = 0;
-    std::error_code failed;
-    for (fs::recursive_directory_iterator at(directory, failed), end; !failed && at != end;
-         at.increment(failed)) {
-        if (at->path().filename() == lost_and_found) at.disable_recursion_pending();
-        std::error_code gone;
-        const auto size = at->is_regular_file(gone) ? at->file_size(gone) : 0;
-        if (!gone) sum += size;
-    }
-    return sum;
-}
-
-Status discard(const fs::path& directory) {
-    std::error_code failed;
-    fs::remove_all(directory, failed);
-    if (!failed) return {};
-    return fail(Code::io, directory.string() + ": cannot be removed: " + failed.message());
-}
-
-/// Returns the first problem.
-std::string problem_in(const node::VerifyReport& report) {
-    for (const auto& finding : report.log.findings)
-        if (finding.severity == log::Severity::damage)
-            return finding.file.string() + " at byte " + std::to_string(finding.position) + ": " +
-                   finding.what;
-    for (const auto& problem : {report.state_problem, report.identity_problem,
-                                report.certificates_problem, report.secrets_problem})
-        if (problem) return *problem;
-    return report.membership_problem.value_or("");
-}
 
 /// Removes the records of messages whose bodies no node could send, so that the copy is sound.
 /// Returns those messages. errors  corrupt: more than that is wrong with it; io, disk_full.
@@ -91,14 +52,6 @@ Result<std::vector<broker::GivenUp>> leave_out_unreadable(store::Files& files,
     CMQ_TRY(node::apply_repair(files, copy, plan));
     return std::move(plan.engine.given_up);
 }
-
-Record backup_record(const fs::path& backup, std::uint64_t messages, std::uint64_t bytes) {
-    return {{{{"backup", "BACKUP"}, backup.string()},
-             {{"messages", "MESSAGES"}, messages},
-             {{"bytes", "BYTES"}, bytes}}};
-}
-
-// ---------------------------------------------------------------------------------------- backup
 
 /// Where the nodes of the cluster find a node on this machine.
 std::string address_for(const client::ClusterDetails& cluster) {
@@ -139,11 +92,6 @@ bool is_known_as_stopped(client::Client& client, ShardId shard) {
     return cluster && std::ranges::count(stopped_shards(*cluster), shard) > 0;
 }
 
-Bounds shard_numbers() {
-    return {1, static_cast<std::int64_t>(broker::shard_max.value),
-            "1 to " + std::to_string(broker::shard_max.value)};
-}
-
 /// Returns the id of the member whose data is in `directory`, if the cluster still has it. The
 /// address must match, too: a member of another cluster may have the same id. A shard that is
 /// down removes nobody; it drops the member when it is back.
@@ -182,76 +130,7 @@ Status leave_all(store::Files& files, client::Client& client, const fs::path& pl
     return left;
 }
 
-struct Backup final : Command {
-    Backup() : Command("backup", "Back up a running broker or cluster") {}
-    fs::path directory;
-    std::string listen;
-    std::optional<std::uint16_t> port;
-    bool without_secrets = false;
-    bool is_partial = false;
-    std::optional<std::uint16_t> only_shard;
-    bool follows = false;
-    fs::path metrics_file;
-
-    void describe(Arguments& arguments) override {
-        arguments.about(
-            "Creates DIR/TIME, a consistent snapshot of the broker or cluster: queues, topics, "
-            "messages with their delivery state, and keys, as of one moment after the command "
-            "started. Clients are not affected. The path is printed once the backup has been read "
-            "back and verified. If messages are damaged on every node, the backup omits them, they "
-            "are listed, and the exit status is 10.");
-        arguments.about(
-            "The command joins the cluster as a non-voting node that never delays client requests, "
-            "and leaves when it is done, so the nodes must be able to connect to this machine. If "
-            "the command is killed, the cluster removes that node within two minutes.");
-        arguments.about(
-            "With several shards, one backup node joins each shard, and the backup has one "
-            "directory per shard. Delivery between shards pauses briefly at the end of the "
-            "backup.");
-        arguments.about(
-            "A backup contains the cluster secrets, and so all keys; only its owner can read it "
-            "(mode 0700). With --without-secrets, the backup holds keys and subscription secrets "
-            "only in encrypted form; messages are never encrypted. See cmq-recovery-reference(7).");
-        arguments.required("dir", directory, "directory for backups; created if it does not exist")
-            .offers(Offer::directory);
-        arguments
-            .option(
-                "--listen", listen,
-                "local address that the nodes connect to (default: the address used to reach them)")
-            .placeholder("ADDRESS");
-        arguments.option("--port", port,
-                         "local port that the nodes connect to; further shards use the following "
-                         "ports (default: any free port)");
-        arguments.flag(
-            "--without-secrets", without_secrets,
-            "leave out the CA's key and the root key; a restore then needs them from a file");
-        arguments.flag("--partial", is_partial,
-                       "leave out shards that are down, name them, and exit with status 10; shard "
-                       "1 must be up");
-        arguments.option("--shard", only_shard, "back up only this shard", shard_numbers());
-        describe_following(arguments);
-        auto keys = keys_of(backup_record({}, 0, 0));
-        keys.insert(keys.end(), {"as_of", "lag_ms"});
-        arguments.output({Format::plain, Format::json}, keys);
-        arguments.connects();
-        arguments.example("cmq backup backups",
-                          "take a backup; to restore it: cmq restore backups --data NEW");
-    }
-
-    void describe_following(Arguments& arguments) {
-        arguments.about(
-            "With --follow, the command keeps one copy in DIR current until it is stopped, and "
-            "prints its lag every second. `cmq restore DIR` can restore that copy no matter how "
-            "the command ended. Purges and deletions are copied too, so keep making dated backups "
-            "in another directory.");
-        arguments.flag("--follow", follows, "keep running, and keep the copy in DIR current");
-        arguments
-            .option(
-                "--metrics-file", metrics_file,
-                "write the time of the backup, or the lag of --follow, to this file for Prometheus")
-            .offers(Offer::file);
-    }
-
+struct BackupRun : BackupOptions {
     Status check_options(store::Files& files) const {
         if (follows && (without_secrets || is_partial || only_shard))
             return fail(Code::invalid,
@@ -265,7 +144,7 @@ struct Backup final : Command {
         return check_metrics_file(metrics_file);
     }
 
-    Status run(Context& context) override {
+    Status run(Context& context) const {
         umask(077);
         const auto form = CMQ_TRY(context.form());
         auto options = CMQ_TRY(context.client_options());
@@ -576,397 +455,10 @@ struct Backup final : Command {
     }
 };
 
-// --------------------------------------------------------------------------------------- restore
-
-struct Restore final : Command {
-    Restore() : Command("restore", "Create a new broker from a backup") {}
-    fs::path directory;
-    std::string until;
-    Joining joining;
-    fs::path secrets;
-    bool new_secrets = false;
-    bool is_partial = false;
-    std::optional<std::uint16_t> only_shard;
-    bool is_sure = false;
-
-    void describe(Arguments& arguments) override {
-        arguments.about(
-            "Copies the latest backup in DIR to --data, and writes a cmq.yaml for `cmq serve`. A "
-            "damaged backup is rejected. Queues, messages with their delivery state, client keys "
-            "and the CA are restored. The new broker is a single node, even if the backup came "
-            "from a cluster; other nodes can join it as usual. It treats the time since the backup "
-            "as downtime.");
-        arguments.about(
-            "A backup of several shards becomes one node per shard, in the directories shard-1, "
-            "shard-2 and so on of --data. Start them all. With --port, each node's port is 10 "
-            "higher than the previous node's.");
-        arguments.about(
-            "Only the owner can read the restored files, whatever their modes in the backup. "
-            "--data may be the root of a new volume that contains lost+found.");
-        arguments.about(
-            "The new broker resumes the work of the old one: it pushes to subscription endpoints "
-            "and sends scheduled messages. Stop the old broker first, or start the new one where "
-            "it cannot reach those endpoints.");
-        arguments.about(
-            "The new broker listens for HTTPS only, even if the old one ran with --dev; its "
-            "cmq.yaml shows how to enable the other ports. See cmq-recovery(7).");
-        arguments.required("dir", directory, "directory that was given to `cmq backup`")
-            .offers(Offer::directory);
-        arguments
-            .option("--data", joining.data,
-                    "data directory for the new broker; must be empty or not exist")
-            .offers(Offer::directory);
-        arguments
-            .option("--to-time", until,
-                    "use the latest backup taken at or before this time, such as yesterday 14:30 "
-                    "(local) or 2026-11-23T10:00:00Z")
-            .placeholder("TIME")
-            .never_empty();
-        arguments
-            .option("--secrets", secrets,
-                    "file with the cluster secrets: the file that cluster.secrets names, or a "
-                    "node's identity/secrets.pem; needed for a backup without secrets, and for "
-                    "--shard after a rotation")
-            .offers(Offer::file);
-        arguments.flag("--new-secrets", new_secrets,
-                       "restore a backup without secrets when the cluster secrets are lost; keeps "
-                       "all messages, but discards all keys and subscription secrets");
-        describe_shards(arguments);
-        joining.describe_place(arguments);
-        arguments.flag("--with-settings", joining.copies_settings,
-                       "apply the settings that the backup has kept, such as cluster.copies");
-        arguments.output({Format::plain, Format::json}, keys_of(backup_record({}, 0, 0)));
-        arguments.example("cmq restore backups --data new",
-                          "restore; then start the broker: cmq serve --config new/cmq.yaml");
-    }
-
-    void describe_shards(Arguments& arguments) {
-        arguments.about(
-            "With --shard and --join, the new node instead takes over one lost shard in a running "
-            "cluster. The data comes from the latest backup that has the shard, or else from a "
-            "backup made before the shard split off. The shard's old nodes are removed, and the "
-            "other shards keep their data. See cmq-shard-recovery(7).");
-        arguments
-            .option("--shard", only_shard, "restore only this shard into its cluster",
-                    shard_numbers())
-            .goes_with("--join");
-        arguments
-            .option("--join", joining.addresses,
-                    "https://host:port of a running node; separate several with commas")
-            .placeholder("ADDRESS")
-            .never_empty()
-            .goes_with("--shard");
-        arguments.flag("--yes", is_sure, "do not ask for confirmation; required without a terminal")
-            .goes_with("--shard");
-        arguments.flag("--partial", is_partial,
-                       "restore a partial backup as a new cluster; the missing shards are down in "
-                       "that cluster");
-    }
-
-    Status run(Context& context) override {
-        umask(077);
-        const auto form = CMQ_TRY(context.form());
-        const auto files = store::system_files();
-        if (joining.data.empty())
-            return fail(Code::invalid, "--data is missing: the directory of the new broker");
-        auto latest = Stamp::max();
-        if (!until.empty()) {
-            latest = CMQ_TRY(parse_time("--to-time", until, context.err));
-            if (until.find(':') == std::string::npos)
-                return fail(Code::invalid,
-                            "--to-time: a date alone leaves out the backups of the day itself; add "
-                            "a time of day, such as " +
-                                shell_quoted(until + " 23:59"));
-        }
-        CMQ_TRY(check_followed(context, *files));
-        if (only_shard) return restore_shard(context, *files, ShardId{*only_shard}, latest, form);
-        const auto backup = CMQ_TRY(backup_in(*files, directory, latest));
-        const auto manifest = CMQ_TRY(read_manifest(*files, backup));
-        const auto& sources = manifest.folders;
-        CMQ_TRY(check_is_whole(backup, manifest));
-        const auto nodes = CMQ_TRY(nodes_for(*files, backup, sources));
-        CMQ_TRY(check_secrets(*files, sources.front()));
-        const auto place = CMQ_TRY(clear_place(*files));
-        const auto restored = restore_all(context, *files, manifest, nodes);
-        if (!restored) (void)discard(place);
-        const auto messages = CMQ_TRY(restored);
-        CMQ_TRY(put_in_place(*files, place));
-        std::vector<Configured> configured;
-        for (const auto& one : nodes) {
-            auto its = CMQ_TRY(write_configuration(*files, one));
-            configured.push_back(std::move(its));
-        }
-        print(context.out, "restored " + backup.string(),
-              backup_record(backup, messages, bytes_in(joining.data)), form);
-        context.err << configured.front().notes;
-        warn_of_age(context, backup);
-        for (const auto shard : manifest.missing)
-            context.err << "cmq: warning: the backup lacks shard " << shard.value
-                        << "; after the start, give it up: cmq cluster remove-shard " << shard.value
-                        << " --lost\n";
-        context.err
-            << (new_secrets
-                    ? "cmq: the broker has a new CA and one new operator key; make all other "
-                      "keys again, and set the secrets of subscriptions again\n"
-                    : "cmq: warning: keys that were revoked or narrowed after the backup work "
-                      "again as they did then; after the start, check: cmq key list\n");
-        context.err << "cmq: to connect cmq commands to this broker, run:\n"
-                    << context_command(joining.data, configured.front().access) << '\n';
-        for (const auto& one : configured)
-            context.err << "cmq: start " << (nodes.size() > 1 ? "each shard" : "it")
-                        << " with: cmq serve --config " << printable(shell_word(one.file.string()))
-                        << '\n';
-        return {};
-    }
-
-    Status restore_shard(Context& context, store::Files& files, ShardId shard, Stamp latest,
-                         const Form& form) const {
-        if (new_secrets || is_partial)
-            return fail(Code::invalid,
-                        "--new-secrets and --partial make a new cluster, so they cannot be used "
-                        "with --shard");
-        auto there = joining;
-        there.copies = shard;
-        if (const auto warning = loopback_warning(joining); !warning.empty())
-            context.err << "cmq: warning: " << warning << '\n';
-        const auto source = CMQ_TRY(shard_backup_in(files, directory, latest, there, secrets));
-        if (!is_sure)
-            CMQ_TRY(context.confirm("Shard " + std::to_string(shard.value) +
-                                    " loses all changes made after " + source.string() +
-                                    ", and its nodes are removed permanently. Nodes that are only "
-                                    "disconnected keep serving old data. Restore it?"));
-        there.data = CMQ_TRY(clear_place(files));
-        const auto messages = restore(context, files, source, there, there.data);
-        const auto entered = messages ? restore_into_cluster(files, there, secrets)
-                                      : Result<ShardId>(tl::unexpected(messages.error()));
-        if (!entered) (void)discard(there.data);
-        const auto saved = CMQ_TRY(entered);
-        CMQ_TRY(put_in_place(files, there.data));
-        const auto [file, access, notes] = CMQ_TRY(write_configuration(files, joining));
-        context.err << notes;
-        print(context.out, "restored " + source.string(),
-              backup_record(source, *messages, bytes_in(joining.data)), form);
-        warn_of_age(context,
-                    source.filename() == shard_folder(saved) ? source.parent_path() : source);
-        if (saved != shard)
-            context.err << "cmq: the backup is of shard " << saved.value
-                        << ", from before the split; the node keeps only what shard " << shard.value
-                        << " owns\n";
-        context.err << "cmq: this is now the only node of shard " << shard.value
-                    << "; start it with: cmq serve --config "
-                    << printable(shell_word(file.string())) << '\n';
-        return {};
-    }
-
-    Status check_followed(Context& context, store::Files& files) const {
-        const auto as_of = CMQ_TRY(followed_until(files, directory));
-        if (!as_of) return {};
-        if (!until.empty())
-            return fail(Code::invalid,
-                        "--to-time needs dated backups; --follow keeps only the latest state");
-        context.err << "cmq: the copy is current as of " << to_rfc3339(*as_of) << '\n';
-        return {};
-    }
-
-    Status check_is_whole(const fs::path& backup, const Manifest& manifest) const {
-        const bool has_first = std::ranges::count(manifest.missing, broker::first_shard) == 0;
-        if (manifest.missing.empty() || (is_partial && has_first)) return {};
-        return fail(Code::invalid,
-                    backup.string() + " lacks " + shard_names(manifest.missing) +
-                        ". Take an earlier backup with --to-time, or one shard with --shard" +
-                        (has_first ? ", or restore without the missing shards: --partial" : ""));
-    }
-
-    /// Returns the directory in which the new nodes are made.
-    Result<fs::path> clear_place(store::Files& files) const {
-        CMQ_TRY(files.make_directory(joining.data));
-        for (const auto& name : CMQ_TRY(files.list(joining.data)))
-            if (name != unfinished && name != lost_and_found)
-                return fail(Code::exists, joining.data.string() + ": is not empty (it holds " +
-                                              printable(name) + "); nothing was done");
-        CMQ_TRY(discard(joining.data / unfinished));
-        return joining.data / unfinished;
-    }
-
-    static void warn_of_age(Context& context, const fs::path& backup) {
-        const auto moment = parse_rfc3339(backup.filename().string());
-        if (!moment || SystemClock().wall() - *moment >= std::chrono::days{1})
-            context.err
-                << "cmq: messages that are older than their queue's retention expire ten minutes "
-                   "after the start; to keep them: cmq queue set QUEUE --retention forever\n";
-    }
-
-    /// Returns where the node for each of `sources` will live and listen.
-    Result<std::vector<Joining>> nodes_for(store::Files& files, const fs::path& backup,
-                                           const std::vector<fs::path>& sources) const {
-        constexpr std::size_t ports_apart = 10;
-        if (sources.size() == 1) {
-            if (!CMQ_TRY(files.exists(backup / ".." / manifest_name)))
-                return std::vector<Joining>{joining};
-            return fail(Code::invalid, backup.string() +
-                                           " is one shard of a backup; name the parent directory, "
-                                           "which has all shards, or give --shard");
-        }
-        if (!joining.advertise.empty() || !joining.peer_address.empty())
-            return fail(Code::invalid,
-                        "--advertise and --peer-address are for a single node, and this backup has "
-                        "several shards; give --listen, and edit each cmq.yaml afterwards");
-        std::vector<Joining> nodes;
-        for (const auto& source : sources) {
-            auto one = joining;
-            one.data /= source.filename();
-            const std::size_t base = joining.port.value_or(0);
-            const auto own_port = base == 0 ? base : base + ports_apart * nodes.size();
-            if (own_port > UINT16_MAX)
-                return fail(Code::invalid, "--port: too high, as each shard needs ten ports");
-            if (!nodes.empty()) one.port = static_cast<std::uint16_t>(own_port);
-            nodes.push_back(std::move(one));
-        }
-        return nodes;
-    }
-
-    /// Makes the nodes in the directory "unfinished". Returns how many messages they have.
-    Result<std::uint64_t> restore_all(const Context& context, store::Files& files,
-                                      const Manifest& manifest, std::vector<Joining> nodes) const {
-        const auto& sources = manifest.folders;
-        std::uint64_t messages = 0;
-        for (std::size_t at = 0; at < nodes.size(); ++at) {
-            auto& there = nodes[at];
-            there.data = joining.data / unfinished;
-            if (nodes.size() > 1) there.data /= sources[at].filename();
-            messages += CMQ_TRY(restore(context, files, sources[at], there, nodes.front().data));
-        }
-        if (nodes.size() == 1) {
-            CMQ_TRY(node::begin_own_cluster(files, nodes.front().data, node::restore_action));
-            return messages;
-        }
-        std::vector<node::RestoredShard> shards;
-        for (const auto& one : nodes) {
-            const auto ports = CMQ_TRY(node::choose_ports(files, one.data, one.listen, one.port));
-            shards.push_back({one.data, net::local_authority(one.listen, ports.peer),
-                              "https://" + net::local_authority(one.listen, ports.https),
-                              one.zone});
-        }
-        CMQ_TRY(node::begin_own_cluster(files, shards, manifest.missing));
-        return messages;
-    }
-
-    Status check_secrets(store::Files& files, const fs::path& backup) const {
-        const bool has_file = !secrets.empty();
-        if (!CMQ_TRY(node::lacks_secrets(files, backup))) {
-            if (!has_file && !new_secrets) return {};
-            return fail(Code::invalid,
-                        backup.string() +
-                            " has its secrets; --secrets and --new-secrets are for a "
-                            "backup made with --without-secrets");
-        }
-        if (has_file != new_secrets) return {};
-        return fail(Code::invalid,
-                    backup.string() +
-                        " was made without secrets: give either --secrets FILE, or --new-secrets, "
-                        "which keeps all messages but no keys");
-    }
-
-    /// Copies and verifies one data directory, and returns how many messages it has. `first` is the
-    /// one that gets the secrets first.
-    Result<std::uint64_t> restore(const Context& context, store::Files& files,
-                                  const fs::path& backup, const Joining& there,
-                                  const fs::path& first) const {
-        const auto& place = there.data;
-        CMQ_TRY(files.make_directory(place));
-        CMQ_TRY(check_configuration(files, there));
-        Progress progress(context.err, context.progress(), "MiB copied");
-        CMQ_TRY(copy(files, backup, place, progress));
-        if (place != first && (new_secrets || !secrets.empty())) {
-            CMQ_TRY(node::share_secrets(files, first, place));
-        } else if (new_secrets) {
-            CMQ_TRY(node::replace_secrets(files, place));
-        } else if (!secrets.empty() && !only_shard) {
-            CMQ_TRY(node::restore_secrets(files, place, secrets));
-        }
-        progress.show(bytes_in(place) / MiB, std::nullopt, "reading them back");
-        const auto report = CMQ_TRY(node::verify(files, place));
-        if (!report.sound_alone())
-            return fail(Code::corrupt, backup.string() + " is damaged, and was not restored: " +
-                                           problem_in(report) +
-                                           ". Choose an earlier backup with --to-time, or try to "
-                                           "repair a copy of this one: cmq repair --help");
-        if (only_shard) return report.state.messages;  // Its cluster gives it keys and secrets.
-        if (const auto keys = config::read_keys(place / "identity" / "keys.yaml"); !keys)
-            return fail(Code::corrupt, backup.string() + " lacks the keys of clients: " +
-                                           keys.error().message + ". Choose an earlier backup");
-        return report.state.messages;
-    }
-
-    /// The copies are private to their owner whatever modes the backup has: object storage and
-    /// archives often lose them.
-    static Status copy(store::Files& files, const fs::path& from, const fs::path& to,
-                       Progress& progress) {
-        const auto all = bytes_in(from);
-        std::uint64_t done = 0;
-        std::error_code failed;
-        for (fs::recursive_directory_iterator at(from, failed), end; !failed && at != end;
-             at.increment(failed)) {
-            const auto target = to / at->path().lexically_relative(from);
-            if (at->path().filename() == lost_and_found) {
-                at.disable_recursion_pending();
-                continue;
-            }
-            if (at->is_directory()) {
-                CMQ_TRY(files.make_directory(target));
-                continue;
-            }
-            if (at->path().filename() == "ports") continue;  // of the node that made the copy
-            fs::copy_file(at->path(), target, failed);
-            constexpr auto owner_only = fs::perms::owner_read | fs::perms::owner_write;
-            if (!failed) fs::permissions(target, owner_only, failed);
-            if (failed) break;
-            const auto written = CMQ_TRY(files.open(target, store::Open::existing));
-            CMQ_TRY(written->sync());
-            done += at->file_size(failed);
-            if (progress.is_due())
-                progress.show(done / MiB, static_cast<double>(done) / static_cast<double>(all));
-        }
-        if (!failed) return {};
-        const auto code = failed == std::errc::no_space_on_device ? Code::disk_full : Code::io;
-        return fail(code, from.string() + ": could not be copied: " + failed.message());
-    }
-
-    /// Moves node.db last: it shows that a node lives there.
-    Status put_in_place(store::Files& files, const fs::path& place) const {
-        constexpr auto last = "node.db";
-        for (const auto& name : CMQ_TRY(files.list(place)))
-            if (name != last) CMQ_TRY(files.rename(place / name, joining.data / name));
-        if (CMQ_TRY(files.exists(place / last)))  // Shards have one each.
-            CMQ_TRY(files.rename(place / last, joining.data / last));
-        CMQ_TRY(discard(place));
-        return files.sync_directory(joining.data);
-    }
-};
-
 }  // namespace
 
-Result<fs::path> backup_in(store::Files& files, const fs::path& directory, Stamp until) {
-    if (!CMQ_TRY(files.exists(directory)))
-        return fail(Code::not_found, directory.string() + ": does not exist");
-    for (const auto* name : {"node.db", manifest_name})
-        if (CMQ_TRY(files.exists(directory / name))) return directory;  // it is one
-    std::optional<std::string> first, chosen;
-    for (const auto& name : CMQ_TRY(files.list(directory))) {  // sorted, so by time
-        const auto moment = parse_rfc3339(name);
-        if (!moment) continue;
-        if (!first) first = name;
-        if (*moment <= until) chosen = name;
-    }
-    if (chosen) return directory / *chosen;
-    if (first)
-        return fail(Code::not_found,
-                    directory.string() + ": the first backup there is later: " + *first);
-    return fail(Code::not_found, directory.string() + ": no backup is there; cmq backup " +
-                                     shell_word(directory.string()) + " makes one");
+Status back_up(Context& context, const BackupOptions& options) {
+    return BackupRun{options}.run(context);
 }
-
-MadeCommand make_backup() { return std::make_unique<Backup>(); }
-MadeCommand make_restore() { return std::make_unique<Restore>(); }
 
 }  // namespace cmq::cmd

@@ -1,4 +1,4 @@
-// cmd/server/backup.h: what backup, verify and repair share.
+// recovery/backup.h: makes backups, and finds and reads them for restore, verify and repair.
 #pragma once
 
 #include <cstdint>
@@ -11,11 +11,25 @@
 #include "base/result.h"
 #include "broker/rows/record.h"
 #include "cli/interrupt.h"
-#include "cmd/server/joining.h"
 #include "node/node.h"
+#include "recovery/joining.h"
 #include "store/files.h"
 
 namespace cmq::cmd {
+
+struct BackupOptions {
+    std::filesystem::path directory;
+    std::string listen;
+    std::optional<std::uint16_t> port;
+    bool without_secrets = false;
+    bool is_partial = false;
+    std::optional<std::uint16_t> only_shard;
+    bool follows = false;
+    std::filesystem::path metrics_file;
+};
+
+/// Makes a dated backup, or follows until the command is stopped.
+Status back_up(Context& context, const BackupOptions& options);
 
 /// The latest backup in `directory` that is not later than `until`, or `directory` if it is one.
 /// errors  not_found.

@@ -1,4 +1,4 @@
-#include "cmd/server/backup_follow.h"
+#include "recovery/backup_follow.h"
 
 #include <fcntl.h>
 #include <sys/syscall.h>

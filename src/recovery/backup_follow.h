@@ -1,4 +1,4 @@
-// cmd/server/backup_follow.h: `cmq backup --follow` keeps the nodes of a backup running (D13h).
+// recovery/backup_follow.h: `cmq backup --follow` keeps the nodes of a backup running (D13h).
 //
 //     DIR/shards.manifest      lists the whole copies, so DIR is a backup like any other
 //     DIR/shard-N              a whole copy, whose node takes only entries of the log
@@ -9,9 +9,9 @@
 #include <functional>
 #include <optional>
 
+#include "cli/cli.h"
 #include "cli/print.h"
-#include "cmd/commands.h"
-#include "cmd/server/backup.h"
+#include "recovery/backup.h"
 
 namespace cmq::cmd {
 

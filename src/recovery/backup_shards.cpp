@@ -10,12 +10,12 @@
 #include "auth/join_token.h"
 #include "base/text.h"
 #include "broker/shards/owners.h"
-#include "cmd/server/backup.h"
-#include "cmd/server/backup_follow.h"
 #include "node/identity/backup_secrets.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
 #include "node/offline.h"
+#include "recovery/backup.h"
+#include "recovery/backup_follow.h"
 #include "store/inspecting_files.h"
 
 namespace cmq::cmd {

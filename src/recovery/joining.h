@@ -1,4 +1,4 @@
-// cmd/server/joining.h: joins a new node to a cluster, for `cmq cluster join`, `cmq cluster
+// recovery/joining.h: joins a new node to a cluster, for `cmq cluster join`, `cmq cluster
 // replace` and `cmq serve --join`.
 #pragma once
 

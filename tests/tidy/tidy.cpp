@@ -139,7 +139,9 @@ Strings modules_in_both_wings(const Sources& sources) {
                 if (servers.contains(other)) servers.insert(module);
     Strings found;
     for (const auto& module : servers) {
-        if (module == "launch" || module == "load" || module.starts_with("unit.")) continue;
+        if (module == "launch" || module == "load" || module == "recovery" ||
+            module.starts_with("unit."))
+            continue;
         for (const auto* client : {"client", "expect", "cli", "flow"})
             if (modules.at(module).contains(client)) found.push_back(module + " sees both wings");
     }
@@ -271,7 +273,8 @@ TEST_SUITE("tidy") {
     TEST_CASE("files are opened and sockets made only where they belong") {
         forbid(
             cpp_in({"src"}, {"!src/common/store/*", "!src/common/net/*", "!src/common/config/*",
-                             "!src/toolkit/cli/*", "!src/toolkit/flow/*", "!src/launch/*"}),
+                             "!src/toolkit/cli/*", "!src/toolkit/flow/*", "!src/launch/*",
+                             "!src/recovery/backup_follow.cpp"}),
             R"((^|[^[:alnum:]_>])::open\(|\bfopen\(|fstream|\W::socket\(|\bfsync\(|\bfdatasync\()",
             samples("a = ::open(b)", "fopen(a)", "std::ofstream a;", "a = ::socket(b)", "fsync(a)",
                     "fdatasync(a)"));

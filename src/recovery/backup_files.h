@@ -1,0 +1,27 @@
+// recovery/backup_files.h: what backup and restore both do with the files of a copy.
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <string>
+
+#include "base/result.h"
+#include "cli/print.h"
+#include "node/offline.h"
+
+namespace cmq::cmd {
+
+inline constexpr auto unfinished = "unfinished";
+/// The root of an ext4 volume has this directory, which only root may read.
+inline constexpr auto lost_and_found = "lost+found";
+inline constexpr std::uint64_t MiB = 1u << 20;
+
+/// Files may come and go meanwhile.
+std::uint64_t bytes_in(const std::filesystem::path& directory);
+Status discard(const std::filesystem::path& directory);
+/// Returns the first problem.
+std::string problem_in(const node::VerifyReport& report);
+Record backup_record(const std::filesystem::path& backup, std::uint64_t messages,
+                     std::uint64_t bytes);
+
+}  // namespace cmq::cmd

@@ -1,0 +1,313 @@
+#include "recovery/restore.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "base/text.h"
+#include "cli/print.h"
+#include "cli/text.h"
+#include "net/addresses.h"
+#include "node/config/server.h"
+#include "node/identity/backup_secrets.h"
+#include "node/identity/setup.h"
+#include "node/offline.h"
+#include "node/place.h"
+#include "recovery/backup.h"
+#include "recovery/backup_files.h"
+#include "recovery/backup_follow.h"
+
+namespace cmq::cmd {
+namespace {
+
+namespace fs = std::filesystem;
+
+struct RestoreRun : RestoreOptions {
+    Status run(Context& context) const {
+        umask(077);
+        const auto form = CMQ_TRY(context.form());
+        const auto files = store::system_files();
+        if (joining.data.empty())
+            return fail(Code::invalid, "--data is missing: the directory of the new broker");
+        auto latest = Stamp::max();
+        if (!until.empty()) {
+            latest = CMQ_TRY(parse_time("--to-time", until, context.err));
+            if (until.find(':') == std::string::npos)
+                return fail(Code::invalid,
+                            "--to-time: a date alone leaves out the backups of the day itself; add "
+                            "a time of day, such as " +
+                                shell_quoted(until + " 23:59"));
+        }
+        CMQ_TRY(check_followed(context, *files));
+        if (only_shard) return restore_shard(context, *files, ShardId{*only_shard}, latest, form);
+        const auto backup = CMQ_TRY(backup_in(*files, directory, latest));
+        const auto manifest = CMQ_TRY(read_manifest(*files, backup));
+        const auto& sources = manifest.folders;
+        CMQ_TRY(check_is_whole(backup, manifest));
+        const auto nodes = CMQ_TRY(nodes_for(*files, backup, sources));
+        CMQ_TRY(check_secrets(*files, sources.front()));
+        const auto place = CMQ_TRY(clear_place(*files));
+        const auto restored = restore_all(context, *files, manifest, nodes);
+        if (!restored) (void)discard(place);
+        const auto messages = CMQ_TRY(restored);
+        CMQ_TRY(put_in_place(*files, place));
+        std::vector<Configured> configured;
+        for (const auto& one : nodes) {
+            auto its = CMQ_TRY(write_configuration(*files, one));
+            configured.push_back(std::move(its));
+        }
+        print(context.out, "restored " + backup.string(),
+              backup_record(backup, messages, bytes_in(joining.data)), form);
+        context.err << configured.front().notes;
+        warn_of_age(context, backup);
+        for (const auto shard : manifest.missing)
+            context.err << "cmq: warning: the backup lacks shard " << shard.value
+                        << "; after the start, give it up: cmq cluster remove-shard " << shard.value
+                        << " --lost\n";
+        context.err
+            << (new_secrets
+                    ? "cmq: the broker has a new CA and one new operator key; make all other "
+                      "keys again, and set the secrets of subscriptions again\n"
+                    : "cmq: warning: keys that were revoked or narrowed after the backup work "
+                      "again as they did then; after the start, check: cmq key list\n");
+        context.err << "cmq: to connect cmq commands to this broker, run:\n"
+                    << context_command(joining.data, configured.front().access) << '\n';
+        for (const auto& one : configured)
+            context.err << "cmq: start " << (nodes.size() > 1 ? "each shard" : "it")
+                        << " with: cmq serve --config " << printable(shell_word(one.file.string()))
+                        << '\n';
+        return {};
+    }
+
+    Status restore_shard(Context& context, store::Files& files, ShardId shard, Stamp latest,
+                         const Form& form) const {
+        if (new_secrets || is_partial)
+            return fail(Code::invalid,
+                        "--new-secrets and --partial make a new cluster, so they cannot be used "
+                        "with --shard");
+        auto there = joining;
+        there.copies = shard;
+        if (const auto warning = loopback_warning(joining); !warning.empty())
+            context.err << "cmq: warning: " << warning << '\n';
+        const auto source = CMQ_TRY(shard_backup_in(files, directory, latest, there, secrets));
+        if (!is_sure)
+            CMQ_TRY(context.confirm("Shard " + std::to_string(shard.value) +
+                                    " loses all changes made after " + source.string() +
+                                    ", and its nodes are removed permanently. Nodes that are only "
+                                    "disconnected keep serving old data. Restore it?"));
+        there.data = CMQ_TRY(clear_place(files));
+        const auto messages = restore(context, files, source, there, there.data);
+        const auto entered = messages ? restore_into_cluster(files, there, secrets)
+                                      : Result<ShardId>(tl::unexpected(messages.error()));
+        if (!entered) (void)discard(there.data);
+        const auto saved = CMQ_TRY(entered);
+        CMQ_TRY(put_in_place(files, there.data));
+        const auto [file, access, notes] = CMQ_TRY(write_configuration(files, joining));
+        context.err << notes;
+        print(context.out, "restored " + source.string(),
+              backup_record(source, *messages, bytes_in(joining.data)), form);
+        warn_of_age(context,
+                    source.filename() == shard_folder(saved) ? source.parent_path() : source);
+        if (saved != shard)
+            context.err << "cmq: the backup is of shard " << saved.value
+                        << ", from before the split; the node keeps only what shard " << shard.value
+                        << " owns\n";
+        context.err << "cmq: this is now the only node of shard " << shard.value
+                    << "; start it with: cmq serve --config "
+                    << printable(shell_word(file.string())) << '\n';
+        return {};
+    }
+
+    Status check_followed(Context& context, store::Files& files) const {
+        const auto as_of = CMQ_TRY(followed_until(files, directory));
+        if (!as_of) return {};
+        if (!until.empty())
+            return fail(Code::invalid,
+                        "--to-time needs dated backups; --follow keeps only the latest state");
+        context.err << "cmq: the copy is current as of " << to_rfc3339(*as_of) << '\n';
+        return {};
+    }
+
+    Status check_is_whole(const fs::path& backup, const Manifest& manifest) const {
+        const bool has_first = std::ranges::count(manifest.missing, broker::first_shard) == 0;
+        if (manifest.missing.empty() || (is_partial && has_first)) return {};
+        return fail(Code::invalid,
+                    backup.string() + " lacks " + shard_names(manifest.missing) +
+                        ". Take an earlier backup with --to-time, or one shard with --shard" +
+                        (has_first ? ", or restore without the missing shards: --partial" : ""));
+    }
+
+    /// Returns the directory in which the new nodes are made.
+    Result<fs::path> clear_place(store::Files& files) const {
+        CMQ_TRY(files.make_directory(joining.data));
+        for (const auto& name : CMQ_TRY(files.list(joining.data)))
+            if (name != unfinished && name != lost_and_found)
+                return fail(Code::exists, joining.data.string() + ": is not empty (it holds " +
+                                              printable(name) + "); nothing was done");
+        CMQ_TRY(discard(joining.data / unfinished));
+        return joining.data / unfinished;
+    }
+
+    static void warn_of_age(Context& context, const fs::path& backup) {
+        const auto moment = parse_rfc3339(backup.filename().string());
+        if (!moment || SystemClock().wall() - *moment >= std::chrono::days{1})
+            context.err
+                << "cmq: messages that are older than their queue's retention expire ten minutes "
+                   "after the start; to keep them: cmq queue set QUEUE --retention forever\n";
+    }
+
+    /// Returns where the node for each of `sources` will live and listen.
+    Result<std::vector<Joining>> nodes_for(store::Files& files, const fs::path& backup,
+                                           const std::vector<fs::path>& sources) const {
+        constexpr std::size_t ports_apart = 10;
+        if (sources.size() == 1) {
+            if (!CMQ_TRY(files.exists(backup / ".." / manifest_name)))
+                return std::vector<Joining>{joining};
+            return fail(Code::invalid, backup.string() +
+                                           " is one shard of a backup; name the parent directory, "
+                                           "which has all shards, or give --shard");
+        }
+        if (!joining.advertise.empty() || !joining.peer_address.empty())
+            return fail(Code::invalid,
+                        "--advertise and --peer-address are for a single node, and this backup has "
+                        "several shards; give --listen, and edit each cmq.yaml afterwards");
+        std::vector<Joining> nodes;
+        for (const auto& source : sources) {
+            auto one = joining;
+            one.data /= source.filename();
+            const std::size_t base = joining.port.value_or(0);
+            const auto own_port = base == 0 ? base : base + ports_apart * nodes.size();
+            if (own_port > UINT16_MAX)
+                return fail(Code::invalid, "--port: too high, as each shard needs ten ports");
+            if (!nodes.empty()) one.port = static_cast<std::uint16_t>(own_port);
+            nodes.push_back(std::move(one));
+        }
+        return nodes;
+    }
+
+    /// Makes the nodes in the directory "unfinished". Returns how many messages they have.
+    Result<std::uint64_t> restore_all(const Context& context, store::Files& files,
+                                      const Manifest& manifest, std::vector<Joining> nodes) const {
+        const auto& sources = manifest.folders;
+        std::uint64_t messages = 0;
+        for (std::size_t at = 0; at < nodes.size(); ++at) {
+            auto& there = nodes[at];
+            there.data = joining.data / unfinished;
+            if (nodes.size() > 1) there.data /= sources[at].filename();
+            messages += CMQ_TRY(restore(context, files, sources[at], there, nodes.front().data));
+        }
+        if (nodes.size() == 1) {
+            CMQ_TRY(node::begin_own_cluster(files, nodes.front().data, node::restore_action));
+            return messages;
+        }
+        std::vector<node::RestoredShard> shards;
+        for (const auto& one : nodes) {
+            const auto ports = CMQ_TRY(node::choose_ports(files, one.data, one.listen, one.port));
+            shards.push_back({one.data, net::local_authority(one.listen, ports.peer),
+                              "https://" + net::local_authority(one.listen, ports.https),
+                              one.zone});
+        }
+        CMQ_TRY(node::begin_own_cluster(files, shards, manifest.missing));
+        return messages;
+    }
+
+    Status check_secrets(store::Files& files, const fs::path& backup) const {
+        const bool has_file = !secrets.empty();
+        if (!CMQ_TRY(node::lacks_secrets(files, backup))) {
+            if (!has_file && !new_secrets) return {};
+            return fail(Code::invalid,
+                        backup.string() +
+                            " has its secrets; --secrets and --new-secrets are for a "
+                            "backup made with --without-secrets");
+        }
+        if (has_file != new_secrets) return {};
+        return fail(Code::invalid,
+                    backup.string() +
+                        " was made without secrets: give either --secrets FILE, or --new-secrets, "
+                        "which keeps all messages but no keys");
+    }
+
+    /// Copies and verifies one data directory, and returns how many messages it has. `first` is the
+    /// one that gets the secrets first.
+    Result<std::uint64_t> restore(const Context& context, store::Files& files,
+                                  const fs::path& backup, const Joining& there,
+                                  const fs::path& first) const {
+        const auto& place = there.data;
+        CMQ_TRY(files.make_directory(place));
+        CMQ_TRY(check_configuration(files, there));
+        Progress progress(context.err, context.progress(), "MiB copied");
+        CMQ_TRY(copy(files, backup, place, progress));
+        if (place != first && (new_secrets || !secrets.empty())) {
+            CMQ_TRY(node::share_secrets(files, first, place));
+        } else if (new_secrets) {
+            CMQ_TRY(node::replace_secrets(files, place));
+        } else if (!secrets.empty() && !only_shard) {
+            CMQ_TRY(node::restore_secrets(files, place, secrets));
+        }
+        progress.show(bytes_in(place) / MiB, std::nullopt, "reading them back");
+        const auto report = CMQ_TRY(node::verify(files, place));
+        if (!report.sound_alone())
+            return fail(Code::corrupt, backup.string() + " is damaged, and was not restored: " +
+                                           problem_in(report) +
+                                           ". Choose an earlier backup with --to-time, or try to "
+                                           "repair a copy of this one: cmq repair --help");
+        if (only_shard) return report.state.messages;  // Its cluster gives it keys and secrets.
+        if (const auto keys = config::read_keys(place / "identity" / "keys.yaml"); !keys)
+            return fail(Code::corrupt, backup.string() + " lacks the keys of clients: " +
+                                           keys.error().message + ". Choose an earlier backup");
+        return report.state.messages;
+    }
+
+    /// The copies are private to their owner whatever modes the backup has: object storage and
+    /// archives often lose them.
+    static Status copy(store::Files& files, const fs::path& from, const fs::path& to,
+                       Progress& progress) {
+        const auto all = bytes_in(from);
+        std::uint64_t done = 0;
+        std::error_code failed;
+        for (fs::recursive_directory_iterator at(from, failed), end; !failed && at != end;
+             at.increment(failed)) {
+            const auto target = to / at->path().lexically_relative(from);
+            if (at->path().filename() == lost_and_found) {
+                at.disable_recursion_pending();
+                continue;
+            }
+            if (at->is_directory()) {
+                CMQ_TRY(files.make_directory(target));
+                continue;
+            }
+            if (at->path().filename() == "ports") continue;  // of the node that made the copy
+            fs::copy_file(at->path(), target, failed);
+            constexpr auto owner_only = fs::perms::owner_read | fs::perms::owner_write;
+            if (!failed) fs::permissions(target, owner_only, failed);
+            if (failed) break;
+            const auto written = CMQ_TRY(files.open(target, store::Open::existing));
+            CMQ_TRY(written->sync());
+            done += at->file_size(failed);
+            if (progress.is_due())
+                progress.show(done / MiB, static_cast<double>(done) / static_cast<double>(all));
+        }
+        if (!failed) return {};
+        const auto code = failed == std::errc::no_space_on_device ? Code::disk_full : Code::io;
+        return fail(code, from.string() + ": could not be copied: " + failed.message());
+    }
+
+    /// Moves node.db last: it shows that a node lives there.
+    Status put_in_place(store::Files& files, const fs::path& place) const {
+        constexpr auto last = "node.db";
+        for (const auto& name : CMQ_TRY(files.list(place)))
+            if (name != last) CMQ_TRY(files.rename(place / name, joining.data / name));
+        if (CMQ_TRY(files.exists(place / last)))  // Shards have one each.
+            CMQ_TRY(files.rename(place / last, joining.data / last));
+        CMQ_TRY(discard(place));
+        return files.sync_directory(joining.data);
+    }
+};
+
+}  // namespace
+
+Status restore_backup(Context& context, const RestoreOptions& options) {
+    return RestoreRun{options}.run(context);
+}
+
+}  // namespace cmq::cmd
