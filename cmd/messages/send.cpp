@@ -615,9 +615,9 @@ struct Send : Putting {
             .goes_with("--ticket");
         result_options.describe(arguments, "--results");
         arguments.heading("Delivery time", {"--delay", "--at", "--transaction"});
-        arguments.heading("Jobs and results",
-                          {"--results", "--attempts", "--redeliveries", "--ticket", "--rerun",
-                           "--detach", "--halt", "--unordered", "--await-reader"});
+        arguments.heading("Jobs and results", {"--results", "--attempts", "--redeliveries",
+                                               "--halt", "--unordered", "--await-reader"});
+        arguments.heading("Named batches", {"--ticket", "--rerun", "--detach"});
         arguments.show_defaults(
             {{"--attempts", std::to_string(broker::job_attempts.usual)},
              {"--redeliveries", std::to_string(broker::job_redeliveries.usual)}});
