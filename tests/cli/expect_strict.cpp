@@ -181,7 +181,13 @@ TEST_SUITE("cli") {
         test.check("cmq queue purge failed --yes", 0, {});
         const auto publish =
             test.strict("{topic: news}") + R"( --fail-on-warning -- "$0" publish news a)";
-        test.check(publish, 11, {"news: a message was published that no subscription got but"});
+        test.check(publish, 11, {"news: a message was published, but the only subscriber is"});
+        test.check(test.strict("{topic: news, tag: x, none: true}") +
+                       R"( -- sh -c '! "$0" publish news a' "$0")",
+                   0, {"warning: news: a message was published, but the only subscriber is"});
+        test.check("cmq subscribe news filtering --tag x; " + test.strict("{topic: news}") +
+                       R"( --fail-on-warning -- "$0" publish news a)",
+                   0, {});
         test.check("cmq subscribe news mail; " + test.strict("{topic: news}, {queue: news.mail}") +
                        R"( --fail-on-warning -- "$0" publish news a)",
                    0, {});
@@ -192,6 +198,18 @@ TEST_SUITE("cli") {
         test.check_warning(test.strict("{name: soon, queue: out, advance: 1m}, "
                                        "{queue: failed, none: true, advance: 1h}"),
                            "soon: a message arrived in out after ");
+    }
+
+    SCENARIO("a warning names what is due between the end of the run and a deadline") {
+        const StrictTest test("schedules:\n  tick: {to: ticks, every: 40m, body: tick}\n");
+        const std::string first = "{queue: failed, none: true, advance: 1h}, ";
+        test.check(test.strict(first + "{name: few, queue: ticks, no_extra: true, advance: 1h}"), 0,
+                   {"warning: few: advance adds up to 2h here", "(tick: next run in 40m)"});
+        const auto command = test.strict(first + "{queue: out, none: true, advance: 1h}, " +
+                                         "{queue: jobs, none: true, match: == b}");
+        test.check(command + " --fail-on-warning", 0, {});
+        test.check("cmq send jobs a --delay 90m; " + command, 0,
+                   {"more is due (jobs: 1 message delayed"});
     }
 
     SCENARIO("a warning names a job that outlasts its visibility timeout") {
@@ -218,6 +236,21 @@ TEST_SUITE("cli") {
             "cmq receive $q -- sh -c 'kill -KILL $PPID' || "
             "cmq expect failed --strict --advance 1h --lease-grace 1ms --fail-on-warning",
             0, {});
+    }
+
+    SCENARIO("strict mode does not take a waiting successor for a worker that has died") {
+        const StrictTest test;
+        for (const std::string how : {"--wait 1m", "--follow"})
+            test.check(
+                "q=successor$$; cmq queue create $q; cmq queue purge out --yes; "
+                "cmq send $q a; ! cmq receive $q -- sh -c 'kill -KILL $PPID'; "
+                "\"$0\" receive $q " +
+                    how +
+                    " --output-to out -- cat & "
+                    "trap \"kill $! || true; wait\" EXIT; "
+                    "cmq expect out --strict --advance 1h --lease-grace 1ms --quiet-period 50ms "
+                    "--fail-on-warning",
+                0, {});
     }
 
     SCENARIO("--fail-on-warning ends a run in which a message is abandoned again and again") {

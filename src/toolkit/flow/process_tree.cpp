@@ -97,14 +97,17 @@ bool has_concurrent_reader(int pipe) {
     return !std::ranges::includes(of_ancestors, of_others);
 }
 
-bool has_process_with(const std::vector<std::string>& arguments, pid_t only) {
-    const auto has_them = [&arguments](const ProcessStatus& process) {
-        std::set<std::string> missing(arguments.begin(), arguments.end());
+std::uint64_t count_processes_with(const std::vector<std::string>& arguments,
+                                   const std::vector<std::string>& without, pid_t only) {
+    std::uint64_t count = 0;
+    for (const auto& process : only != 0 ? std::vector{ProcessStatus{only}} : list_processes()) {
+        std::set<std::string> its;
         std::ifstream words("/proc/" + std::to_string(process.id) + "/cmdline");
-        for (std::string one; std::getline(words, one, '\0') && one != "--";) missing.erase(one);
-        return missing.empty();
-    };
-    return only != 0 ? has_them({only}) : std::ranges::any_of(list_processes(), has_them);
+        for (std::string one; std::getline(words, one, '\0') && one != "--";) its.insert(one);
+        const auto has = [&its](const std::string& one) { return its.contains(one); };
+        count += std::ranges::all_of(arguments, has) && std::ranges::none_of(without, has);
+    }
+    return count;
 }
 
 Status ProcessTree::check_available() {

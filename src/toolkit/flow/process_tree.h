@@ -21,8 +21,10 @@ namespace cmq::cmd {
 /// waiting for our exit instead, so it counts only if the pipe was given to it as its input.
 bool has_concurrent_reader(int pipe);
 
-/// Whether a process has all these arguments before any `--`. `only` limits the search to one.
-bool has_process_with(const std::vector<std::string>& arguments, pid_t only = 0);
+/// Counts the processes that have all of `arguments` before any `--`, and none of `without`. `only`
+/// limits the search to one.
+std::uint64_t count_processes_with(const std::vector<std::string>& arguments,
+                                   const std::vector<std::string>& without, pid_t only = 0);
 
 class ProcessTree {
 public:

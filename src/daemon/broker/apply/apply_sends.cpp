@@ -601,15 +601,13 @@ Outcome count_unrouted(Queue& topic, std::size_t messages, const Refusal& refusa
     return tl::unexpected(refusal);
 }
 
-std::uint64_t count_watched_only(const Core& core, const Queue& topic,
-                                 const std::vector<Copy>& copies) {
-    std::map<std::uint32_t, bool> has_subscriber;  // by place
-    for (const auto& copy : copies) {
-        const std::string_view name = core.queues.at(copy.to->id().value).name;
-        has_subscriber[copy.place] |= !is_watcher_name(name.substr(topic.name.size() + 1));
-    }
-    return static_cast<std::uint64_t>(
-        std::ranges::count_if(has_subscriber, [](const auto& one) { return !one.second; }));
+/// Without its watchers, such a topic would refuse a publish, whatever their filters are.
+bool has_only_watchers(const Core& core, const Queue& queue, const Topic& topic) {
+    const auto is_watcher = [&](const auto& entry) {
+        const std::string_view name = core.queues.at(entry.first.value).name;
+        return is_watcher_name(name.substr(queue.name.size() + 1));
+    };
+    return !topic.subscriptions.empty() && std::ranges::all_of(topic.subscriptions, is_watcher);
 }
 
 /// Checks a message that an edit makes larger by `growth` bytes. The API that sent it is not known,
@@ -831,6 +829,8 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         return tl::unexpected(std::move(*refusal));
     if (auto answer = sent_before(core, queue, publish, context.now))
         return count_duplicate(queue, publish, *std::move(answer));
+    if (core.hold && has_only_watchers(core, queue, *topic))
+        core.hold->watched_only[queue.id()] += messages.size();
     const auto planned = topic->subscriptions.empty()
                              ? refuse(Reason::nobody_subscribes)
                              : plan_copies(*topic, publish, messages, core.format);
@@ -838,7 +838,6 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
     const auto& copies = *planned;
     if (auto refusal = check_quotas(core, queue.space, publish, copies))
         return tl::unexpected(std::move(*refusal));
-    if (core.hold) core.hold->watched_only[queue.id()] += count_watched_only(core, queue, copies);
     const Subscription* last = nullptr;
     for (const auto& [to, place, copy] : copies) {  // first, as new dead letters need lower ids
         if (std::exchange(last, to) == to || to->protocol != Protocol::queue) continue;

@@ -19,16 +19,30 @@ constexpr std::string_view warning_prefix = "cmq: warning: ";
 constexpr std::chrono::seconds clock_hold_time{10}, clock_hold_renewal{2}, progress_interval{10};
 constexpr std::chrono::milliseconds sampling_interval{200};
 
+/// The commands that receive one message tell no process id, so that a shell loop is one consumer.
+/// One of them runs a job if there are more on this machine than the broker has waiting receives.
+bool runs_single_job(client::Client& client, const std::string& name) {
+    const auto count = [queue = name.substr(name.find('/') + 1)] {
+        return count_processes_with({"receive", queue}, {"--follow", "--drain", "--until-empty"});
+    };
+    const auto before = count();
+    std::uint64_t waiting = 0;
+    if (const auto list = client.admin().consumers(name))  // If that fails, the test waits longer.
+        for (const auto& one : list->consumers)
+            if (one.label.program.starts_with("cmq[once]")) waiting += one.waiting;
+    return before > waiting || count() > waiting;  // A command may start or end meanwhile.
+}
+
 /// Whether the holder of a lease is `cmq receive` with a program, and has not exited. Its label is
 /// "cmq[PID] PROGRAM", or "cmq[once] PROGRAM". On another host it is presumed to run.
-bool runs_its_job(const broker::ActiveLease& lease) {
+bool runs_its_job(client::Client& client, const broker::ActiveLease& lease) {
     constexpr std::string_view start = "cmq[";
     const auto end = lease.program.find("] ");
     if (!lease.program.starts_with(start) || end == std::string::npos) return false;
     if (!lease.address.starts_with("127.") && !lease.address.starts_with("::1:")) return true;
     const auto id = parse_digits(lease.program.substr(start.size(), end - start.size()));
-    if (id) return has_process_with({"receive"}, static_cast<pid_t>(*id));
-    return has_process_with({"receive", lease.name.substr(lease.name.find('/') + 1)});
+    return id ? count_processes_with({"receive"}, {}, static_cast<pid_t>(*id)) > 0
+              : runs_single_job(client, lease.name);
 }
 
 }  // namespace
@@ -231,7 +245,7 @@ void Expecting::add_running(testing::Observation& seen) {
     });
     for (const auto& lease : seen.activity.leases) {
         if (!running_.contains(lease.consumer))
-            running_[lease.consumer] = {seen.answered, runs_its_job(lease)};
+            running_[lease.consumer] = {seen.answered, runs_its_job(client_, lease)};
         if (running_[lease.consumer].second) seen.running.insert(lease.consumer);
     }
 }

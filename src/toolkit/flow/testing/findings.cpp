@@ -86,6 +86,28 @@ void add_dead_letter_doubts(const Record& record, std::vector<std::string>& all)
     }
 }
 
+/// A strict run ends after the largest `advance`, so a deadline, which is a sum, may lie beyond it.
+/// What waits in an input queue is left over anyway, and most schedules do not concern the entry.
+void add_deadline_doubt(const Record& record, const Entry& entry, std::vector<std::string>& all) {
+    if (entry.judge.verdict_so_far() != expect::Judge::Verdict::open ||
+        !entry.judge.is_met_at_end())
+        return;
+    auto ahead = record.last.activity.items;
+    std::erase_if(ahead, [&](const broker::ActivityItem& item) {
+        const auto due = record.advanced + item.due_in.value_or(Time{0});
+        if (due <= record.turn.advance || due > entry.deadline) return true;
+        if (item.kind == broker::ActivityKind::schedule)
+            return !entry.schedules.contains(item.name);
+        return !record.named.contains(item.name) || record.is_exempt(item.name);
+    });
+    if (const auto text = describe_activity({.items = ahead}); !text.empty())
+        all.push_back(name_of(entry.expectation) + ": advance adds up to " +
+                      format_duration(entry.deadline) +
+                      " here, but a strict run ends after the largest, " +
+                      format_duration(record.turn.advance) + ", and more is due (" + text +
+                      "); give one expectation the whole advance");
+}
+
 }  // namespace
 
 std::string name_of(const expect::Expectation& expectation) {
@@ -162,6 +184,7 @@ std::vector<std::string> doubts_of(const Record& record) {
     if (record.settings.is_strict) {
         add_leftover_doubts(record, all);
         add_dead_letter_doubts(record, all);
+        for (const auto& one : record.entries) add_deadline_doubt(record, one, all);
     }
     for (auto& text : all) text = printable(text);
     for (const auto& [key, text] : record.warnings) all.push_back(text);

@@ -57,6 +57,7 @@ bool Record::add_arrival(std::size_t index, const client::PeekedMessage& message
                          message.attributes, origin_fields(message));
     ++arrivals;
     if (is_needed && needed_more) entry.needed = advanced;
+    entry.schedules.insert(fired.begin(), fired.end());
     if (const auto& origin = message.origin; origin && entry.expectation.count != 0) {
         const auto why = origin->reason.empty() ? "" : " (" + origin->reason + ')';
         auto& source = dead_letters[entry.queue].emplace(label, origin->queue + why).first->second;
@@ -73,7 +74,7 @@ bool Record::add_observation(Observation observation) {
         if (is_ignored(name)) continue;
         if (kind == broker::remarks::watched_only)
             warn(kind, name,
-                 "a message was published that no subscription got but the watcher of this test");
+                 "a message was published, but the only subscriber is the watcher of this test");
         if (kind != broker::remarks::abandoned) continue;
         has_abandoned = true;
         warn(kind, name,

@@ -56,6 +56,7 @@ struct Entry {
     Time deadline;              // the sum of `advance` up to this entry; 0: it has none
     Time needed{0};             // when the last message arrived that it needs, in the broker's time
     std::optional<Time> began;  // its own turn
+    std::set<std::string> schedules;  // those after whose runs it got a message
     bool is_decided = false, listens_to_end = false;
 };
 
@@ -124,6 +125,7 @@ struct Record {
     std::map<std::pair<std::string, std::uint64_t>, Lease> leases;  // by queue and number
     std::set<std::string> past_grace;   // the queues in which a step has passed an untouched lease
     std::set<std::string> unscheduled;  // the queues that at some step held more than a schedule's
+    std::set<std::string> fired;        // the schedules that the last step has reached
     std::map<std::string, std::string> warnings;  // by kind and name
     bool has_abandoned = false;                   // a message, again and again
 

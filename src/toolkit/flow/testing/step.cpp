@@ -72,6 +72,10 @@ Step advance_clock(Record& record) {
     for (const auto& one : record.leases)
         if (ends(one) && !one.second.is_running) record.past_grace.insert(one.first.first);
     std::erase_if(record.leases, ends);
+    record.fired.clear();
+    for (const auto& item : seen.activity.items)
+        if (item.kind == ActivityKind::schedule && item.due_in == next.time)
+            record.fired.insert(item.name);
     turn.advanced += next.time;
     record.advanced += next.time;
     turn.has_stepped = true;
