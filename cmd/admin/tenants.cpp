@@ -12,6 +12,7 @@
 #include "cli/text.h"
 #include "client/discovery.h"
 #include "cmd/admin/key_names.h"
+#include "cmd/admin/remaining_access.h"
 #include "cmd/commands.h"
 #include "cmd/plan/plan.h"
 #include "config/files.h"
@@ -254,8 +255,9 @@ Status delete_all_queues(client::Client& client) {
     return {};
 }
 
-/// `client` acts in the namespace `space`.
-Status delete_contents(client::Client& client, const std::string& space) {
+/// `client` acts in the namespace `space`. Adds the deleted keys of operators to `operators`.
+Status delete_contents(client::Client& client, const std::string& space,
+                       std::vector<broker::KeyChanged>& operators) {
     for (const auto& schedule : CMQ_TRY(client.schedules()))
         CMQ_TRY(client.remove_schedule(schedule.name));
     for (const auto& topic : CMQ_TRY(client.topics().all(""))) {
@@ -265,8 +267,12 @@ Status delete_contents(client::Client& client, const std::string& space) {
     }
     CMQ_TRY(delete_all_queues(client));
     const auto all = CMQ_TRY(client.tenants().keys(space));
-    for (const auto& view : all.keys)
-        if (view.key.parent.empty()) CMQ_TRY(client.tenants().delete_key(view.key.id, false));
+    for (const auto& view : all.keys) {
+        if (!view.key.parent.empty()) continue;
+        auto deleted = CMQ_TRY(client.tenants().delete_key(view.key.id, false));
+        if (view.key.rights.role == broker::Role::cluster_operator)
+            operators.push_back(std::move(deleted));
+    }
     return {};
 }
 
@@ -346,10 +352,12 @@ struct NamespaceDelete final : Command {
                 counted(used.stored_bytes, "byte") + " of messages?"));
         const auto number = std::to_string(view.number.value);
         options.signer.space = number;
-        auto inside = CMQ_TRY(client::Client::open(std::move(options)));
+        auto inside = CMQ_TRY(client::Client::open(options));
         const broker::SetNamespace suspension{number, {}, {.suspended = true}};
         CMQ_TRY(tenants.set_namespace(suspension));
-        auto done = delete_contents(inside, number);
+        std::vector<broker::KeyChanged> operators;  // Their access extends beyond the namespace.
+        auto done = delete_contents(inside, number, operators);
+        for (const auto& key : operators) report_remaining_access(options, key, context.err);
         if (!done) done.error().message += "; it stays suspended: repeat the command to continue";
         return done;
     }
@@ -466,12 +474,6 @@ void print_changed_key(Context& context, const Form& form, const client::Client&
     if (sentence.starts_with(config::invitation_prefix))
         record.fields.emplace_back(Column{"invite", ""}, sentence);
     print(context.out, sentence, record, form);
-    if (!changed.links.empty())
-        context.err << "cmq: warning: the following were set up with the key, and keep working:\n";
-    for (const auto& link : links_of_key(changed)) context.err << "  " << printable(link) << '\n';
-    for (const auto shard : changed.unlisted_shards)
-        context.err << "cmq: warning: shard " << shard.value
-                    << " did not list what was set up there with the key\n";
     warn_of_lacking(context, changed.lacking);
 }
 
@@ -919,6 +921,8 @@ struct KeySet final : Command {
         };
         const auto changed = CMQ_TRY(key.attempt(context, client, "change", change));
         print_changed_key(context, form, client, "changed " + key.word, changed);
+        if (command.rights || command.expires.value_or(Stamp{}) != Stamp{})
+            report_remaining_access(CMQ_TRY(context.client_options()), changed, context.err);
         return {};
     }
 };
@@ -928,11 +932,16 @@ Status switch_key(Context& context, const ChosenKey& key, const std::string& ver
                   bool is_sure = false) {
     const auto form = CMQ_TRY(context.form());
     auto client = CMQ_TRY(context.connect());
+    const auto connection = CMQ_TRY(context.client_options());
+    const bool enables = verb == "enable";
+    std::optional<RemainingAccess> own;
     const auto change = [&](const std::string& id) {
-        return change_key(context, client, {.id = id, .enabled = verb == "enable"}, is_sure);
+        if (!enables) own = access_after_own_revocation(connection, id);
+        return change_key(context, client, {.id = id, .enabled = enables}, is_sure);
     };
     const auto changed = CMQ_TRY(key.attempt(context, client, verb, change));
     print_changed_key(context, form, client, verb + "d " + key.word, changed);
+    if (!enables) report_remaining_access(connection, changed, context.err, std::move(own));
     return {};
 }
 
@@ -944,8 +953,9 @@ struct KeyDisable final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "When the command returns, every reachable node refuses the key and its temporary "
-            "keys, and ends their long polls and TCP connections. Subscriptions, dead-letter links "
-            "and schedules that the key created keep working; the command lists them.");
+            "keys, and ends their long polls and TCP connections. The other keys of its rotations, "
+            "and the keys, subscriptions, dead-letter links and schedules that it created, keep "
+            "working. The command lists them, each with the command that ends it.");
         key.describe(arguments);
         arguments.flag("--yes", is_sure, yes_for_last_operator);
         describe_key_change(arguments);
@@ -976,8 +986,8 @@ struct KeyDelete final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Subscriptions, dead-letter links and schedules that the key created keep working; the "
-            "command lists them. A keys file cannot bring the key back.");
+            "The command lists the access that remains, as cmq key disable does. A keys file "
+            "cannot bring the key back.");
         key.describe(arguments);
         arguments.flag("--yes", is_sure,
                        "do not ask for confirmation; required without a terminal");
@@ -994,13 +1004,17 @@ struct KeyDelete final : Command {
             const auto where = view ? " of namespace " + in_quotes(view->namespace_name) : "";
             CMQ_TRY(context.confirm("Delete key " + in_quotes(key.word) + where + '?'));
         }
+        const auto connection = CMQ_TRY(context.client_options());
+        std::optional<RemainingAccess> own;
         const auto deletion = [&](const std::string& id) {
+            own = access_after_own_revocation(connection, id);
             return confirming_last_operator(context, is_sure, [&](bool force) {
                 return client.tenants().delete_key(id, force);
             });
         };
         const auto changed = CMQ_TRY(key.attempt(context, client, "delete", deletion));
         print_changed_key(context, form, client, "deleted " + key.word, changed);
+        report_remaining_access(connection, changed, context.err, std::move(own));
         return {};
     }
 };

@@ -72,12 +72,10 @@ Status save(const std::string& stem, const std::string& id, const std::string& s
 }
 
 Status reported(const Result<broker::KeyChanged>& changed, const std::string& attempt,
-                std::ostream& err) {
+                std::ostream& err, broker::KeyChanged* revoked = nullptr) {
     if (!changed) return fail_in("could not " + attempt, changed.error());
-    for (const auto& link : changed->links)
-        err << "cmq: warning: this was set up with the key " << printable(changed->view.key.id)
-            << ", and keeps working: " << printable(link.kind + ' ' + link.from) << '\n';
-    if (!changed->lacking.empty() || !changed->unlisted_shards.empty())
+    if (revoked) *revoked = *changed;
+    if (!changed->lacking.empty())
         err << "cmq: warning: not all nodes have confirmed the change of the key "
             << printable(changed->view.key.id) << "; see: cmq cluster status\n";
     return {};
@@ -214,7 +212,7 @@ private:
         const auto known = exists ? found->second : CMQ_TRY(history_of(id));
         const bool is_seed = context_.options.occasion == Occasion::seed;
         const bool has_other_id = holder && holder->id != id;
-        if (auto conflict = revival(wish, known, exists); !conflict.empty()) {
+        if (auto conflict = CMQ_TRY(revival(wish, known, exists)); !conflict.empty()) {
             if (has_other_id && !is_seed) return other_id(*holder);
             if (known.key.is_rotated()) rotated_.push_back(known);
             if (!wish.enabled.value_or(true) && exists) disabled_ids_.insert(id);
@@ -238,20 +236,42 @@ private:
         return CMQ_TRY(context_.home.tenants().key_history(digest, name_)).was_removed;
     }
 
+    /// Whether the entry of a deleted key can create the key, with a secret that it never had.
+    Result<bool> has_fresh_secret(const KeyWish& wish, const std::string& id) const {
+        const auto secret = config::read_secret(wish.secret_file);
+        if (!secret || !wish.id || wish.rights == broker::Rights{}) return false;
+        // The broker has this record if it knows the key's last secret in this namespace.
+        const auto record = std::string(broker::revoked_secret_prefix) + "id:" + id;
+        return CMQ_TRY(context_.home.tenants().key_history(record, name_)).was_removed &&
+               !CMQ_TRY(is_revoked(*secret));
+    }
+
+    /// `cmq key import` accepts a revoked secret. The next run adds the entry's other settings.
+    std::string how_to_restore(const KeyWish& wish) const {
+        auto text = "or restore it, and apply the file again: cmq key import " +
+                    shell_word(wish.id.value_or(wish.name)) + " --from " +
+                    shell_word(wish.secret_file.string()) + " --namespace " + shell_word(name_);
+        for (const auto& grant : wish.rights.grants)
+            text += " --allow " + shell_word(broker::to_text(grant));
+        if (!wish.rights.grants.empty()) return printable(text);
+        const auto role = broker::name_of(wish.rights.role);
+        return printable(text + " --role " + std::string(role.empty() ? "ROLE" : role));
+    }
+
     /// Returns why the entry would bring back a secret; empty: it would not.
-    std::string revival(const KeyWish& wish, const broker::KeyView& known, bool exists) {
+    Result<std::string> revival(const KeyWish& wish, const broker::KeyView& known, bool exists) {
         const auto& key = known.key;
         const bool is_gone = known.was_removed && key.space == broker::Namespace{};
-        if (!exists && (!is_gone || context_.options.occasion == Occasion::reset)) return {};
+        if (!exists && (!is_gone || context_.options.occasion == Occasion::reset)) return "";
         if (!key.successor.empty()) return "it was rotated to " + in_quotes(key.successor);
-        if (!exists)
-            return wish.secret_file.empty() ? "" : "it was deleted; give it a new id and secret";
-        if (!key.is_rotated()) return {};
+        if (!exists && !wish.secret_file.empty() && !CMQ_TRY(has_fresh_secret(wish, key.id)))
+            return "it was deleted; give it a new id and secret, " + how_to_restore(wish);
+        if (!exists || !key.is_rotated()) return "";
         const auto after = changed_key(key, wish, context_.options.omitted);
         if (!after.is_rotated() || after.expires > key.expires || (after.enabled && !key.enabled))
             return "it has an expiry and no name, as a rotation leaves it; use cmq key set";
         rotated_.push_back(known);
-        return {};
+        return "";
     }
 
     static tl::unexpected<Error> other_id(const broker::KeyDefinition& holder) {
@@ -326,8 +346,10 @@ private:
             return fail(Code::exists, "another key has the id " + in_quotes(key.id));
         planned.secret = CMQ_TRY(secret_of(wish, key.id, context_.err));
         if (!wish.secret_file.empty() && CMQ_TRY(is_revoked(planned.secret)))
-            return skipped_step("key", wish.name,
-                                "a deleted or rotated key had its secret; give it a new one");
+            return skipped_step(
+                "key", wish.name,
+                "a deleted or rotated key had its secret; give it a new one" +
+                    (planned.predecessor.empty() ? ", " + how_to_restore(wish) : ""));
         Step step{Step::Action::create, "key", wish.name, differences({}, settings_of(key))};
         if (wish.secret_file.empty()) {
             step.new_secret = std::filesystem::path(space_.name) / wish.name;
@@ -381,9 +403,13 @@ private:
             command.enabled = after.enabled;
             (after.enabled ? one.after : one.before) = "true";
         }
-        step.run = [command, name = wish.name, &err = context_.err](client::Client& client) {
+        if (!command.enabled.value_or(true) || !after.rights.covers(before.rights) ||
+            after.expires.value_or(Stamp::max()) < before.expires.value_or(Stamp::max()))
+            step.revoked = std::make_shared<broker::KeyChanged>();
+        step.run = [command, name = wish.name, revoked = step.revoked,
+                    &err = context_.err](client::Client& client) {
             return reported(client.tenants().set_key(command), "change the key " + in_quotes(name),
-                            err);
+                            err, revoked.get());
         };
         step.refusal =
             refusal(command.traits().needs, {std::max(before.rights.role, after.rights.role)});
@@ -394,9 +420,11 @@ private:
 
     Step removal(const broker::KeyDefinition& key) const {
         Step step{Step::Action::remove, "key", key.name.empty() ? key.id : key.name};
-        step.run = [id = key.id, &err = context_.err](client::Client& client) {
+        step.revoked = std::make_shared<broker::KeyChanged>();
+        step.run = [id = key.id, revoked = step.revoked,
+                    &err = context_.err](client::Client& client) {
             return reported(client.tenants().delete_key(id, false),
-                            "delete the key " + in_quotes(id), err);
+                            "delete the key " + in_quotes(id), err, revoked.get());
         };
         step.refusal = refusal(needs_to_revoke, key.rights);
         return step;

@@ -549,7 +549,28 @@ private:
         return {};
     }
 
-    /// Makes a new secret a rotation if the file asks for that, and drops one that was rotated out.
+    /// Skips the whole entry if its secret was replaced: its URL and headers go with that secret.
+    Result<bool> skip_outdated(const SubscriptionWish& wish,
+                               const client::SubscriptionDetails& before,
+                               const std::string& secret) {
+        if (secret.empty() || secret == before.secret ||
+            context_.options.occasion == Occasion::reset ||
+            std::ranges::count(before.old_secret_digests, client::digest_for(before, secret)) == 0)
+            return false;
+        const auto& dead_letters = before.attributes.dead_letters;
+        if (!dead_letters.empty() && CMQ_TRY(if_there(client_.queue(dead_letters))))
+            CMQ_TRY(target(wish.place, dead_letters));  // --prune must not delete it
+        then_.push_back(skipped_step(
+            "secret", wish.full_name(),
+            "it was rotated, so the subscription keeps all its settings; put the new one in "
+            "secret_file, or go back: cmq subscription set " +
+                wish.full_name() + " --to URL --secret-file " +
+                printable(shell_word(wish.given.secret_file->string()))));
+        then_.push_back({Action::keep, "subscription", wish.full_name()});
+        return true;
+    }
+
+    /// Makes a new secret a rotation if the file asks for that.
     Status plan_secret(const SubscriptionWish& wish, const client::SubscriptionDetails& before,
                        client::SubscribeOptions& options) {
         warn_of_secret(options.secret, wish.given, err_);
@@ -557,15 +578,8 @@ private:
         if (wish.keep_old_secret && (options.secret.empty() || !to.starts_with("http")))
             return wanted_.wrong(wish.place, "keep_old_secret is for a webhook with a secret_file");
         if (options.secret.empty() || options.secret == before.secret) return {};
-        if (std::ranges::count(before.old_secret_digests,
-                               client::digest_for(before, options.secret)) > 0 &&
-            context_.options.occasion != Occasion::reset) {
-            options.secret.clear();
-            then_.push_back(skipped_step("secret", wish.full_name(),
-                                         "it was rotated; put the new one in secret_file, or go "
-                                         "back with cmq subscription set"));
-        } else if (wish.keep_old_secret && before.to.starts_with("http") &&
-                   before.secret != broker::redacted) {
+        if (wish.keep_old_secret && before.to.starts_with("http") &&
+            before.secret != broker::redacted) {
             if (!CMQ_TRY(client_.queue(wish.full_name())).drops)  // It would ignore the setting.
                 return wanted_.wrong(wish.place, "keep_old_secret needs a newer broker");
             options.keep_old_secret = wish.keep_old_secret;
@@ -598,6 +612,7 @@ private:
             options = suited(topics_.at(wish.topic), wish.topic, *std::move(options));
         if (!options) return wanted_.wrong(wish.place, options.error());
         CMQ_TRY(plan_secret(wish, before, *options));
+        if (CMQ_TRY(skip_outdated(wish, before, options->secret))) return {};
         auto after = changed(before, *options);
         if (clears_tags) after.tags.clear();
         CMQ_TRY(at(wish.place, check_subscription(after, *options)));

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -31,7 +32,8 @@ struct Step {
     std::filesystem::path new_secret{};  // where it saves one, relative to --save-secrets
     std::string conflict{};              // why the file's entry is skipped
     bool has_unchecked_secret = false;
-    std::string loss{};  // with `change`: see LossCheck::forecast
+    std::string loss{};                             // with `change`: see LossCheck::forecast
+    std::shared_ptr<broker::KeyChanged> revoked{};  // the answer to `run`, if that revokes a key
 };
 using Steps = std::vector<Step>;
 

@@ -6,15 +6,18 @@
 #include <algorithm>
 #include <chrono>
 #include <fstream>
+#include <map>
 
 #include "base/text.h"
 #include "cli/description.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "cmd/admin/remaining_access.h"
 #include "cmd/commands.h"
 #include "cmd/plan/export.h"
 #include "cmd/plan/plan.h"
+#include "cmd/resources/outbox_notice.h"
 #include "config/files.h"
 
 namespace cmq::cmd {
@@ -97,8 +100,7 @@ Status check_losses(const Plan& plan, const LossCheck& check, std::ostream& err)
     return {};
 }
 
-Status carry_out(Context& context, const Plan& plan) {
-    const auto options = CMQ_TRY(context.client_options());
+Status run_steps(Context& context, const client::Options& options, const Plan& plan) {
     for (const auto& part : plan) {
         auto client = CMQ_TRY(connect_to(options, part.space));
         for (const auto& step : part.steps) {
@@ -110,6 +112,24 @@ Status carry_out(Context& context, const Plan& plan) {
         }
     }
     return {};
+}
+
+/// Reports the access that remains at the end, since a later step may revoke more.
+Status carry_out(Context& context, const Plan& plan) {
+    const auto options = CMQ_TRY(context.client_options());
+    auto status = run_steps(context, options, plan);
+    std::map<std::string, broker::KeyChanged> newest;  // of each series of rotations
+    for (const auto& part : plan)
+        for (const auto& step : part.steps) {
+            if (!step.revoked || step.revoked->view.key.id.empty()) continue;
+            const auto& key = *step.revoked;
+            auto& known = newest.try_emplace(key.view.key.series(), key).first->second;
+            if (known.view.created < key.view.created) known.view = key.view;
+            for (const auto& link : key.links)
+                if (std::ranges::count(known.links, link) == 0) known.links.push_back(link);
+        }
+    for (const auto& [series, key] : newest) report_remaining_access(options, key, context.err);
+    return status;
 }
 
 Words conflicts_in(const Plan& plan) {
@@ -210,9 +230,9 @@ struct Apply final : Command {
                        "return the settings that the file omits to their defaults");
         arguments.flag("--diff", compares,
                        "show the changes without applying them; exit with 11 if there are any");
-        arguments
-            .flag("--strict", is_strict, "also exit with 11 if a setting could not be compared")
-            .goes_with("--diff");
+        arguments.flag(
+            "--strict", is_strict,
+            "exit with 11 if an entry is skipped, or if --diff cannot compare a setting");
         arguments.flag("--prune", prunes,
                        "delete queues, topics and subscriptions that are not in the file, and "
                        "schedules that send to those queues; if the file has a `schedules` key, "
@@ -244,8 +264,9 @@ struct Apply final : Command {
     }
 
     Status run(Context& context) override {
-        if (exports == !file.empty() || (exports && (compares || prunes || loss.refuses || resets ||
-                                                     !variables.empty() || !secrets.empty())))
+        if (exports == !file.empty() ||
+            (exports && (compares || prunes || loss.refuses || resets || is_strict ||
+                         !variables.empty() || !secrets.empty())))
             return fail(Code::invalid, "give a FILE to apply, or --export alone to write one");
         if (!exports) return apply(context);
         if (exports_all && context.has_given("namespace"))
@@ -273,14 +294,18 @@ private:
         for (const auto& part : plan)
             steps.insert(steps.end(), part.steps.begin(), part.steps.end());
         hint_at_defaults(context, steps);
-        for (const auto& conflict : conflicts_in(plan))
-            context.err << "cmq: warning: " << conflict << '\n';
+        const auto conflicts = conflicts_in(plan);
+        for (const auto& conflict : conflicts) context.err << "cmq: warning: " << conflict << '\n';
         if (compares) return compare(context, plan, steps);
         CMQ_TRY(check_can_run(plan, options, context.err));
         CMQ_TRY(check_losses(plan, loss, context.err));
         if (!is_sure) CMQ_TRY(ask(context, steps));
         hide_secrets_from_git(context, secrets, steps);
-        return carry_out(context, plan);
+        CMQ_TRY(carry_out(context, plan));
+        if (!is_strict || conflicts.empty()) return {};
+        context.status = exit_code::unmet;
+        context.err << "cmq: applied the file except for what is skipped\n";
+        return {};
     }
 
     Status compare(Context& context, const Plan& plan, const Steps& steps) const {
@@ -314,17 +339,21 @@ private:
         return {};
     }
 
-    Status ask(const Context& context, const Steps& steps) const {
+    Status ask(Context& context, const Steps& steps) const {
         std::uint64_t count = 0;
+        bool has_messages = false;
         for (const auto& step : steps) {
             if (step.action != Step::Action::remove) continue;
             ++count;
+            has_messages |= !step.loses.empty();
             context.err << described(step, context.color_for(context.reader_of_err()));
         }
         if (count == 0) return {};
+        auto client = CMQ_TRY(context.connect());
         return context.confirm("Delete " +
                                (count == 1 ? "this" : "these " + std::to_string(count)) +
-                               ", which " + in_quotes(file.string()) + " does not name?");
+                               ", which " + in_quotes(file.string()) + " does not name?" +
+                               (has_messages ? outbox_notice(client, "NAME") : ""));
     }
 };
 

@@ -15,6 +15,7 @@
 #include "cli/print.h"
 #include "cli/progress.h"
 #include "cmd/commands.h"
+#include "cmd/resources/outbox_notice.h"
 #include "expect/condition.h"
 #include "flow/observing.h"
 #include "flow/outgoing.h"
@@ -683,13 +684,15 @@ Status QueueEmptying::ask(const Context& context, client::Client& client) const 
     auto what = counted(details.undeleted(), "message");
     if (details.undecided > 0)
         what += " and " + counted(details.undecided, "undecided transaction");
+    std::string notice;
     if (call == &client::Client::delete_queue) {  // A purge keeps the results.
+        if (details.undeleted() > 0) notice = outbox_notice(client, queue);
         const auto tickets = client::Ticket::list(client, queue);
         if (tickets && !tickets->empty())
             what += " and the results of " + counted(tickets->size(), "ticket");
         if (!tickets && details.attributes.results) what += " and any results of jobs";
     }
-    return context.confirm(question + " \"" + queue + "\" with " + what + '?');
+    return context.confirm(question + " \"" + queue + "\" with " + what + '?' + notice);
 }
 
 Status QueueEmptying::run(Context& context) const {

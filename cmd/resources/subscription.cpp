@@ -6,6 +6,7 @@
 #include "cli/print.h"
 #include "cli/webhook.h"
 #include "cmd/commands.h"
+#include "cmd/resources/outbox_notice.h"
 
 namespace cmq::cmd {
 namespace {
@@ -241,8 +242,11 @@ struct SubscriptionDelete final : SubscriptionCommand {
         const auto details = CMQ_TRY(
             explain(client, "delete", full_name(), client.topics().subscription(topic, name)));
         if (details.waiting == 0) return {};
+        const bool has_link =
+            details.to.starts_with("queue:") || !details.attributes.dead_letters.empty();
         return context.confirm("Delete subscription \"" + full_name() + "\" and " +
-                               counted(details.waiting, "waiting message") + '?');
+                               counted(details.waiting, "waiting message") + '?' +
+                               (has_link ? outbox_notice(client, full_name()) : ""));
     }
 
     void describe(Arguments& arguments) override {

@@ -75,6 +75,19 @@ std::string key_entry(const std::string& name, const std::string& id,
     return name + ": {role: admin, id: " + id + ", secret_file: " + id + ".key, " + more + "}, ";
 }
 
+/// Returns the commands that a revocation lists.
+std::string commands_in(const std::string& err) {
+    std::string commands;
+    std::istringstream lines(err);
+    for (std::string line; std::getline(lines, line);)
+        if (line.starts_with("    cmq ")) commands += line.substr(4) + '\n';
+    return commands;
+}
+
+std::string as_key(const std::string& id) {
+    return "export CMQ_SECRET_ID=" + id + " CMQ_SECRET_KEY=$(cat " + id + ".key); ";
+}
+
 /// Mixes files and commands, and knows which secrets must never work again.
 class RandomKeyChanges {
 public:
@@ -336,6 +349,158 @@ TEST_SUITE("cli") {
         }
         site.out("cmq subscription set t.s --secret-file A1.key");
         good(site.apply("seed.yaml --diff --strict"));
+    }
+
+    SCENARIO("revoking: every way lists the access that remains, and its commands end it") {
+        const SeededBroker site("");
+        site.out("cmq topic create t --namespace team; cmq queue create dead --namespace team");
+        for (const std::string way : {"disable", "delete --yes", "set --expires 1h", "own"}) {
+            CAPTURE(way);
+            const auto first = site.make("create --role admin --namespace team");
+            site.out(as_key(first) + R"(cmq subscribe t s --to queue:q
+                cmq queue set q --dead-letter dead --max-receives 2
+                cmq schedule add tick x --to q --every 1h
+                cmq key import B1 --from B1.key --allow send:q)");
+            const auto earlier = site.make("rotate " + first), key = site.make("rotate " + earlier);
+            const auto later = site.make("rotate " + key);
+            const auto other = site.make("create --role admin --namespace team");
+            site.out("cmq key delete --yes " + first);
+            const auto temporary =
+                site.out(as_key(earlier) + "cmq key create --ttl 1h -o 'template={secret_id}'");
+            const auto err =
+                good(site.person.shell(way == "own" ? as_key(key) + "cmq key disable " + key
+                                                    : "cmq key " + way + ' ' + key))
+                    .err;
+            CAPTURE(err);
+            CHECK(has(err, earlier + " is an earlier key"));
+            CHECK(has(err, later + " is a later key"));
+            CHECK(has(err, temporary.substr(0, temporary.find('\n')) + " is a temporary key"));
+            CHECK(has(err, "B1 was created with it"));
+            CHECK(has(err, key + " works until") == way.starts_with("set"));
+            CHECK_FALSE(has(err, "may remain"));
+            site.out(commands_in(err));
+            for (const auto& id : {earlier, key, later, std::string("B1")}) CHECK(!site.works(id));
+            CHECK(site.works(other));
+            CHECK(good(site.person.shell("cmq key delete --yes " + later)).err.empty());
+            site.out("cmq key delete --yes B1");
+        }
+    }
+
+    SCENARIO("revoking: a file, narrower rights and a deleted namespace list what remains") {
+        const SeededBroker site(key_entry("app", "A1"));
+        site.out(as_key("A1") +
+                 "cmq key import B1 --from B1.key --role admin; "
+                 "cmq schedule add tick x --to q --every 1h");
+        site.make("rotate app --namespace team");
+        const auto narrowed =
+            good(site.person.shell("cmq key set app --namespace team --allow send:q"));
+        CHECK(commands_in(narrowed.err) == "cmq key disable A1 --namespace team\n");
+        const std::string rest =
+            "cmq key disable B1 --namespace team\ncmq schedule remove tick --namespace team\n";
+        site.seed("app: {enabled: false}");
+        CHECK(commands_in(good(site.apply("seed.yaml")).err) == rest);
+        site.seed(key_entry("web", "B1"));
+        CHECK(commands_in(good(site.apply("seed.yaml --prune --yes")).err) == rest);
+
+        const auto boss = site.make("create --role operator --namespace team");
+        site.out(
+            as_key(boss) +
+            "cmq key import A2 --from A2.key --role admin --namespace default; cmq cluster token");
+        const auto deleted =
+            good(site.person.shell("cmq namespace delete team --with-contents --yes"));
+        CHECK(commands_in(deleted.err) ==
+              "cmq key disable A2 --namespace default\ncmq cluster rotate start\n");
+    }
+
+    SCENARIO("seeded keys: renaming a namespace revives no secret") {
+        SeededBroker site(key_entry("app", "A1") + key_entry("web", "B1"));
+        site.make("rotate A1 --grace 0s");
+        site.out("cmq key delete B1 --yes; cp A1.key A2.key; cmq namespace set team --name band");
+        site.out("cmq namespace set band --name crew");
+        good(site.restart());
+        site.seed(key_entry("old", "A2") + key_entry("web", "B1"));
+        site.out("sed -i s/team/crew/ seed.yaml");
+        for (const auto* before : {"true", "cmq namespace delete crew --with-contents --yes"}) {
+            site.out(before);
+            CHECK(has(good(site.apply("seed.yaml")).out,
+                      "skipped key crew/old\nskipped key crew/web"));
+            CHECK((!site.works("A2") && !site.works("B1")));
+        }
+    }
+
+    SCENARIO("seeded keys: a deleted key returns with a fresh secret, and with no earlier one") {
+        SeededBroker site(key_entry("app", "A1"));
+        site.out("cmq key delete A1 --yes; cp A1.key first; cp A2.key A1.key");
+        CHECK(has(good(site.apply("seed.yaml --strict")).out, "created key team/app"));
+        CHECK(site.works("A1"));
+        site.out("cmq key delete A1 --yes; sed s/team/other/ seed.yaml > moved.yaml");
+        CHECK(site.apply("moved.yaml --strict").status == 11);
+        for (const std::string file : {"first", "A2.key"}) {
+            site.out("cp " + file + " A1.key");
+            CHECK(site.apply("seed.yaml --strict").status == 11);
+            CHECK_FALSE(site.works("A1"));
+        }
+        site.out("rm A1.key");
+        good(site.restart());
+        site.out("cp A3.key A1.key");
+        good(site.restart());
+        CHECK((site.works("A1") && site.conflict().empty()));
+    }
+
+    SCENARIO("seeded keys: a skipped key names the command that restores it") {
+        const SeededBroker site("app: {allow: ['send:q*', 'peek:q'], id: A1, secret_file: A1.key}");
+        site.home.write("empty.yaml", "namespaces: {team: {keys: {}}}");
+        for (const std::string mistake :
+             {"apply empty.yaml --prune --yes", "namespace delete team --with-contents --yes"}) {
+            site.out("cmq " + mistake);
+            CHECK(site.apply("seed.yaml --strict").status == 11);
+            const auto err = good(site.apply("seed.yaml")).err;
+            REQUIRE_MESSAGE(has(err, "cmq key import"), err);
+            CHECK_FALSE(site.works("A1"));
+            site.out(err.substr(err.find("cmq key import")));
+            good(site.apply("seed.yaml --strict"));
+            good(site.apply("seed.yaml --diff --strict"));
+            CHECK(site.works("A1"));
+        }
+        CHECK(site.apply("--export --strict").status == 2);
+    }
+
+    SCENARIO("seeded keys: a webhook's entry changes whole or not at all") {
+        SeededBroker site("");
+        const auto entry = [](const std::string& id, const std::string& parallel) {
+            return "topics: {t: {subscriptions: {s: {to: 'https://cmq.invalid/" + id +
+                   "', secret_file: " + id + ".key, parallel: " + parallel + "}}}}";
+        };
+        const auto shown = [&site] {
+            return site.out("cmq subscription show t.s -o 'template={to} {secret} {parallel}'");
+        };
+        site.home.write("seed.yaml", entry("A1", "2"));
+        site.home.write("b.yaml", entry("B1", "3"));
+        for (const auto* file : {"seed.yaml", "b.yaml", "seed.yaml --prune --yes"})
+            good(site.apply(file));
+        CHECK(site.apply("seed.yaml --strict").status == 11);
+        CHECK(shown() == "https://cmq.invalid/B1 made-up-0123456789-B1 3\n");
+        site.out("cmq subscription set t.s --to https://cmq.invalid/A2 --secret-file A2.key");
+        good(site.restart());
+        CHECK(shown() == "https://cmq.invalid/A2 made-up-0123456789-A2 3\n");
+        CHECK(has(site.conflict(), "keeps all its settings"));
+    }
+
+    SCENARIO("a start without the CA's key names the peer port, and how to close it") {
+        const TemporaryDirectory home;
+        const OnCall person{{{{"HOME", home.path()}}, home.path()}};
+        const std::string start =
+            "cmq serve --config real/cmq.yaml --background --port 0 --listen 127.0.0.1";
+        const std::string stop = "; cmq stop --data real/data";
+        for (const bool has_run : {false, true}) {
+            good(person.shell("rm -rf real; cmq init real --listen 0.0.0.0 --name localhost"));
+            if (has_run) good(person.shell(start + stop));
+            const auto refused = person.shell("mv real/identity/ca_key.pem .; " + start + stop);
+            CHECK(refused.status == 3);
+            CHECK_MESSAGE(has(refused.err, "close the port with `peer_port: off`"), refused.err);
+            good(person.shell("sed -i 's/peer_port: .*/peer_port: off/' real/cmq.yaml; " + start +
+                              stop));
+        }
     }
 
     SCENARIO("seeded keys: at random, the broker always starts and no dead secret works again") {

@@ -157,7 +157,7 @@ TEST_SUITE("cli") {
         CHECK(same.out.empty());
         CHECK(has(same.err, "compare these: to, secret_file, header_file, basic_auth_file\n"));
         CHECK(apply_seed(broker().http(), {"--diff", "--strict"}).status == 11);
-        CHECK(apply_seed(broker().http(), {"--strict"}).status == 2);
+        CHECK(apply_seed(broker().http(), {"--strict"}).status == 6);
         good({"apply", seed, "--var=URL=" + broker().http(), "--var=F=" + file, "--diff",
               "--strict"});
         CHECK(apply_seed(broker().https(), {"--diff"}).status == 11);

@@ -168,10 +168,16 @@ void check_waiting_dead_letters(const FarQueue& far) {
 }
 
 void check_purge_of_deleted_sources(const FarQueue& far) {
+    const auto check_prompt = [&far](const std::string& kind, const std::string& source) {
+        const auto prompt = far.shards.cmq({kind, "delete", source}).err;
+        CHECK_MESSAGE(prompt.find("another shard are still delivered") != prompt.npos, prompt);
+    };
     far.block("purged\n");
+    check_prompt("subscription", "events.all");
     far.out({"subscription", "delete", "events.all", "--yes"});
     far.out({"queue", "create", "deleted", "--max-receives", "1", "--dead-letter", "far"});
     far.fail("deleted", "purged");
+    check_prompt("queue", "deleted");
     far.out({"queue", "delete", "deleted", "--yes"});
     CHECK(far.out({"cluster", "outboxes", "-o", "template={messages}"}) == "1\n1\n");
     for (const auto* source : {"events.all", "deleted"}) {

@@ -61,6 +61,18 @@ Result<T> with_remedy(Result<T> result, const std::filesystem::path& data) {
     return result;
 }
 
+/// `cmq init --name` opens the peer port, so an operator may not know why the CA's key is needed.
+template <class T>
+Result<T> naming_peer_port(Result<T> result, const Options& options) {
+    if (!result && options.peer_port && !options.ca_key_file.empty() &&
+        result.error().message.find(options.ca_key_file.string()) != std::string::npos)
+        result.error().message +=
+            "; the peer port " + std::to_string(*options.peer_port) +
+            " needs the CA's key. Put the key back, or close the port with `peer_port: off` under "
+            "`cluster` in cmq.yaml; then no node can join, and no backup can be made";
+    return result;
+}
+
 /// The only place where a disk that failed or lied ends the process (D14). A cluster format that is
 /// too new for this program also ends it here.
 [[noreturn]] void stop_loudly(const Error& error, const std::filesystem::path& data) {
@@ -174,12 +186,13 @@ Status Node::Parts::start_neighbours() {
     loops = std::make_unique<net::Loops>(options.loops);
     if (options.peer_port)
         CMQ_TRY(with_remedy(check_has_certificates(*files, options.data, identity), options.data));
-    CMQ_TRY(with_remedy(secrets.open(identity), options.data));
+    CMQ_TRY(with_remedy(naming_peer_port(secrets.open(identity), options), options.data));
     if (!options.peer_port) return {};
     Neighbours::Options links;
     links.self = identity.node;
     links.cluster = identity.cluster;
-    links.credentials = CMQ_TRY(peer_credentials(*files, secrets.issuing(), clock.wall()));
+    links.credentials = CMQ_TRY(
+        naming_peer_port(peer_credentials(*files, secrets.issuing(), clock.wall()), options));
     links.listen = options.listen;
     links.port = *options.peer_port;
     links.peer = peer_address_of(options.peer);

@@ -373,10 +373,11 @@ std::optional<std::pair<Namespace, LinkView>> link_view_of(Core& core, std::uint
                      LinkView{"dead-letter queue", queue->name, queue->attributes.dead_letters});
 }
 
-/// With the links that the key leaves behind, if it was disabled or deleted.
-KeyChanged key_changed(Core& core, const Context& context, const KeyRow& row) {
+/// With the links that the key leaves behind, if it was disabled or deleted, or got an expiry.
+KeyChanged key_changed(Core& core, const Context& context, const KeyRow& row,
+                       bool got_expiry = false) {
     KeyChanged answer{key_view_of(core, row), core.shards.version_at(context.index)};
-    if (row.key.enabled && core.tenants.find_key(row.key.id)) return answer;
+    if (row.key.enabled && !got_expiry && core.tenants.find_key(row.key.id)) return answer;
     answer.links = links_made_by(core, row.key.space,
                                  {row.key.id, row.key.rights.role == Role::cluster_operator});
     return answer;
@@ -451,8 +452,10 @@ Outcome on(Core& core, const Context& context, const SetNamespace& command) {
     row.quotas = CMQ_TRY(changed_quotas(row.quotas, command.quotas));
     follow_suspension(core, space, row.quotas);
     if (const auto& former = core.tenants.find(space)->name;
-        core.format >= successor_format && !equal_ignoring_case(former, row.name))
+        core.format >= successor_format && !equal_ignoring_case(former, row.name)) {
         core.tenants.remember({id_of_name(former)});
+        if (core.format >= outcome_format) core.tenants.copy_history(former, row.name);
+    }
     core.tenants.put(space, std::move(row));
     const bool concerns_nodes = command.name || command.quotas.suspended.has_value();
     return namespace_list_of(core, space,
@@ -512,7 +515,7 @@ Outcome on(Core& core, const Context& context, const SetKey& command) {
     row.source = {};
     if (!equal_ignoring_case(before.name, key.name)) note_former_name(core, key.space, before.name);
     core.tenants.put(row);
-    return key_changed(core, context, row);
+    return key_changed(core, context, row, command.expires && key.expires);
 }
 
 Outcome on(Core& core, const Context& context, const RotateKey& command) {
@@ -556,7 +559,12 @@ Outcome on(Core& core, const Context& context, const DeleteKey& command) {
     if (!command.force) CMQ_TRY(check_operator_remains(core, {.id = command.id}, context.now));
     core.tenants.remove_key(command.id);
     note_former_name(core, row.key.space, row.key.name);
-    if (row.key.parent.empty()) note_former_name(core, row.key.space, command.digest);
+    if (!row.key.parent.empty() || command.digest.empty()) return key_changed(core, context, row);
+    // Tells `cmq apply` that the digest is known. It comes first, so that it is forgotten first.
+    if (core.format >= outcome_format)
+        note_former_name(core, row.key.space,
+                         std::string(revoked_secret_prefix) + "id:" + row.key.id);
+    note_former_name(core, row.key.space, command.digest);
     return key_changed(core, context, row);
 }
 

@@ -213,6 +213,15 @@ void Tenants::remember(DeletedKey deleted) {
         forget_deleted(deleted_.all().at(*forgettable_.begin()).value.id);
 }
 
+void Tenants::copy_history(std::string_view from, std::string_view to) {
+    const auto prefix = id_of_name(from);
+    std::map<std::uint64_t, std::string> names;  // oldest first, as they are forgotten
+    for (auto at = deleted_by_id_.upper_bound(prefix);
+         at != deleted_by_id_.end() && at->first.starts_with(prefix); ++at)
+        names[at->second] = at->first.substr(prefix.size());
+    for (const auto& [number, name] : names) remember({id_of_name(to, name)});
+}
+
 void Tenants::keep_deleted(const std::string& id) {
     const auto* known = find_deleted(id);
     auto deleted = known ? *known : DeletedKey{id};
@@ -249,9 +258,17 @@ void Tenants::drop_file(NodeId node) {
 void Tenants::set_link(std::uint64_t owner, std::string_view key) { links_.edit(owner) = key; }
 
 std::vector<std::uint64_t> Tenants::links_of(std::string_view key) const {
+    const auto leads_to_key = [&](std::string id) {
+        for (std::set<std::string> seen; !id.empty() && id != key && seen.insert(id).second;) {
+            const auto* row = find_key(id);
+            const auto* deleted = find_deleted(id);
+            id = row ? row->key.successor : deleted ? deleted->successor : "";
+        }
+        return id == key;
+    };
     std::vector<std::uint64_t> owners;
     for (const auto& [owner, item] : links_.all())
-        if (item.value == key) owners.push_back(owner);
+        if (leads_to_key(item.value)) owners.push_back(owner);
     return owners;
 }
 

@@ -132,7 +132,9 @@ public:
     /// key is temporary, or is only a file's and `by_file` holds.
     void remove_key(const std::string& id, bool by_file = false);
     const DeletedKey* find_deleted(const std::string& id) const;
-    void remember(DeletedKey deleted);         // replaces what is known about its id
+    void remember(DeletedKey deleted);  // replaces what is known about its id
+    /// Remembers under the namespace name `to` all that is remembered about the keys of `from`.
+    void copy_history(std::string_view from, std::string_view to);
     void keep_deleted(const std::string& id);  // as one that a file declared
     void remove_expired(Stamp now);            // temporary keys; permanent ones stay listed
     void move(std::chrono::milliseconds by);   // all expiries, as if so much had passed
@@ -145,6 +147,7 @@ public:
     /// is the id of a queue, subscription or schedule.
     void set_link(std::uint64_t owner, std::string_view key);
     void drop_link(std::uint64_t owner) { links_.erase(owner); }
+    /// Includes the links of the keys that `key` has replaced by rotation.
     std::vector<std::uint64_t> links_of(std::string_view key) const;
 
     /// Call after each command: if it changed namespaces, keys or files, `as_of` becomes `index`.

@@ -882,7 +882,8 @@ void FanOut::add_usage() {
 void FanOut::add_key_links() {
     auto& changed = std::get<broker::KeyChanged>(reply_);
     const auto& key = changed.view.key;
-    if (key.enabled && action_in<broker::SetKey>(*call_)) return finish(std::move(reply_));
+    const auto* set = action_in<broker::SetKey>(*call_);
+    if (set && key.enabled && !(set->expires && key.expires)) return finish(std::move(reply_));
     const bool is_operator = key.rights.role == broker::Role::cluster_operator;
     auto shards = is_operator ? ports_.routes->live_shards() : ports_.routes->shards_of(key.space);
     std::erase(shards, broker::first_shard);

@@ -1,0 +1,184 @@
+#include "cmd/admin/remaining_access.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/text.h"
+#include "cli/print.h"
+#include "cli/text.h"
+#include "client/client.h"
+
+namespace cmq::cmd {
+namespace {
+
+/// Formats before 17 do not record rotations, so the settings are the only evidence.
+bool may_share_rotation(const broker::KeyDefinition& one, const broker::KeyDefinition& other) {
+    const auto is_guess = [](const auto& key) { return key.origin.empty() && key.is_rotated(); };
+    return (is_guess(one) || is_guess(other)) && other.parent.empty() && one.space == other.space &&
+           one.rights == other.rights && one.description == other.description;
+}
+
+class AccessSearch {
+public:
+    AccessSearch(client::Client& client, broker::KeyView revoked, RemainingAccess& found)
+        : client_(client), revoked_(std::move(revoked)), items_(found.items) {}
+
+    /// `is_pending`: the key still works, but is about to be disabled or deleted.
+    Status run(bool is_pending) {
+        const auto& key = revoked_.key;
+        const bool is_operator = key.rights.role == broker::Role::cluster_operator;
+        const auto space = is_operator ? std::nullopt : std::optional(revoked_.namespace_name);
+        keys_ = CMQ_TRY(client_.tenants().keys(space)).keys;
+        for (auto& view : keys_)
+            if (is_pending && (view.key.id == key.id || view.key.parent == key.id))
+                view.key.enabled = false;
+        const bool is_only_narrowed = std::ranges::any_of(keys_, [&](const auto& view) {
+            return view.key.id == key.id && view.key.enabled && !view.key.expires;
+        });
+        add_rotated_keys(is_only_narrowed);
+        if (is_only_narrowed) return {};
+        CMQ_TRY(add_deleted_ids());
+        for (const auto& id : ids_) CMQ_TRY(read_audit_log(id));
+        for (const auto& view : keys_)
+            if (view.key.parent.empty() && !ids_.contains(view.key.id) &&
+                (created_.contains(view.key.id) || created_.contains(view.key.series())))
+                add_key(view, "was created with it");
+        return add_join_tokens();
+    }
+
+private:
+    void add_key(const broker::KeyView& view, const std::string& relation) {
+        const auto& key = view.key;
+        const auto now = client_.broker_time() + std::chrono::seconds{1};  // It is rounded down.
+        if (!key.enabled || (key.expires && *key.expires < now)) return;
+        items_.push_back({"key " + key.id + (key.name.empty() ? "" : " (" + key.name + ')') + ' ' +
+                              relation + (relation.empty() ? "works" : ", and works") +
+                              (key.expires ? " until " + to_rfc3339(*key.expires) : ""),
+                          "cmq key disable " + shell_word(key.id) + " --namespace " +
+                              shell_word(view.namespace_name)});
+    }
+
+    void add_rotated_keys(bool only_wider) {
+        const auto& key = revoked_.key;
+        for (const auto& view : keys_) {
+            const auto& other = view.key;
+            const bool is_known = other.series() == key.series();
+            if (is_known) ids_.insert(other.id);
+            if (!is_known && !may_share_rotation(key, other)) continue;
+            if (only_wider && key.rights.covers(other.rights)) continue;
+            const bool is_earlier = other.successor == key.id || other.id == key.origin ||
+                                    (other.id != key.successor && view.created < revoked_.created);
+            add_key(view, other.id == key.id ? ""
+                          : !is_known        ? "may stem from the same rotation"
+                          : is_earlier       ? "is an earlier key of its rotation"
+                                             : "is a later key of its rotation");
+            for (const auto& child : keys_)
+                if (child.key.parent == other.id)
+                    add_key(child, "is a temporary key of " + other.id);
+        }
+    }
+
+    Status add_deleted_ids() {
+        std::set<std::string> seen;
+        for (auto id = revoked_.key.origin; !id.empty() && seen.insert(id).second;)
+            id = CMQ_TRY(client_.tenants().key_history(id)).key.successor;
+        ids_.merge(seen);
+        return {};
+    }
+
+    Status read_audit_log(const std::string& id) {
+        broker::ListAudit query{.key = id, .limit = broker::audit_page.most};
+        do {
+            const auto page = CMQ_TRY(client_.tenants().audit(query));
+            for (const auto& record : page.records) {
+                const auto& detail = record.detail;
+                if (record.action == "CreateKey") created_.insert(record.target);
+                if (record.action == "CreateJoinToken") token_ = std::max(token_, record.at);
+                if (const auto from = detail.find('=') + 1; record.action == "RotateKey")
+                    created_.insert(detail.substr(from, detail.rfind(' ') - from));  // newKeyId
+            }
+            query.before = page.next;
+        } while (query.before);
+        return {};
+    }
+
+    /// Whoever has used a join token, or made a backup, has the cluster secrets.
+    Status add_join_tokens() {
+        if (token_ == Stamp{}) return {};
+        broker::ListAudit query{.action = "StartSecretsRotation", .from = token_};
+        do {
+            const auto page = CMQ_TRY(client_.tenants().audit(query));
+            if (!page.records.empty()) return {};
+            query.before = page.next;
+        } while (query.before);
+        items_.push_back({"its join tokens and backups, the latest of " + to_rfc3339(token_) +
+                              ", give access to the cluster secrets",
+                          "cmq cluster rotate start"});
+        return {};
+    }
+
+    client::Client& client_;
+    const broker::KeyView revoked_;
+    std::vector<RemainingAccess::Item>& items_;
+    std::vector<broker::KeyView> keys_;
+    std::set<std::string> ids_{revoked_.key.id};  // of all keys of its rotations
+    std::set<std::string> created_;               // ids of the keys that those created
+    Stamp token_{};                               // when those last created a join token
+};
+
+/// Without `revoked`, searches for the caller's key.
+RemainingAccess search_access(client::Options connection, const broker::KeyView* revoked) {
+    connection.patience = {};      // A revocation waits neither for a rate nor for a shard.
+    connection.signer.space = {};  // Access may extend beyond the namespace that we act in.
+    RemainingAccess found;
+    found.search = [&]() -> Status {
+        auto client = CMQ_TRY(client::Client::open(std::move(connection)));
+        auto view = revoked ? *revoked : CMQ_TRY(client.tenants().key());
+        if (!view.key.parent.empty()) return {};  // A temporary key passes on no access.
+        return AccessSearch(client, std::move(view), found).run(revoked == nullptr);
+    }();
+    return found;
+}
+
+/// A link in another namespace than the key's is named NAMESPACE/NAME.
+RemainingAccess::Item link_access(const broker::LinkView& link, const std::string& key_space) {
+    const auto slash = link.from.find('/');
+    const bool is_elsewhere = slash != std::string::npos;
+    const auto name = shell_word(is_elsewhere ? link.from.substr(slash + 1) : link.from);
+    const auto command = link.kind == "subscription" ? "cmq subscription delete " + name
+                         : link.kind == "schedule"   ? "cmq schedule remove " + name
+                                                   : "cmq queue set " + name + " --dead-letter ''";
+    return {link.kind + ' ' + link.from + (link.to.empty() ? "" : " to " + link.to),
+            command + " --namespace " +
+                shell_word(is_elsewhere ? link.from.substr(0, slash) : key_space)};
+}
+
+}  // namespace
+
+std::optional<RemainingAccess> access_after_own_revocation(const client::Options& connection,
+                                                           const std::string& id) {
+    if (id != connection.signer.secret_id) return std::nullopt;
+    return search_access(connection, nullptr);
+}
+
+void report_remaining_access(const client::Options& connection, const broker::KeyChanged& changed,
+                             std::ostream& err, std::optional<RemainingAccess> found) {
+    if (!found) found = search_access(connection, &changed.view);
+    for (const auto& link : changed.links)
+        found->items.push_back(link_access(link, changed.view.namespace_name));
+    const auto key = "the key " + printable(changed.view.key.id);
+    if (!found->items.empty())
+        err << "cmq: warning: this access of " << key << " remains; each command ends one item:\n";
+    for (const auto& [what, command] : found->items)
+        err << "  " << printable(what) << "\n    " << printable(command) << '\n';
+    for (const auto shard : changed.unlisted_shards)
+        err << "cmq: warning: shard " << shard.value << " did not list what was set up there with "
+            << key << '\n';
+    if (!found->search)
+        err << "cmq: warning: more access of " << key
+            << " may remain; see cmq key list and cmq audit. The search failed: "
+            << printable(found->search.error().message) << '\n';
+}
+
+}  // namespace cmq::cmd
