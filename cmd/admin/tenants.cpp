@@ -583,27 +583,54 @@ struct KeyTerms {
     }
 };
 
+/// Asks our endpoints, and then the nodes that we have heard of, which nodes the cluster has now.
+/// Fills `silent` with those that it could not reach.
+Result<std::vector<std::string>> present_endpoints(const Context& context,
+                                                   const std::vector<std::string>& ours,
+                                                   std::set<std::string>& silent) {
+    const auto options = CMQ_TRY(context.unsigned_options());
+    const auto limit = CMQ_TRY(context.timeout()).value_or(std::chrono::hours{1}) / 4;
+    const auto discovery = context.discovery();
+    const auto known = discovery ? discovery->known() : client::AdvertisedNodes{};
+    auto urls = ours;
+    urls.insert(urls.end(), known.endpoints.begin(), known.endpoints.end());
+    std::vector<std::string> present;
+    for (const auto& url : urls) {
+        const bool is_ours = std::ranges::count(ours, url) > 0;
+        const bool is_in_doubt = discovery && is_ours && std::ranges::count(present, url) == 0;
+        if (silent.contains(url) || (!present.empty() && !is_in_doubt)) continue;
+        const auto endpoint = CMQ_TRY(client::parse_endpoint(url));
+        auto connection = CMQ_TRY(client::Connection::open(endpoint, {.ca_file = options.ca_file}));
+        const auto nodes =
+            client::advertised_nodes(connection, std::min(limit, options.connect_time));
+        if (!nodes && nodes.error().code != Code::not_found) silent.insert(url);
+        if (nodes && present.empty() && (is_ours || nodes->cluster == known.cluster))
+            present = nodes->endpoints;
+    }
+    if (!present.empty()) return present;
+    silent.clear();  // The nodes are too old to list each other, so none is known to be gone.
+    return known.endpoints;
+}
+
 /// Returns an invitation that lacks only its key. It has our endpoints, then those that the nodes
-/// advertise. Loopback addresses are left out if there are others.
+/// advertise. Loopback addresses are left out if there are others, and so are former nodes that a
+/// context still names.
 Result<config::Invitation> draft_invitation(const Context& context) {
     const auto options = CMQ_TRY(context.unsigned_options());
     config::Invitation invitation;
     if (!options.ca_file.empty())
         invitation.authority = CMQ_TRY(config::authority_for_invitation(options.ca_file));
-    std::vector<std::string> urls, advertised;
-    const auto limit = CMQ_TRY(context.timeout()).value_or(std::chrono::hours{1}) / 4;
-    for (const auto& endpoint : CMQ_TRY(client::parse_endpoints(options.endpoints))) {
+    std::vector<std::string> urls;
+    for (const auto& endpoint : CMQ_TRY(client::parse_endpoints(options.endpoints)))
         urls.push_back(endpoint.path == client::Endpoint{}.path ? endpoint.url()
                                                                 : endpoint.full_url());
-        if (!advertised.empty()) continue;
-        auto connection = CMQ_TRY(client::Connection::open(endpoint, {.ca_file = options.ca_file}));
-        // A node may be down, or too old to list the others.
-        if (const auto nodes =
-                client::advertised_nodes(connection, std::min(limit, options.connect_time)))
-            advertised = nodes->endpoints;
-    }
-    if (const auto discovery = context.discovery(); discovery && advertised.empty())
-        advertised = discovery->known().endpoints;
+    std::set<std::string> silent;
+    const auto advertised = CMQ_TRY(present_endpoints(context, urls, silent));
+    for (const auto& url : silent)
+        if (context.discovery() && std::ranges::count(advertised, url) == 0 &&
+            std::erase(urls, url) > 0)
+            context.err << "cmq: the invitation leaves out " << printable(url)
+                        << ", which does not answer, and which no node advertises\n";
     for (const auto& url : advertised)
         if (std::ranges::count(urls, url) == 0) urls.push_back(url);
     if (std::ranges::all_of(urls, is_on_this_machine))

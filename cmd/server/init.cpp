@@ -16,6 +16,7 @@
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
 #include "node/place.h"
+#include "recovery/joining.h"
 #include "recovery/server_file.h"
 
 namespace cmq::cmd {
@@ -23,13 +24,11 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// A wildcard address cannot be advertised to other nodes, so without a `name` the peer port stays
-/// off.
-std::string first_file(const std::string& listen, std::uint16_t port, const std::string& zone,
-                       const std::string& name) {
-    const bool is_alone = net::is_wildcard(listen) && name.empty();
+/// Without an address for other nodes, the peer port stays off.
+std::string first_file(const AddressPlan& plan, std::uint16_t port, const std::string& zone,
+                       bool is_implied) {
     std::map<std::string_view, std::string> chosen{
-        {"listen", config::yaml_quoted(listen)},
+        {"listen", config::yaml_quoted(plan.listen)},
         {"https_port", std::to_string(port)},
         {"tls.certificate", "identity/certificate.pem"},
         {"tls.key", "identity/key.pem"},
@@ -37,13 +36,11 @@ std::string first_file(const std::string& listen, std::uint16_t port, const std:
         {"cluster.ca_key", "identity/ca_key.pem"},
         {"keys", "keys.yaml"},
         {"data", "data"},
-        {"cluster.peer_port", is_alone ? "off" : std::to_string(port + 3)}};
+        {"cluster.peer_port", plan.peer_address.empty() ? "off" : std::to_string(port + 3)}};
     if (!zone.empty()) chosen["cluster.zone"] = config::yaml_quoted(zone);
-    if (!name.empty()) {
-        const net::Endpoint https{net::Scheme::https, name, port};
-        const net::Endpoint peer{net::Scheme::https, name, static_cast<std::uint16_t>(port + 3)};
-        chosen["cluster.advertise"] = config::yaml_quoted(https.url());
-        chosen["cluster.peer_address"] = config::yaml_quoted(peer.authority());
+    if (!is_implied) {
+        chosen["cluster.advertise"] = config::yaml_quoted(plan.endpoint);
+        chosen["cluster.peer_address"] = config::yaml_quoted(plan.peer_address);
     }
     return server_file(chosen);
 }
@@ -54,7 +51,7 @@ struct Init final : Command {
     std::string listen = "127.0.0.1";
     std::uint16_t port = 7800;
     std::vector<std::string> names;
-    std::string zone;
+    std::string zone, advertise, peer_address;
     fs::path secrets;
     bool no_advertise = false;
 
@@ -80,6 +77,7 @@ struct Init final : Command {
                                       "host name or address to add to the certificate, besides "
                                       "localhost, this machine's name and --listen; repeatable");
         name.is_repeated = true;
+        describe_advertised(arguments, advertise, peer_address);
         arguments.flag("--no-advertise", no_advertise, "use --name only for the certificate");
         arguments.option("--zone", zone,
                          "availability zone of this node; replicas are spread across zones");
@@ -89,39 +87,29 @@ struct Init final : Command {
                           "set up a broker; then start it: cmq serve --config broker/cmq.yaml");
     }
 
-    /// Returns the name that stands in for a wildcard address; empty if there is none.
-    std::string advertised() const {
-        if (no_advertise || !net::is_wildcard(listen)) return {};
-        std::string loopback;
-        for (const auto& name : names) {
-            if (name.starts_with('*') || net::is_wildcard(name)) continue;
-            if (!is_on_this_machine(net::Endpoint{net::Scheme::https, name, port}.url()))
-                return name;
-            if (loopback.empty()) loopback = name;
-        }
-        return loopback;
-    }
+    bool has_given_address() const { return !advertise.empty() || !peer_address.empty(); }
 
-    void explain_peer_port(std::ostream& err) const {
-        if (!advertised().empty())
-            err << "cmq: advertising " << printable(advertised()) << ": clients connect to port "
-                << port << ", other nodes to the peer port " << port + 3 << '\n';
-        else if (net::is_wildcard(listen) && !no_advertise)
+    void explain_peer_port(std::ostream& err, const AddressPlan& plan) const {
+        if (!net::is_wildcard(listen) || no_advertise || has_given_address()) return;
+        if (const auto peer = node::peer_address_of(plan.peer_address))
+            err << "cmq: advertising " << printable(peer->host) << ": clients connect to port "
+                << port << ", other nodes to the peer port " << peer->port << '\n';
+        else
             err << "cmq: without --name the peer port is off; for a cluster or a backup, set "
                    "cluster.peer_port, cluster.peer_address and cluster.advertise in cmq.yaml\n";
     }
 
-    /// With a wildcard address, clients are told the first --name.
-    std::string endpoint() const {
-        if (!net::is_wildcard(listen)) return "https://" + net::local_authority(listen, port);
-        auto host = advertised();
-        if (host.empty()) host = names.empty() ? std::string("localhost") : names.front();
-        return net::Endpoint{net::Scheme::https, host, port}.url();
+    /// If the broker advertises nothing, clients are told the first --name.
+    std::string endpoint(const AddressPlan& plan) const {
+        if (!plan.endpoint.empty()) return plan.endpoint;
+        return net::Endpoint{net::Scheme::https, names.empty() ? "localhost" : names.front(), port}
+            .url();
     }
 
     Status make_secrets(Context& context) const {
         const bool is_alone = directory.empty() && names.empty() && zone.empty() &&
-                              listen == Init().listen && port == Init().port && !no_advertise;
+                              listen == Init().listen && port == Init().port && !no_advertise &&
+                              !has_given_address();
         if (!is_alone)
             return fail(Code::invalid, "--secrets takes no directory and no other option");
         if (std::error_code ignored; fs::exists(secrets, ignored))
@@ -146,26 +134,29 @@ struct Init final : Command {
         if (port == 0 || port > UINT16_MAX - 4)
             return fail(Code::invalid,
                         "--port must be 1 to 65531: the next four ports are for other listeners");
-        CMQ_TRY(net::listen_addresses(listen));
-        CMQ_TRY(net::check_names(names));
-        CMQ_TRY(node::check_place({{}, advertised().empty() ? "" : endpoint(), zone}));
+        const auto plan =
+            CMQ_TRY(plan_addresses({listen, advertise, peer_address, names, no_advertise},
+                                   {{}, port, static_cast<std::uint16_t>(port + 3)}));
+        CMQ_TRY(node::check_place({{}, {}, zone}));
         umask(077);
         const auto files = store::system_files();
         CMQ_TRY(files->make_directory(directory));
         CMQ_TRY(files->make_directory(directory / "data"));
         const auto setup = CMQ_TRY(node::set_up(
-            *files, directory, node::certificate_names(listen, names), SystemClock().wall()));
+            *files, directory, node::certificate_names(listen, plan.names), SystemClock().wall()));
         CMQ_TRY(config::write_private(directory / "keys.yaml",
                                       "keys:\n  - id: " + config::yaml_quoted(setup.secret_id) +
                                           "\n    secret_key_file: identity/secret_key\n"));
+        const bool is_implied =
+            plan.endpoint.empty() || !(net::is_wildcard(listen) || has_given_address());
         // Written last: every file that it names exists by then.
-        CMQ_TRY(config::write_private(file, first_file(listen, port, zone, advertised())));
+        CMQ_TRY(config::write_private(file, first_file(plan, port, zone, is_implied)));
         CMQ_TRY(config::read_server_file(file));
         for (const auto* folder : {"identity", "data"}) hide_from_git(directory / folder);
-        explain_peer_port(context.err);
+        explain_peer_port(context.err, plan);
         context.err << "cmq: wrote " << printable(file.string())
                     << "; to connect cmq commands to this broker, run:\n"
-                    << context_command(directory, {endpoint(), setup.ca_file, setup.secret_id,
+                    << context_command(directory, {endpoint(plan), setup.ca_file, setup.secret_id,
                                                    setup.secret_key_file})
                     << "\n"
                        "cmq: that key controls the whole broker; once the broker runs, give each "

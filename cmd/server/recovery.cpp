@@ -14,6 +14,8 @@ Bounds shard_numbers() {
 
 struct Backup final : Command, BackupOptions {
     Backup() : Command("backup", "Back up a running broker or cluster") {}
+    std::string listen;
+    std::optional<std::uint16_t> port;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -36,14 +38,7 @@ struct Backup final : Command, BackupOptions {
             "only in encrypted form; messages are never encrypted. See cmq-recovery-reference(7).");
         arguments.required("dir", directory, "directory for backups; created if it does not exist")
             .offers(Offer::directory);
-        arguments
-            .option(
-                "--listen", listen,
-                "local address that the nodes connect to (default: the address used to reach them)")
-            .placeholder("ADDRESS");
-        arguments.option("--port", port,
-                         "local port that the nodes connect to; further shards use the following "
-                         "ports (default: any free port)");
+        describe_address(arguments);
         arguments.flag(
             "--without-secrets", without_secrets,
             "leave out the CA's key and the root key; a restore then needs them from a file");
@@ -60,6 +55,22 @@ struct Backup final : Command, BackupOptions {
                           "take a backup; to restore it: cmq restore backups --data NEW");
     }
 
+    void describe_address(Arguments& arguments) {
+        arguments
+            .option(
+                "--listen", listen,
+                "local address that the nodes connect to (default: the address used to reach them)")
+            .placeholder("ADDRESS");
+        arguments.option("--port", port,
+                         "local port that the nodes connect to; further shards use the following "
+                         "ports (default: that of --peer-address, or any free port)");
+        arguments
+            .option("--peer-address", address.peer_address,
+                    "address at which the nodes reach this machine, such as a forwarded port; "
+                    "further shards use the following ports")
+            .placeholder("HOST:PORT");
+    }
+
     void describe_following(Arguments& arguments) {
         arguments.about(
             "With --follow, the command keeps one copy in DIR current until it is stopped, and "
@@ -74,7 +85,11 @@ struct Backup final : Command, BackupOptions {
             .offers(Offer::file);
     }
 
-    Status run(Context& context) override { return back_up(context, *this); }
+    Status run(Context& context) override {
+        if (!listen.empty()) address.listen = listen;
+        address.port = port.value_or(0);
+        return back_up(context, *this);
+    }
 };
 
 struct Restore final : Command, RestoreOptions {

@@ -45,6 +45,7 @@
 #include "node/place.h"
 #include "node/shards/renewal.h"
 #include "recovery/joining.h"
+#include "recovery/own_address.h"
 #include "recovery/server_file.h"
 
 extern "C" const char __executable_start, etext;  // by the linker
@@ -612,7 +613,9 @@ struct Serve final : Command {
         options.version = version();
         options.on_removed = [] { ::kill(::getpid(), SIGTERM); };
         options.on_released = [] { ::kill(::getpid(), SIGHUP); };
+        const auto configured = options.listen;
         if (!listen.empty()) options.listen = listen;
+        if (!dev) CMQ_TRY(follow_address(*files, options, configured));
         if (!dev) CMQ_TRY(config::check_reachable(options));
         if (!cluster.zone.empty()) options.zone = cluster.zone;
         if (!cluster.peer.empty() && !node::peer_address_of(cluster.peer))

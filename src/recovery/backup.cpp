@@ -33,6 +33,7 @@
 #include "recovery/backup_files.h"
 #include "recovery/backup_follow.h"
 #include "recovery/joining.h"
+#include "recovery/own_address.h"
 
 namespace cmq::cmd {
 namespace {
@@ -55,12 +56,10 @@ Result<std::vector<broker::GivenUp>> leave_out_unreadable(store::Files& files,
 
 /// Where the nodes of the cluster find a node on this machine.
 std::string address_for(const client::ClusterDetails& cluster) {
-    for (const auto& node : cluster.nodes) {
-        const auto place = node::peer_address_of(node.address);
-        const auto own = place ? net::own_address_towards(place->host) : Result<std::string>{""};
-        if (own && !own->empty() && !own->starts_with("127.") && *own != "::1") return *own;
-    }
-    return "127.0.0.1";
+    std::vector<std::string> peers;
+    for (const auto& node : cluster.nodes)
+        if (!broker::is_backup_node(node)) peers.push_back(node.address);
+    return address_towards_peers(peers);
 }
 
 /// A node joins over HTTPS only.
@@ -141,6 +140,7 @@ struct BackupRun : BackupOptions {
                 Code::exists,
                 directory.string() +
                     " belongs to cmq backup --follow; dated backups need another directory");
+        CMQ_TRY(plan_backup_node(address, 0, {{}, 0, 1}));
         return check_metrics_file(metrics_file);
     }
 
@@ -184,7 +184,7 @@ struct BackupRun : BackupOptions {
     };
 
     Status follow(Context& context, const Copying& with) const {
-        FollowOptions options{directory, metrics_file, listen, port.value_or(0)};
+        FollowOptions options{directory, metrics_file, address};
         options.join = [&](client::Client& client, const client::ClusterDetails& cluster,
                            const fs::path& place, ShardId shard) -> Status {
             const Copying now{with.files, client,         with.endpoints,
@@ -313,15 +313,16 @@ struct BackupRun : BackupOptions {
                         const fs::path& place, ShardId shard, std::size_t earlier) const {
         node::Options options;
         options.data = place;
-        options.listen = listen.empty() ? address_for(cluster) : listen;
         options.advertise = broker::copier_endpoint;
         options.dev = true;  // its files grow with what is in them
         options.only_copies = true;
-        const auto drawn = CMQ_TRY(node::choose_ports(with.files, place, options.listen, 0));
-        const auto chosen = port.value_or(0) == 0 ? std::size_t{drawn.peer} : *port + earlier;
-        if (chosen > UINT16_MAX)
-            return fail(Code::invalid, "--port: too high, as each shard needs its own port");
-        options.peer_port = static_cast<std::uint16_t>(chosen);
+        const auto own = address_for(cluster);
+        const auto drawn =
+            CMQ_TRY(node::choose_ports(with.files, place, listener_for(address.listen, own), 0));
+        const auto plan = CMQ_TRY(plan_backup_node(address, earlier, {own, 0, drawn.peer}));
+        options.listen = plan.listen;
+        options.peer_port = plan.port;
+        options.peer_address = plan.peer_address;
 
         Joining joining;
         joining.addresses = addresses_of(with.endpoints, cluster);
@@ -334,8 +335,8 @@ struct BackupRun : BackupOptions {
         joining.port = 0;
         joining.copies = shard;
         if (follows) joining.zone = broker::following_zone;
-        joining.advertise = options.advertise;
-        joining.peer_address = net::local_authority(options.listen, *options.peer_port);
+        joining.is_backup = true;
+        joining.peer_address = plan.peer_address;
         if (joining.addresses.empty())
             return fail(Code::invalid, "a backup needs an https:// endpoint of the broker");
         // The copy records its file of keys as read, like any node that joins. A restored broker
@@ -376,8 +377,9 @@ struct BackupRun : BackupOptions {
             if (now - moved > std::chrono::seconds{copied.has_leader ? 60 : 15})
                 return fail(Code::unreachable,
                             "no more data is arriving. The nodes must be able to connect to " +
-                                net::local_authority(options.listen, *options.peer_port) +
-                                " (--listen, --port), and this machine must be able to connect to "
+                                options.peer_address +
+                                " (--listen, --port, --peer-address), and this machine must be "
+                                "able to connect to "
                                 "the nodes: see PEERS in cmq cluster status -o wide");
             if (with.deadline && now >= *with.deadline)
                 return fail(Code::timed_out, "the backup was not finished in time");

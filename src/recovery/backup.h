@@ -19,8 +19,7 @@ namespace cmq::cmd {
 
 struct BackupOptions {
     std::filesystem::path directory;
-    std::string listen;
-    std::optional<std::uint16_t> port;
+    BackupAddress address;
     bool without_secrets = false;
     bool is_partial = false;
     std::optional<std::uint16_t> only_shard;
@@ -67,9 +66,9 @@ Result<std::filesystem::path> shard_backup_in(store::Files& files,
                                               const Joining& joining,
                                               const std::filesystem::path& secrets);
 /// Makes the verified copy in `joining.data` the only node of shard `joining.copies` in its running
-/// cluster. Returns the shard that it was a copy of.
-Result<ShardId> restore_into_cluster(store::Files& files, const Joining& joining,
-                                     const std::filesystem::path& secrets);
+/// cluster. Returns the shard that it was a copy of. Changes `joining` as ask_from_here does.
+Result<ShardId> restore_into_cluster(store::Files& files, Joining& joining,
+                                     const std::filesystem::path& secrets, std::ostream& err);
 
 /// A node that has joined a cluster to copy it.
 struct Copier {

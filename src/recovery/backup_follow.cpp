@@ -19,6 +19,7 @@
 #include "node/identity/setup.h"
 #include "node/offline.h"
 #include "node/place.h"
+#include "recovery/own_address.h"
 #include "store/inspecting_files.h"
 
 namespace cmq::cmd {
@@ -75,6 +76,24 @@ Status replace_metrics_file(const fs::path& file, const std::string& text) {
     if (!failed) fs::rename(temporary, file, failed);
     if (!failed) return {};
     return fail(Code::io, file.string() + ": cannot be written: " + failed.message());
+}
+
+/// Without options, a node stays where it joined, unless the machine has lost that address.
+AddressFacts facts_for_follower(const std::vector<broker::NodeEntry>& nodes, broker::NodeId self,
+                                const BackupAddress& options) {
+    AddressFacts facts;
+    std::vector<std::string> peers;
+    for (const auto& row : nodes) {
+        if (!broker::is_backup_node(row)) peers.push_back(row.peer_address);
+        const auto place = node::peer_address_of(row.peer_address);
+        if (row.node == self && place) facts = {place->host, 0, place->port};
+    }
+    const bool is_everywhere = options.listen && net::is_wildcard(*options.listen);
+    if (is_everywhere || !options.peer_address.empty() || !is_own_address(facts.own)) {
+        const auto own = address_towards_peers(peers);
+        if (!own.empty() || !options.peer_address.empty()) facts.own = own;
+    }
+    return facts;
 }
 
 struct FollowedShard {
@@ -204,26 +223,19 @@ private:
     Status open(ShardId id, FollowedShard& shard) {
         node::Options own;
         own.data = shard.is_new ? new_folder(id) : listed_folder(id);
-        own.listen = options_.listen;
         const auto identity = CMQ_TRY(cluster::look_at_identity(*files_, own.data));
         const auto told = CMQ_TRY(node::read_joined(*files_, own.data));
         if (!identity || !told) return fail(Code::corrupt, own.data.string() + " has no node");
-        for (const auto& row : told->nodes) {
-            const auto place = node::peer_address_of(row.peer_address);
-            if (row.node != identity->node || !place) continue;
-            if (own.listen.empty()) own.listen = place->host;
-            own.peer_port = place->port;
-        }
-        if (options_.port + id.value - 1 > UINT16_MAX)
-            return fail(Code::invalid, "--port: too high, as each shard needs its own port");
-        if (options_.port != 0)
-            own.peer_port = static_cast<std::uint16_t>(options_.port + id.value - 1);
+        const auto facts = facts_for_follower(told->nodes, identity->node, options_.address);
+        const auto plan = CMQ_TRY(plan_backup_node(options_.address, id.value - 1, facts));
+        own.listen = plan.listen;
+        own.peer_port = plan.port;
+        own.peer_address = shard.address = plan.peer_address;
         own.advertise = broker::copier_endpoint;
         own.zone = broker::following_zone;
         own.dev = own.only_copies = true;
         own.keys = CMQ_TRY(config::read_keys(own.data / "identity" / "keys.yaml"));
         own.copy_guard = shard.guard = std::make_shared<node::CopyGuard>(!shard.is_new);
-        shard.address = net::local_authority(own.listen, own.peer_port.value_or(0));
         shard.goal.reset();
         shard.new_as_of.reset();
         shard.stalled_since.reset();
@@ -288,7 +300,7 @@ private:
                 return {};
             const auto why = is_member
                                  ? "no data is arriving. The nodes must be able to connect to " +
-                                       shard.address + " (--listen, --port)"
+                                       shard.address + " (--listen, --port, --peer-address)"
                                  : "its backup node is not a member of the cluster";
             if (is_listed(broker::first_shard)) {
                 give_up(id, shard, why);

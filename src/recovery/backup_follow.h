@@ -19,8 +19,7 @@ inline constexpr auto following_name = "following";
 
 struct FollowOptions {
     std::filesystem::path directory{}, metrics_file{};
-    std::string listen{};
-    std::uint16_t port = 0;  // of the first shard; 0: any free ones
+    BackupAddress address{};
     /// Has a new node for the shard join, in that directory. It must not be running afterwards.
     std::function<Status(client::Client&, const client::ClusterDetails&,
                          const std::filesystem::path&, ShardId)>

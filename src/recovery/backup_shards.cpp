@@ -257,8 +257,8 @@ Result<std::filesystem::path> shard_backup_in(store::Files& files,
         found.string() + " was made without secrets: give the cluster secrets with --secrets FILE");
 }
 
-Result<ShardId> restore_into_cluster(store::Files& files, const Joining& joining,
-                                     const std::filesystem::path& secrets) {
+Result<ShardId> restore_into_cluster(store::Files& files, Joining& joining,
+                                     const std::filesystem::path& secrets, std::ostream& err) {
     const auto end = CMQ_TRY(node::look_at_shard(files, joining.data));
     if (end.shard != joining.copies) {
         const auto lineage = CMQ_TRY(ask_lineage(files, joining.data, joining, secrets));
@@ -270,7 +270,11 @@ Result<ShardId> restore_into_cluster(store::Files& files, const Joining& joining
     if (end.directory.head.format < broker::shard_format)
         return fail(Code::invalid, "the backup is from before shards; restore it without --shard");
     const auto key = CMQ_TRY(net::make_key());
-    const auto answer = ask_to_restore(files, joining.data, joining, secrets, key);
+    const auto answer = ask_from_here(files, joining, err, [&](const Joining& here) {
+        return ask_to_restore(files, here.data, here, secrets, key);
+    });
+    if (!answer && answer.error().code == Code::forbidden && !joining.own.empty())
+        return tl::unexpected(with_address_advice(answer.error(), "nothing was changed"));
     if (!answer && answer.error().code == Code::unknown_outcome)
         return fail(Code::unknown_outcome,
                     "the cluster did not answer, and may have removed the shard's old nodes; "

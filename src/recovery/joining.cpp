@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include "api/cluster.h"
 #include "auth/join_token.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -21,6 +22,7 @@
 #include "node/offline.h"
 #include "node/place.h"
 #include "node/shared_settings.h"
+#include "recovery/own_address.h"
 
 namespace cmq::cmd {
 namespace {
@@ -39,27 +41,6 @@ std::string with_scheme(const std::string& addresses) {
         at = comma + 1;
     }
     return all;
-}
-
-struct Addresses {
-    std::string peer, endpoint;
-};
-
-/// Returns the addresses to advertise. errors  invalid: a wildcard address, which nobody can reach.
-Result<Addresses> addresses_of(store::Files& files, const Joining& joining) {
-    Addresses told{joining.peer_address, joining.advertise};
-    CMQ_TRY(net::listen_addresses(joining.listen));
-    CMQ_TRY(node::check_place({told.peer, told.endpoint, joining.zone}));
-    if (!told.peer.empty() && !told.endpoint.empty()) return told;
-    if (net::is_wildcard(joining.listen))
-        return fail(Code::invalid, "the other nodes cannot reach " + joining.listen +
-                                       ": give --advertise and --peer-address, or --listen");
-    const auto ports =
-        CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
-    if (told.peer.empty()) told.peer = net::local_authority(joining.listen, ports.peer);
-    if (told.endpoint.empty())
-        told.endpoint = "https://" + net::local_authority(joining.listen, ports.https);
-    return told;
 }
 
 Status check_typed(store::Files& files, const Joining& joining) {
@@ -86,14 +67,6 @@ Status check_typed(store::Files& files, const Joining& joining) {
             joining.data.string() +
                 ": cmq init has set up a broker here; nothing was done. Choose an empty directory");
     return {};
-}
-
-Result<std::vector<std::string>> names_for(const Joining& joining) {
-    auto more = joining.names;
-    if (!joining.advertise.empty())
-        more.push_back(CMQ_TRY(client::parse_endpoint(joining.advertise)).host);
-    CMQ_TRY(net::check_names(more));
-    return node::certificate_names(joining.listen, more);
 }
 
 Record joining_record(broker::NodeId node) {
@@ -164,31 +137,23 @@ Result<std::string> address_towards(const std::string& addresses) {
     Result<std::string> own;
     for (const auto& endpoint : endpoints) {
         own = net::own_address_towards(endpoint.host);
-        if (own) return own->starts_with("127.") || *own == "::1" ? "" : *own;
+        if (own) return is_loopback_host(*own) ? "" : *own;
     }
     return own;
 }
 
-/// Puts `own` where the options give no address. Returns whether that includes the peer address.
-Result<bool> use_address(store::Files& files, Joining& joining, const std::string& own) {
-    const bool is_open = joining.peer_address.empty() && !joining.is_listen_given;
-    if (is_open) joining.listen = own;
-    if (!net::is_wildcard(joining.listen)) return is_open;
-    const auto ports =
-        CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
-    if (joining.advertise.empty())
-        joining.advertise = "https://" + net::local_authority(own, ports.https);
-    if (!joining.peer_address.empty()) return false;
-    joining.peer_address = net::local_authority(own, ports.peer);
-    return true;
+bool uses_detected_address(const Joining& joining) {
+    return !joining.own.empty() && joining.peer_address.empty() &&
+           (!joining.is_listen_given || net::is_wildcard(joining.listen));
 }
 
-/// Joins while it answers JoinRequest::probe. errors  forbidden: the check failed.
-Result<cluster::JoinAnswer> join_if_reachable(store::Files& files, Joining joining) {
+/// Asks while it answers JoinRequest::probe. errors  forbidden: the check failed.
+Result<cluster::JoinAnswer> ask_if_reachable(store::Files& files, Joining joining,
+                                             const AskCluster& ask) {
     const auto ports =
         CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
     const auto told = CMQ_TRY(addresses_of(files, joining));  // while the peer port is still free
-    joining.peer_address = told.peer;
+    joining.peer_address = told.peer_address;
     joining.advertise = told.endpoint;
     joining.probe = std::to_string(random_number());
     log::set_level(log::Level::error);  // Members try TLS here as soon as the node is admitted.
@@ -200,43 +165,17 @@ Result<cluster::JoinAnswer> join_if_reachable(store::Files& files, Joining joini
                           });
     if (!server)
         return fail(Code::forbidden, "the peer port cannot be opened: " + server.error().message);
-    auto answer = join_cluster(files, joining);
+    auto answer = ask(joining);
     loops.stop();
     return answer;
 }
 
-/// Completes the addresses of `joining`, and joins. An address that the user chose only gets a
-/// warning if it cannot be reached: it may begin to work when the node starts.
 Result<cluster::JoinAnswer> join_from_here(store::Files& files, Joining& joining,
                                            std::ostream& err) {
     CMQ_TRY(auth::read_token(bare_value(joining.token)));
-    const auto own = CMQ_TRY(address_towards(joining.addresses));
-    const bool is_detected = !own.empty() && CMQ_TRY(use_address(files, joining, own));
+    CMQ_TRY(detect_address(joining));
     CMQ_TRY(check_configuration(files, joining));  // before the token is used up
-    if (own.empty()) return join_cluster(files, joining);
-    const auto notice =
-        "cmq: using " + own + ", the address from which this machine reaches the cluster\n";
-    if (is_detected) err << notice;
-    const bool has_file = CMQ_TRY(files.exists(joining.data / "cmq.yaml"));
-    auto answer = join_if_reachable(files, joining);
-    const auto is_unreached = [&] { return !answer && answer.error().code == Code::forbidden; };
-    // --peer-address may name a tunnel to 127.0.0.1, so that was tried first.
-    if (is_unreached() && !is_detected && !joining.is_listen_given && !has_file) {
-        const auto loopback = std::exchange(joining.listen, own);
-        answer = join_if_reachable(files, joining);
-        if (answer)
-            err << notice;
-        else
-            joining.listen = loopback;
-    }
-    log::set_level(log::Level::info);
-    if (answer && answer->settings.empty())
-        err << "cmq: warning: the cluster is too old to check that it can connect back\n";
-    if (!is_unreached() || (is_detected && !has_file)) return answer;
-    err << "cmq: warning: " << printable(answer.error().message)
-        << "; the node gets no data until it can be reached. Check listen and "
-           "cluster.peer_address in its cmq.yaml\n";
-    return join_cluster(files, joining);
+    return ask_from_here(files, joining, err, std::bind_front(join_cluster, std::ref(files)));
 }
 
 /// The same in a directory that it creates. If the cluster cannot connect back, nothing stays.
@@ -256,15 +195,13 @@ Result<cluster::JoinAnswer> join_or_undo(store::Files& files, Joining& joining, 
         if (failed)
             err << "cmq: warning: " << printable(path.string()) << ": " << failed.message() << '\n';
     }
-    return fail(Code::unreachable, answer.error().message +
-                                       "; nothing was changed, and the token is still valid. Open "
-                                       "that port, or give --listen, "
-                                       "and behind NAT also --peer-address and --advertise");
+    return tl::unexpected(
+        with_address_advice(answer.error(), "nothing was changed, and the token is still valid"));
 }
 
 /// For `cmq serve --config`. An existing file is left as it is.
 Result<fs::path> write_server_file(store::Files& files, const Joining& joining,
-                                   const Addresses& told, const ChosenSettings& settings) {
+                                   const AddressPlan& told, const ChosenSettings& settings) {
     auto file = joining.data / "cmq.yaml";
     if (CMQ_TRY(files.exists(file))) return file;
     const auto ports =
@@ -279,10 +216,13 @@ Result<fs::path> write_server_file(store::Files& files, const Joining& joining,
         {"keys", "identity/keys.yaml"},
         {"cluster.peer_port", std::to_string(ports.peer)},
         {"cluster.advertise", config::yaml_quoted(told.endpoint)},
-        {"cluster.peer_address", config::yaml_quoted(told.peer)}};
+        {"cluster.peer_address", config::yaml_quoted(told.peer_address)}};
     if (!joining.zone.empty()) chosen["cluster.zone"] = config::yaml_quoted(joining.zone);
     for (const auto& [key, value] : settings.values)
         if (!value.empty()) chosen[key] = config::yaml_quoted(value);
+    const auto listeners = CMQ_TRY(net::listen_addresses(joining.listen));
+    const auto host = net::is_wildcard(joining.listen) ? joining.own : listeners.front();
+    CMQ_TRY(record_address(files, joining.data, host, uses_detected_address(joining)));
     CMQ_TRY(config::write_private(file, server_file(chosen)));
     return file;
 }
@@ -307,7 +247,7 @@ Result<cluster::JoinAnswer> ask_to_join(store::Files& files, const Joining& join
     const auto token = CMQ_TRY(auth::read_token(token_text));
     const auto told = CMQ_TRY(addresses_of(files, joining));
     const auto wish = CMQ_TRY(net::make_request(key));
-    cluster::JoinRequest request{token_text,    wish,         told.peer,
+    cluster::JoinRequest request{token_text,    wish,         told.peer_address,
                                  told.endpoint, joining.zone, joining.replaces};
     request.copies = joining.copies;
     request.restores = joining.restores;
@@ -320,12 +260,87 @@ Result<cluster::JoinAnswer> ask_to_join(store::Files& files, const Joining& join
     return answer;
 }
 
+Status detect_address(Joining& joining) {
+    joining.own = CMQ_TRY(address_towards(joining.addresses));
+    // --peer-address may name a tunnel to 127.0.0.1, so ask_from_here tries that first.
+    if (!joining.is_listen_given && joining.peer_address.empty())
+        joining.listen = listener_for({}, joining.own);
+    return {};
+}
+
+Result<AddressPlan> addresses_of(store::Files& files, const Joining& joining) {
+    const AddressOptions options{joining.listen, joining.advertise, joining.peer_address,
+                                 joining.names};
+    AddressFacts facts{joining.own};
+    CMQ_TRY(net::listen_addresses(joining.listen));
+    CMQ_TRY(node::check_place({joining.peer_address, joining.advertise, joining.zone}));
+    if (joining.peer_address.empty() || (joining.advertise.empty() && !joining.is_backup)) {
+        const auto ports =
+            CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
+        facts.https_port = ports.https;
+        facts.peer_port = ports.peer;
+    }
+    auto plan = CMQ_TRY(plan_addresses(options, facts));
+    if (plan.peer_address.empty())
+        return fail(Code::invalid,
+                    "the other nodes cannot reach " + joining.listen +
+                        ": give --name, or --advertise and --peer-address, or --listen");
+    if (joining.is_backup) plan.endpoint = broker::copier_endpoint;
+    return plan;
+}
+
+Result<cluster::JoinAnswer> ask_from_here(store::Files& files, Joining& joining, std::ostream& err,
+                                          const AskCluster& ask) {
+    const auto& own = joining.own;
+    if (own.empty()) return ask(joining);
+    const bool is_detected = uses_detected_address(joining);
+    const auto notice =
+        "cmq: using " + own + ", the address from which this machine reaches the cluster\n";
+    if (is_detected) err << notice;
+    const bool has_file = CMQ_TRY(files.exists(joining.data / "cmq.yaml"));
+    auto answer = ask_if_reachable(files, joining, ask);
+    const auto is_unreached = [&] { return !answer && answer.error().code == Code::forbidden; };
+    if (is_unreached() && !is_detected && !joining.is_listen_given && !has_file) {
+        const auto loopback = std::exchange(joining.listen, own);
+        answer = ask_if_reachable(files, joining, ask);
+        if (answer)
+            err << notice;
+        else
+            joining.listen = loopback;
+    }
+    log::set_level(log::Level::info);
+    if (answer && answer->settings.empty())
+        err << "cmq: warning: the cluster is too old to check that it can connect back\n";
+    if (!is_unreached() || (is_detected && !has_file)) return answer;
+    err << "cmq: warning: " << printable(answer.error().message)
+        << "; the node gets no data until it can be reached. Check listen and "
+           "cluster.peer_address in its cmq.yaml\n";
+    return ask(joining);
+}
+
+Error with_address_advice(const Error& error, const std::string& state) {
+    return {Code::unreachable, error.message + "; " + state +
+                                   ". Open that port, or give --listen, and behind NAT also "
+                                   "--peer-address and --advertise"};
+}
+
 std::string loopback_warning(const Joining& joining) {
     if (joining.listen != Joining().listen || !joining.peer_address.empty()) return {};
     const auto own = address_towards(joining.addresses).value_or("");  // The join reports errors.
     if (own.empty()) return {};
     return "nodes on other machines cannot reach this one at " + joining.listen +
            "; to be reachable, this node needs --listen " + own;
+}
+
+void describe_advertised(Arguments& arguments, std::string& advertise, std::string& peer_address) {
+    arguments
+        .option("--advertise", advertise,
+                "URL at which clients reach this node, if not --listen and --port")
+        .placeholder("URL");
+    arguments
+        .option("--peer-address", peer_address,
+                "address at which other nodes reach this node, if not the one it listens on")
+        .placeholder("HOST:PORT");
 }
 
 void Joining::describe(Arguments& arguments) {
@@ -335,31 +350,24 @@ void Joining::describe(Arguments& arguments) {
         .from_environment();
     arguments.option("--data", data, "data directory for the new node").offers(Offer::directory);
     describe_place(arguments);
-    auto& address = *std::ranges::find(arguments.all(), "--listen", &Argument::name);
-    address.initial.clear();
-    address.help +=
-        " (default: 127.0.0.1, or for a cluster on other machines the address from which it is "
-        "reached)";
-    address.assign = [this](const std::string& text) {
-        is_listen_given = true;
-        return parse_value(text, listen);
-    };
     arguments.output({Format::plain, Format::json}, keys_of(joining_record({})));
 }
 
 void Joining::describe_place(Arguments& arguments) {
-    arguments.option("--listen", listen, "address to listen on").placeholder("ADDRESS");
+    auto& address = arguments
+                        .option("--listen", listen,
+                                "address to listen on (default: 127.0.0.1, or for a cluster on "
+                                "other machines the address from which it is reached)")
+                        .placeholder("ADDRESS");
+    address.initial.clear();
+    address.assign = [this](const std::string& text) {
+        is_listen_given = true;
+        return parse_value(text, listen);
+    };
     arguments.option("--port", port,
                      "HTTPS port; the peer port is this plus 3. 0 picks free ports and records "
                      "them in the data directory (default: 7800, or free ports if that is in use)");
-    arguments
-        .option("--advertise", advertise,
-                "URL at which clients reach this node, if not --listen and --port")
-        .placeholder("URL");
-    arguments
-        .option("--peer-address", peer_address,
-                "address at which other nodes reach this node, if not the one it listens on")
-        .placeholder("HOST:PORT");
+    describe_advertised(arguments, advertise, peer_address);
     arguments.option("--zone", zone,
                      "availability zone of this node; replicas are spread across zones");
     auto& name = arguments.option("--name", names,
@@ -372,7 +380,6 @@ void Joining::describe_place(Arguments& arguments) {
 }
 
 Status check_configuration(store::Files& files, const Joining& joining) {
-    CMQ_TRY(names_for(joining));
     for (const auto& [key, value] : joining.settings) {
         if (const auto valid = check_shared_setting(key, value); !valid)
             return fail_in("--set " + key, valid.error());
@@ -387,9 +394,9 @@ Status check_configuration(store::Files& files, const Joining& joining) {
 }
 
 Result<Configured> write_configuration(store::Files& files, const Joining& joining) {
-    const auto names = CMQ_TRY(names_for(joining));
-    const auto setup = CMQ_TRY(node::set_up(files, joining.data, names, SystemClock().wall()));
     const auto told = CMQ_TRY(addresses_of(files, joining));
+    const auto names = node::certificate_names(told.listen, told.names);
+    const auto setup = CMQ_TRY(node::set_up(files, joining.data, names, SystemClock().wall()));
     const auto settings = CMQ_TRY(choose_settings(files, joining));
     return Configured{CMQ_TRY(write_server_file(files, joining, told, settings)),
                       {told.endpoint, setup.ca_file, setup.secret_id, setup.secret_key_file},

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,10 +12,13 @@
 #include "api/node_id.h"
 #include "cli/cli.h"
 #include "cluster/join/join.h"
+#include "recovery/addresses.h"
 #include "recovery/server_file.h"
 #include "store/files.h"
 
 namespace cmq::cmd {
+
+void describe_advertised(Arguments& arguments, std::string& advertise, std::string& peer_address);
 
 struct Joining {
     std::string addresses;  // of nodes of the cluster
@@ -31,6 +35,8 @@ struct Joining {
     std::string restores{};
     std::string probe{};
     bool is_listen_given = false;
+    bool is_backup = false;        // it serves no clients
+    std::string own{};             // as in AddressFacts
     Pairs settings{};              // of --set
     bool copies_settings = false;  // those of the cluster or the backup go into cmq.yaml
 
@@ -50,6 +56,21 @@ Result<cluster::JoinAnswer> join_cluster(store::Files& files, const Joining& joi
 /// The part of that which asks the cluster, for a node with the private key `key`.
 Result<cluster::JoinAnswer> ask_to_join(store::Files& files, const Joining& joining,
                                         const std::string& key);
+
+/// Sets `joining.own`, and the listener if no option decides it. errors  invalid, unreachable.
+Status detect_address(Joining& joining);
+/// Stores the ports that it chooses in `joining.data`.
+/// errors  invalid: also a wildcard address for which no other is known.
+Result<AddressPlan> addresses_of(store::Files& files, const Joining& joining);
+
+using AskCluster = std::function<Result<cluster::JoinAnswer>(const Joining&)>;
+/// Calls `ask` so that the cluster checks that it can connect back, and may change the listener of
+/// `joining` for that. If an address that the user chose fails the check, it only warns: the
+/// address may begin to work when the node starts. errors  forbidden: a detected address failed.
+Result<cluster::JoinAnswer> ask_from_here(store::Files& files, Joining& joining, std::ostream& err,
+                                          const AskCluster& ask);
+/// Adds what to do to that error.
+Error with_address_advice(const Error& error, const std::string& state);
 
 /// For joins that detect no address. Empty unless the node would give 127.0.0.1 to a remote
 /// cluster.

@@ -87,8 +87,7 @@ struct RestoreRun : RestoreOptions {
                         "with --shard");
         auto there = joining;
         there.copies = shard;
-        if (const auto warning = loopback_warning(joining); !warning.empty())
-            context.err << "cmq: warning: " << warning << '\n';
+        CMQ_TRY(detect_address(there));
         const auto source = CMQ_TRY(shard_backup_in(files, directory, latest, there, secrets));
         if (!is_sure)
             CMQ_TRY(context.confirm("Shard " + std::to_string(shard.value) +
@@ -97,12 +96,13 @@ struct RestoreRun : RestoreOptions {
                                     "disconnected keep serving old data. Restore it?"));
         there.data = CMQ_TRY(clear_place(files));
         const auto messages = restore(context, files, source, there, there.data);
-        const auto entered = messages ? restore_into_cluster(files, there, secrets)
+        const auto entered = messages ? restore_into_cluster(files, there, secrets, context.err)
                                       : Result<ShardId>(tl::unexpected(messages.error()));
         if (!entered) (void)discard(there.data);
         const auto saved = CMQ_TRY(entered);
         CMQ_TRY(put_in_place(files, there.data));
-        const auto [file, access, notes] = CMQ_TRY(write_configuration(files, joining));
+        there.data = joining.data;
+        const auto [file, access, notes] = CMQ_TRY(write_configuration(files, there));
         context.err << notes;
         print(context.out, "restored " + source.string(),
               backup_record(source, *messages, bytes_in(joining.data)), form);
@@ -202,10 +202,8 @@ struct RestoreRun : RestoreOptions {
         }
         std::vector<node::RestoredShard> shards;
         for (const auto& one : nodes) {
-            const auto ports = CMQ_TRY(node::choose_ports(files, one.data, one.listen, one.port));
-            shards.push_back({one.data, net::local_authority(one.listen, ports.peer),
-                              "https://" + net::local_authority(one.listen, ports.https),
-                              one.zone});
+            const auto told = CMQ_TRY(addresses_of(files, one));
+            shards.push_back({one.data, told.peer_address, told.endpoint, one.zone});
         }
         CMQ_TRY(node::begin_own_cluster(files, shards, manifest.missing));
         return messages;

@@ -38,4 +38,10 @@ TEST_SUITE("cluster") {
     SCENARIO("hosts that join or restore get the settings by which a leader decides") {
         run_on_hosts("settings");
     }
+    SCENARIO("hosts back up, restart and invite while their addresses change") {
+        run_on_hosts("moves");
+    }
+    SCENARIO("a shard that is restored on a new host finds its address") {
+        run_on_hosts("lost_shard");
+    }
 }

@@ -3,7 +3,9 @@
 hosts.cpp starts it as root of new network and mount namespaces, so nothing outside is changed or reached.
 """
 
+import base64
 import http.server
+import inspect
 import json
 import os
 import pty
@@ -81,6 +83,24 @@ class Host:
         self.process.kill()
         self.process.wait()
 
+    def move_to(self, address):
+        shell(f"ip -n {self.name} address flush dev eth0; ip -n {self.name} address add {address}/24 dev eth0")
+        self.address = address
+
+    def current_as_of(self):
+        """Returns the time that this host's `cmq backup --follow` has last shown."""
+        times = re.findall(r"current as of (\S+)Z,", (self.home / "shown").read_text())
+        return datetime.fromisoformat(times[-1] + "+00:00").timestamp() if times else 0
+
+    def follow(self, line):
+        (self.home / "shown").touch()
+        self.process = self.spawn(f"exec {line} >> shown 2>> log")
+
+    def await_current_copy(self):
+        now = time.time()
+        wait_until("a current copy", lambda: self.process.poll() is not None or self.current_as_of() > now)
+        assert self.process.poll() is None
+
     def nodes(self):
         return json.loads(self.run("cmq cluster status -o json", None) or "{}").get("nodes", [])
 
@@ -106,20 +126,15 @@ def site(first, second, third, worker, follower):
     (worker.home / "invitation").write_text(first.run("cmq key create worker --allow send:orders --invite"))
     worker.run("cmq context add site --invite < invitation")
     follower.environment["CMQ_INVITE"] = first.run("cmq key create follower --role operator --invite").strip()
-    (follower.home / "shown").touch()
-    follower.process = follower.spawn("exec cmq backup --follow copy > shown 2> log")
+    follower.follow("cmq backup --follow copy")
     sent = {}  # when each body was acknowledged
-
-    def current_as_of():
-        times = re.findall(r"current as of (\S+)Z,", (follower.home / "shown").read_text())
-        return datetime.fromisoformat(times[-1] + "+00:00").timestamp() if times else 0
 
     def send():
         body = f"order-{len(sent)}"
         worker.run(f"cmq send orders {body} --dedup-id {body}")
         sent[body] = time.time()
 
-    wait_until("the first copy", current_as_of)
+    wait_until("the first copy", follower.current_as_of)
     for host in first, second, third:
         host.process.terminate()
         send()
@@ -134,7 +149,7 @@ def site(first, second, third, worker, follower):
         first.await_voters(3)
 
     healed = time.time()
-    wait_until("the follower, while sends go on", lambda: send() or current_as_of() > healed)
+    wait_until("the follower, while sends go on", lambda: send() or follower.current_as_of() > healed)
     for host in first, second, third, follower:
         host.kill()
     shell("rm -r host1/broker host2/data host3/data")
@@ -143,7 +158,7 @@ def site(first, second, third, worker, follower):
     follower.start()
     follower.await_voters(1)
     restored = follower.run("cmq receive orders --drain -o 'template={body}'").split()
-    promised = {body for body, acknowledged in sent.items() if acknowledged < current_as_of()}
+    promised = {body for body, acknowledged in sent.items() if acknowledged < follower.current_as_of()}
     assert promised <= set(restored) <= set(sent) and len(restored) == len(set(restored)), (promised, restored)
 
 
@@ -178,9 +193,8 @@ def addresses(first, second, third, fourth, fifth):
     assert "warning" not in fifth.set_up(f"{fifth.join_line(first)} --port 7900 --peer-address {fifth.address}:7903")
     check_has(fifth.config.read_text(), f'listen: "{fifth.address}"')
     check_has(fifth.set_up("cmq init two --listen 0.0.0.0 --name localhost --name b.test"), "advertising b.test")
-    for command in "serve --dev --token wrong", "restore . --shard 1":
-        fourth.run(f"cmq {command} --data other --join https://cmq.example.org:7800", None)
-        check_has(fourth.err, f"needs --listen {fourth.address}")
+    fourth.run("cmq serve --dev --token wrong --data other --join https://cmq.example.org:7800", None)
+    check_has(fourth.err, f"needs --listen {fourth.address}")
 
 
 def settings(first, second, third, fourth, fifth):
@@ -235,6 +249,198 @@ def settings(first, second, third, fourth, fifth):
     wait_until("a push of the new leader", lambda: pushes)
 
 
+def moves(first, second, third, fourth, fifth):
+    def await_at(host):
+        wait_until("the new address", lambda: any(
+            node["address"] == f"{host.address}:7803" and node["state"] == "up" for node in first.nodes()))
+        first.run(f"cmq queue list --endpoint https://{host.address}:7800")
+
+    first.set_up(f"cmq init broker --listen 0.0.0.0 --peer-address {first.address}:7803 "
+                 "--advertise https://cmq.example.org:7800")
+    first.start()
+    first.await_voters(1)
+    fifth.environment["CMQ_INVITE"] = first.run("cmq key create backup --role operator --invite").strip()
+    fifth.run("cmq backup backups --listen 0.0.0.0")
+    fifth.follow("cmq backup --follow copy")
+    fifth.await_current_copy()
+    fifth.kill()
+    fifth.move_to("10.0.0.15")
+    fifth.follow("cmq backup --follow copy --listen 0.0.0.0")
+    fifth.await_current_copy()
+    assert (fifth.home / "log").read_text().count("copying") == 1
+
+    second.set_up(second.join_line(first) + " --name second.test")
+    third.set_up(third.join_line(first) + f" --listen {third.address}")
+    second.start()
+    third.start()
+    first.await_voters(3)
+    for address in "10.0.0.12", "10.0.0.22":
+        second.kill()
+        second.move_to(address)
+        second.start()
+        await_at(second)
+    names = second.run("openssl x509 -in data/identity/certificate.pem -noout -ext subjectAltName")
+    assert "second.test" in names and "10.0.0.12" not in names, names
+    third.kill()
+    third.config.write_text(third.config.read_text().replace(f'listen: "{third.address}"', "listen: 10.0.0.13"))
+    third.move_to("10.0.0.13")
+    third.start()
+    await_at(third)
+    third.kill()
+    (third.home / "data/identity/address").unlink()  # as after a join with 0.4.0
+    third.config.write_text(third.config.read_text().replace("listen: 10.0.0.13", "listen: 10.0.0.3"))
+    third.move_to("10.0.0.23")
+    third.start_line += f" --listen {third.address}"
+    third.start()
+    await_at(third)
+
+    first.await_voters(3)
+    first.run("cmq context check")
+    old = next(node["id"] for node in first.nodes() if node["address"].startswith(first.address + ":"))
+    fourth.set_up(fourth.join_line(first).replace("cluster join", f"cluster replace {old}"))
+    fourth.start()
+    assert first.process.wait(120) == 0
+    invitation = first.run("cmq key create --ttl 1h --invite").strip().removeprefix("cmq-invite-")
+    endpoints = base64.urlsafe_b64decode(invitation + "==").split(b"\0")[1].decode().split(",")
+    assert sorted(endpoints) == sorted(f"https://{host.address}:7800" for host in (second, third, fourth)), endpoints
+    check_has(first.err, "leaves out https://cmq.example.org:7800")
+
+
+def lost_shard(first, second, third, fourth):
+    first.set_up(first.example("init"))
+    first.start()
+    first.await_voters(1)
+    first.run("cmq cluster set --replicas 3")
+    for host, ports in (second, (7800, 7810)), (third, (7800, 7810, 7820)):
+        host.running = []
+        for port in ports:
+            host.set_up(f"{host.join_line(first)}{port} --port {port}")  # The line ends with the directory.
+            host.start()
+            host.running.append(host.process)
+        first.await_voters(3)
+    wait_until("three spares", lambda: sum(node["state"] == "up" for node in first.nodes()) == 6)
+    first.run("cmq queue create orders; cmq send orders kept; cmq cluster split --queue orders")
+    backups = first.home / "backups"
+    first.run(f"cmq backup {backups} --port 7900")
+    for process in third.running:
+        process.kill()
+    restore = manual("shard-recovery", "Restoring one shard", "cmq restore").replace("/srv/backups", str(backups))
+    restore = restore.replace("/var/lib/cmq", "new").replace("10.0.0.1", "cmq.example.org") + " --yes"
+    first.run(f"ip rule add to {fourth.address} ipproto tcp dport 7803 prohibit")
+    fourth.run(restore, 9)
+    check_has(fourth.err, f"cannot connect back to {fourth.address}:7803", "nothing was changed")
+    assert len(first.nodes()) == 6
+    first.run(f"ip rule del to {fourth.address} ipproto tcp dport 7803 prohibit")
+    check_has(fourth.set_up(restore), f"using {fourth.address}")
+    fourth.start()
+    assert first.run("cmq receive orders --wait 100s") == "kept\n"
+
+
+def manual_section(page, title):
+    return re.search(rf"(?ms)^## {title}\n(.*?)(?=^## |\Z)", Path(f"man/{page}.md").read_text())[1]
+
+
+def manual(page, title, beginning):
+    """Returns the first command in a section's blocks that has this beginning."""
+    blocks = "".join(re.findall(r"(?s)```sh\n(.*?)```", manual_section(page, title)))
+    return re.search(rf"(?m)^ *((?:.*\| )?{beginning}.*?)(?: +#.*)?$", blocks)[1]
+
+
+def put_behind_router(host, router):
+    """Leaves `host` only those connections to and from the bridge that the manual's recipe names."""
+    recipe = manual_section("recovery", "Following from another site")
+    outward = re.search(r"\| backup machine \| every node \| (.*?) \|", recipe)[1]
+    inward = re.search(r"\| every node \| backup machine \| (.*?) \|", recipe)[1]
+    shell(f"""ip link delete {host.name}
+        ip -n {router.name} link add inside up type veth peer name eth0 netns {host.name}
+        ip -n {router.name} address add 192.168.0.1/24 dev inside
+        ip -n {host.name} address add 192.168.0.2/24 dev eth0
+        ip -n {host.name} link set eth0 up
+        ip -n {host.name} route add default via 192.168.0.1""")
+    (router.home / "rules").write_text(f"""table ip router {{
+        chain arriving {{
+            type nat hook prerouting priority -100
+            iifname eth0 tcp dport {inward} dnat to 192.168.0.2
+        }}
+        chain passing {{
+            type filter hook forward priority 0; policy drop
+            ct state established accept
+            iifname eth0 tcp dport {inward} accept
+            iifname inside tcp dport {{ {outward} }} accept
+        }}
+        chain leaving {{
+            type nat hook postrouting priority 100
+            oifname eth0 masquerade
+        }}
+    }}
+    """)
+    router.run("echo 1 > /proc/sys/net/ipv4/ip_forward; nft -f rules")
+
+
+def drill(first, second, third, fourth, fifth, sixth, worker, router, follower, standby):
+    site_hosts = [first, second, third, fourth, fifth, sixth]
+    copy = str(follower.home / "copy")
+    put_behind_router(follower, router)
+    names = FOLDER / "hosts"
+    names.write_text(names.read_text() + f"{router.address} backup.example.org\n")
+    first.set_up(first.example("init"))
+    first.start()
+    first.await_voters(1)
+    follower.environment["CMQ_INVITE"] = first.run("cmq key create follower --role operator --invite").strip()
+    follower.follow(manual("recovery", "Following from another site", "cmq backup").replace("/srv/follow", copy))
+    follower.await_current_copy()
+
+    # Settings and keys change after the backup began.
+    first.process.terminate()
+    assert first.process.wait(120) == 0
+    first.configure(copies="majority")
+    first.start()
+    first.await_voters(1)
+    first_key = (first.home / "broker/identity/secret_id").read_text().strip()
+    first.environment["CMQ_INVITE"] = first.run("cmq key create ann --role operator --invite").strip()
+    first.run(f"cmq key disable {first_key}; cmq cluster set --replicas 3; cmq queue create convert --results on")
+    worker.environment["CMQ_INVITE"] = first.run("cmq key create worker --allow receive:convert --invite").strip()
+    for host in site_hosts[1:]:
+        host.set_up(host.join_line(first))
+        host.start()
+
+    # The worker stays in the fourth of six jobs until the site is gone.
+    (worker.home / "job").write_text('echo $1 >> begun; [ $1 != in/4 ] || read go < gate; echo "done $1"\n')
+    os.mkfifo(worker.home / "gate")
+    worker.process = worker.spawn("exec cmq receive convert --follow --arg -- sh job 2> log")
+    first.run("mkdir in; for n in 1 2 3 4 5 6; do touch in/$n; done")
+    batch = manual("jobs", "Send a batch", "cmq send")
+    first.run(batch.replace(" > ", " --detach > "))
+    wait_until("half of the ticket", lambda: first.run("cmq results convert -o 'template={done}'") == "3\n")
+    wait_until("the fourth job", lambda: "in/4" in (worker.home / "begun").read_text())
+    wait_until("six nodes", lambda: {host.address for host in site_hosts[1:]} <= {
+        node["address"].split(":")[0] for node in first.nodes() if node["state"] == "up"})
+    first.await_voters(3)
+    first.run("cmq cluster split --queue convert")
+    follower.await_current_copy()
+    assert (follower.home / "copy/shard-2").is_dir()
+    for host in site_hosts:
+        host.kill()
+        shell(f"ip link delete {host.name}; rm -rf {host.name}/broker {host.name}/data")
+    (worker.home / "gate").write_text("go\n")
+
+    follower.process.terminate()
+    follower.process.wait(120)
+    restore = manual("recovery", "Restoring a backup", "cmq restore")
+    printed = standby.set_up(restore.replace("/srv/backups", copy).replace("10.0.0.1", standby.address))
+    check_has(printed, "copied cluster.copies: majority")
+    for standby.start_line in re.findall("cmq serve --config .*", printed):
+        standby.start()
+    names.write_text(names.read_text().replace(f"{first.address} cmq", f"{standby.address} cmq"))
+    standby.run("cmq health --wait 100s")
+    check_has(standby.run(f"cmq key show {first_key}"), "disabled")
+    standby.environment["CMQ_INVITE"] = first.environment["CMQ_INVITE"]
+    standby.run(f"cp -r {first.home}/in .; {batch}")
+    assert (standby.home / "report.txt").read_text() == "".join(f"done in/{n}\n" for n in range(1, 7))
+    assert (worker.home / "begun").read_text().split() == [f"in/{n}" for n in range(1, 7)]
+    assert worker.process.poll() is None
+
+
 assert not subprocess.check_output(["ip", "-oneline", "address"]), "not in new namespaces; see hosts.cpp"
 shell("""mount -t tmpfs none /run
     printf '127.0.0.1 localhost\\n10.0.0.1 cmq.example.org\\n10.0.0.254 switch\\n' > hosts
@@ -242,7 +448,8 @@ shell("""mount -t tmpfs none /run
     ip link add switch up type bridge
     ip address add 10.0.0.254/24 dev switch""")
 try:
-    {"site": site, "addresses": addresses, "settings": settings}[sys.argv[3]](*map(Host, range(1, 6)))
+    case = {one.__name__: one for one in (site, addresses, settings, moves, lost_shard, drill)}[sys.argv[3]]
+    case(*(Host(number) for number, _ in enumerate(inspect.signature(case).parameters, 1)))
 finally:
     for child in processes:
         child.kill()

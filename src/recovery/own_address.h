@@ -1,0 +1,29 @@
+// recovery/own_address.h: finds this machine's address, and lets a node that has joined or was
+// restored start at another one than its cmq.yaml names.
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "node/options.h"
+#include "store/files.h"
+
+namespace cmq::cmd {
+
+/// Returns the address from which this machine reaches the first of these peers that is not at a
+/// loopback address; empty if it reaches none.
+std::string address_towards_peers(const std::vector<std::string>& peer_addresses);
+bool is_own_address(const std::string& host);
+
+/// Notes the address that a new cmq.yaml was made from, and whether the user left it to us.
+Status record_address(store::Files& files, const std::filesystem::path& data,
+                      const std::string& host, bool is_detected);
+
+/// If the node now listens elsewhere, or its detected address is gone, changes the addresses in
+/// `options` that were made from the old one, and the node's certificate. `configured` is `listen`
+/// in cmq.yaml.
+Status follow_address(store::Files& files, node::Options& options, const std::string& configured);
+
+}  // namespace cmq::cmd
