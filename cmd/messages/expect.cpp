@@ -350,6 +350,7 @@ struct Expect final : Command {
     }
 
     Status run(Context& context) override {
+        CMQ_TRY(check_junit(junit, file));
         CMQ_TRY(begin_junit(junit));
         auto done = run_expectations(context);
         if (!done) explain_unfinished_junit(junit, done.error().message);

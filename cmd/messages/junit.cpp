@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <fstream>
+#include <map>
 #include <optional>
 
 #include "cli/parser.h"
@@ -59,19 +60,23 @@ Status write_report(const fs::path& file, const std::string& text) {
     return fail(Code::io, file.string() + ": cannot be written");
 }
 
-/// Returns the values of --junit if `words`, which end before `--`, run `command`.
+/// Returns the values of --junit if `words`, which end before `--`, run `command`. Leaves out a
+/// file that is also its input.
 std::optional<Words> junit_values(Command& command, const Words& words) {
     const auto arguments = describe(command);
-    Words files, help, unused;
+    std::map<std::string, Words> given;
     std::vector<OptionBinding> options;
-    for (const auto& one : arguments.all()) {
-        auto* values = one.name == "--junit" ? &files : one.name == "--help" ? &help : &unused;
+    for (const auto& one : arguments.all())
         if (one.kind != Argument::Kind::positional)
-            options.push_back({one.name, one.letter, one.kind == Argument::Kind::option, values});
-    }
+            options.push_back(
+                {one.name, one.letter, one.kind == Argument::Kind::option, &given[one.name]});
     const auto others = parse_options(options, words);
-    if (!others || others->empty() || others->front() != command.path || !help.empty()) return {};
-    return files;
+    if (!others || others->empty() || others->front() != command.path || !given["--help"].empty())
+        return {};
+    for (const auto& input : given["--file"])
+        std::erase_if(given["--junit"],
+                      [&input](const auto& file) { return !check_junit(file, input); });
+    return given["--junit"];
 }
 
 }  // namespace
@@ -87,6 +92,12 @@ fs::path junit_file_of(const Words& words) {
         return files->front();
     if (end == words.end() || !junit_values(*make_with(), own)) return {};
     return junit_file_of(Words(end + 1, words.end()));
+}
+
+Status check_junit(const fs::path& file, const fs::path& input) {
+    std::error_code missing;
+    if (!fs::is_regular_file(file, missing) || !fs::equivalent(file, input, missing)) return {};
+    return fail(Code::invalid, "--junit would overwrite " + input.string() + ", the --file");
 }
 
 Status begin_junit(const fs::path& file) {

@@ -18,6 +18,8 @@ namespace cmq::cmd {
 /// other arguments are invalid. `words` begin with the program. Empty: there is none.
 std::filesystem::path junit_file_of(const std::vector<std::string>& words);
 
+/// errors  invalid: the report would replace `input`.
+Status check_junit(const std::filesystem::path& file, const std::filesystem::path& input);
 /// Creates the directory, and writes "did not finish". errors  io.
 Status begin_junit(const std::filesystem::path& file);
 /// Adds the cause to a report that still says "did not finish".

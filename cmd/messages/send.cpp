@@ -799,6 +799,7 @@ struct Publish final : Putting {
     }
 
     Outbox::Pace pace(Context&, client::Client& client) override {
+        const client::SkippingFaults skipping(client);
         if (is_sns && broker::is_fifo_name(target) && common.dedup_id.empty())
             if (const auto topic = client.topics().find(target))  // The broker checks it, too.
                 needs_dedup_id = !topic->attributes.dedup_by_content;
@@ -828,6 +829,7 @@ struct Publish final : Putting {
     /// message is stored, so an error here is no error of the command.
     void review(Context& context, client::Client& client,
                 const OutgoingMessage& first) const override {
+        const client::SkippingFaults skipping(client);
         if (is_sns || !client.admin().is_development().value_or(false)) return;
         const auto reached = is_stream()
                                  ? client.topics().subscriptions(target)

@@ -70,8 +70,11 @@ TEST_SUITE("cli") {
         for (const auto* text :
              {"include classpath(\"application.conf\")\n",
               "queues{\r\n  a { delay = 5 seconds }\r\n}", "// local\nrest-sqs.bind-port = 9324\n",
-              "queues = {\n  a {}\n}\n"})
-            CHECK(has(refusal_of(text), "of ElasticMQ, not a seed file. The table \"" + table));
+              "queues = {\n  a {}\n}\n", "\xef\xbb\xbfqueues {\n  a {}\n}\n"})
+            CHECK(has(
+                refusal_of(text),
+                ". This looks like a configuration of ElasticMQ, not a seed file. The table \"" +
+                    table));
         CHECK(has(refusal_of("Local:\n  Port: 4100\n  Queues:  # at startup\n    - Name: a\n"),
                   "of GoAws, not a seed file. The table \"" + table));
         for (const auto* text : {"queues: {a: {delai: 5s}}\n", "queues : [\n", "Queues:\n  a:\n"})

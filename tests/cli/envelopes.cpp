@@ -148,6 +148,27 @@ TEST_SUITE("cli") {
         CHECK(pay.good({"publish", "pay", "filtered"}).err == "");
     }
 
+    SCENARIO("a body that was sent to the queue is not blamed on envelopes that are gone") {
+        const Payments pay;
+        pay.good({"publish", "pay", "--sns", "a"});
+        pay.good({"receive", "wrapped"});
+        pay.good({"send", "wrapped", "b"});
+        CHECK(pay.is_met_silently({"--fail-on-warning"}));
+        pay.good({"publish", "pay", "c"});
+        CHECK(pay.expect({}).err == bare_warning);
+    }
+
+    SCENARIO("the checks for bare bodies use up no injected fault") {
+        const Payments pay;
+        pay.good({"chaos", "--delay-next", "1", "--by", "1ms"});  // for the publish
+        pay.good({"chaos", "--fail-next", "1"});
+        CHECK(pay.good({"publish", "pay", "a"}).err == bare_warning);
+        CHECK(pay.own.cmq({"publish", "pay", "b"}).status != 0);
+        pay.good({"chaos", "--fail-next", "1", "--action", "GetSubscriptionAttributes"});
+        CHECK(pay.expect({}, "raw").err == bare_warning);
+        CHECK(pay.own.cmq({"subscription", "show", "pay", "sns"}).status != 0);
+    }
+
     SCENARIO("publish --sns keeps the rules of SNS") {
         const Payments pay;
         const auto refuses = [&pay](const Words& words, const std::string& cause) {

@@ -294,6 +294,10 @@ leaves '"' cmq with --queue q -- sh -c "$expect -- sh -c 'kill -9 \$PPID'"
 echo green > r.xml
 $expect --help; cmq with --help -- $expect; cmq with -- echo expect --junit r.xml
 cmq send expect --junit r.xml || cmq expect --match --junit r.xml --count many || grep green r.xml
+
+echo '- {queue: q, none: true, within: 0s}' > e.yaml
+if cmq with --queue q -- cmq expect --file e.yaml --junit ./e.yaml 2> err; then false; fi
+grep 'would overwrite e.yaml' err; grep 'queue: q' e.yaml
 )sh");
     }
 

@@ -109,6 +109,7 @@ private:
         auto& space = request->space = caller->space;
         if (const auto named = protocol::named_namespace(parsed)) space = CMQ_TRY(resolve(*named));
         auto call = protocol::decode(parsed, space, request->header("User-Agent"));
+        skips_faults = call && parsed.fields->find("skipFaults") == "true";
         if (!call || action != "SnsPublishMessage") return call;
         const auto refusal = add_envelope(*call, parsed.fields->find("awsRegion"));
         if (refusal) return tl::unexpected(protocol::wire_error(*refusal));

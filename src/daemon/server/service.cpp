@@ -495,7 +495,7 @@ void Service::begin(const Shared& exchange, protocol::Call&& call) {
     // A test that waits for its program must not use up the faults that are meant for that.
     if (call.for_development || exchange->action == "DescribeActivity" ||
         exchange->action == "DescribeFlow" || exchange->action == "Diagnose" ||
-        exchange->action == "DescribeNode")
+        exchange->skips_faults)
         return submit(exchange, std::move(call));
     const auto fault = faults.next({refusal, delay, lost_answer}, exchange->action);
     if (!fault) return submit(exchange, std::move(call));

@@ -96,6 +96,7 @@ public:
     const std::uint64_t request_id;
     std::string_view action{};  // empty: not known, or not authenticated
     bool is_admitted = false;   // the client is authenticated
+    bool skips_faults = false;
     bool loses_answer = false;
     bool crosses_namespaces = false;  // an operator acts outside the namespace of its key
 

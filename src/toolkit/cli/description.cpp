@@ -5,6 +5,7 @@
 
 #include "api/cluster.h"
 #include "base/text.h"
+#include "base/text_input.h"
 #include "cli/text.h"
 #include "config/files.h"
 #include "config/lookalikes.h"
@@ -368,9 +369,9 @@ Result<Description> read_description(const std::filesystem::path& file, const Pa
                                      std::ostream& err) {
     const auto text = CMQ_TRY(config::read_text(file == "-" ? "/dev/stdin" : file));
     auto description = parse_description(text, file, variables, err);
-    if (const auto emulator = description ? "" : emulator_of(text); !emulator.empty())
+    if (const auto emulator = description ? "" : emulator_of(decode_text(text)); !emulator.empty())
         description.error().message +=
-            "\nThis looks like a configuration of " + emulator +
+            ". This looks like a configuration of " + emulator +
             ", not a seed file. The table \"Settings of ElasticMQ and GoAws\" in cmq-sqs(7) "
             "translates it.";
     return description;

@@ -90,7 +90,8 @@ Result<broker::Activity> Admin::activity() {
 }
 
 Result<bool> Admin::is_development() {
-    return decode_development(CMQ_TRY(session_.preview("DescribeNode", {})));
+    return decode_development(
+        CMQ_TRY(session_.call("DescribeNode", {}, Session::Repeat::elsewhere)));
 }
 
 Result<broker::FlowList> Admin::flow() {

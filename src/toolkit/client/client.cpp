@@ -413,6 +413,11 @@ Stamp Client::broker_time() const { return session_->broker_time(); }
 
 void Client::cancel() { session_->cancel(); }
 
+SkippingFaults::SkippingFaults(Client& client)
+    : session_(*client.session_), before_(std::exchange(session_.skips_faults, true)) {}
+
+SkippingFaults::~SkippingFaults() { session_.skips_faults = before_; }
+
 Result<std::vector<broker::TicketCounts>> Ticket::list(Client& client, std::string_view queue) {
     std::vector<broker::TicketCounts> all;
     for (std::optional<std::uint64_t> from = 0; from;) {

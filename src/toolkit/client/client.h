@@ -205,10 +205,25 @@ public:
     Admin admin() { return Admin(*session_); }
 
 private:
+    friend class SkippingFaults;
     friend class Ticket;
     friend Status edit_message(Client& client, std::string_view queue, const Selected& message,
                                std::string_view old_sha256, std::string_view body);
     std::unique_ptr<Session> session_;
+};
+
+/// While it lives, the queries of `client` leave the faults of `cmq chaos` to other requests. It is
+/// for checks that the user has not asked for.
+class SkippingFaults {
+public:
+    explicit SkippingFaults(Client& client);
+    SkippingFaults(const SkippingFaults&) = delete;
+    SkippingFaults& operator=(const SkippingFaults&) = delete;
+    ~SkippingFaults();
+
+private:
+    Session& session_;
+    bool before_;
 };
 
 /// Replaces the body of a message, if the present one has the digest `old_sha256`.

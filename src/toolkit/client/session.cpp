@@ -506,7 +506,10 @@ Result<std::string> NetworkSession::put(const Call& sent) {
 
 Result<std::string> NetworkSession::call(std::string_view action,
                                          const auth::Parameters& parameters, Repeat repeat) {
-    return answer_to({action, parameters, repeat, options_.deadline});
+    if (!skips_faults) return answer_to({action, parameters, repeat, options_.deadline});
+    auto marked = parameters;
+    marked.emplace_back("skipFaults", "true");
+    return answer_to({action, marked, repeat, options_.deadline});
 }
 
 Result<std::string> NetworkSession::preview(std::string_view action,

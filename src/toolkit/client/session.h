@@ -75,6 +75,8 @@ public:
     /// Ends a receive or `ready` with unknown_outcome, and a search for a leader; requests that
     /// change something continue. Any thread; may be called repeatedly.
     virtual void cancel() = 0;
+
+    bool skips_faults = false;  // in `call`; see SkippingFaults
 };
 
 }  // namespace cmq::client

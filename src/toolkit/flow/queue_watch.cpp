@@ -48,6 +48,7 @@ Result<client::Watched> QueueWatch::fetch() {
     auto page = client_.watch(queue_, options_);
     has_failed_ = !page;
     if (page) options_.cursor = page->cursor;
+    if (page) position_ = page->next;
     return page;
 }
 
@@ -76,14 +77,22 @@ std::string bare_body_warning(const std::string& subscription, const std::string
 }
 
 void EnvelopeWatch::start() {
+    const client::SkippingFaults skipping(client_);
     is_on_ = client_.admin().is_development().value_or(false);
     compare();
 }
 
+/// Each queue costs a request, which must not slow down the watches that decide the verdict.
 void EnvelopeWatch::poll() {
+    if (SystemClock().steady() - read_at_ >= std::chrono::seconds{1}) read_all();
+}
+
+void EnvelopeWatch::read_all() {
+    const client::SkippingFaults skipping(client_);
     for (auto& entry : targets_) {
         auto& target = entry.second;
         const auto count = [&target](const client::PeekedMessage& message) -> Result<bool> {
+            ++target.counted;
             if (message.origin) return true;
             const auto is_of_sns = [](const auto& one) {
                 return one.first == broker::notification_note;
@@ -98,12 +107,17 @@ void EnvelopeWatch::poll() {
         auto read = target.watch.is_started() ? Status{} : target.watch.start();
         if (read) read = target.watch.read(count);
         target.is_lost = !read && (target.watch.is_started() || !is_queue_missing(read.error()));
+        // What was deleted before the watch began may have been envelopes.
+        const auto arrived = std::max(target.watch.position(), target.counted);
+        target.envelopes += arrived - std::exchange(target.counted, arrived);
     }
+    read_at_ = SystemClock().steady();
 }
 
 /// The counts are read before the watches, so every delivery that they include has been seen.
 void EnvelopeWatch::compare() {
     if (!is_on_) return;
+    const client::SkippingFaults skipping(client_);
     const auto all = client_.topics().all_subscriptions("");
     if (!all) return;
     std::map<std::string, std::uint64_t> delivered;  // by queue
@@ -120,10 +134,11 @@ void EnvelopeWatch::compare() {
         delivered[one.address] += one.counts->delivered;
         if (one.counts->delivered > 0) queues[full_name] = one.address;
     }
-    poll();
+    read_all();
     for (const auto& [subscription, queue] : queues)
         if (const auto& target = targets_.at(queue);
-            target.bare > 0 && delivered[queue] > target.delivered + target.envelopes)
+            !target.is_lost && target.bare > 0 &&
+            delivered[queue] > target.delivered + target.envelopes)
             warnings_.insert(bare_body_warning(subscription, queue));
     for (auto& [queue, target] : targets_) {
         target.delivered = delivered[queue];
@@ -137,6 +152,7 @@ std::set<std::string> EnvelopeWatch::warnings() {
 }
 
 void EnvelopeWatch::close() {
+    const client::SkippingFaults skipping(client_);
     for (auto& entry : targets_) entry.second.watch.close();
 }
 

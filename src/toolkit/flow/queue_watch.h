@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "flow/observing.h"
 
 namespace cmq::cmd {
@@ -39,6 +40,8 @@ public:
 
     bool is_started() const { return is_sampling_ || !options_.cursor.empty(); }
     bool is_sampling() const { return is_sampling_; }
+    /// The sequence that follows the last page; 0 if it samples.
+    std::uint64_t position() const { return position_; }
 
 private:
     Result<client::Watched> fetch();
@@ -48,6 +51,7 @@ private:
     std::string queue_;
     client::WatchOptions options_;
     std::optional<client::Watched> first_page_;  // came with the start, and is not read yet
+    std::uint64_t position_ = 0;
     bool is_sampling_ = false;
     bool has_failed_ = false;  // the last request
 };
@@ -78,14 +82,17 @@ private:
     struct Target {
         QueueWatch watch;
         bool is_lost = false;
+        std::uint64_t counted = 0;              // arrivals since the queue's creation
         std::uint64_t delivered = 0;            // by its subscriptions, at the last comparison
         std::uint64_t envelopes = 0, bare = 0;  // arrivals since then
     };
+    void read_all();
     void compare();
 
     client::Client& client_;
     std::set<std::string> ignored_, warnings_;
     bool is_on_ = false;
+    Steady read_at_{};
     std::map<std::string, Target> targets_;  // by queue
 };
 
