@@ -64,8 +64,9 @@ Result<T> with_remedy(Result<T> result, const std::filesystem::path& data) {
 /// `cmq init --name` opens the peer port, so an operator may not know why the CA's key is needed.
 template <class T>
 Result<T> naming_peer_port(Result<T> result, const Options& options) {
-    if (!result && options.peer_port && !options.ca_key_file.empty() &&
-        result.error().message.find(options.ca_key_file.string()) != std::string::npos)
+    std::error_code ignored;  // `result` has the reason.
+    if (!result && result.error().code == Code::not_found && options.peer_port &&
+        !options.ca_key_file.empty() && !std::filesystem::exists(options.ca_key_file, ignored))
         result.error().message +=
             "; the peer port " + std::to_string(*options.peer_port) +
             " needs the CA's key. Put the key back, or close the port with `peer_port: off` under "

@@ -69,7 +69,7 @@ Outcome on(Core& core, const Context& context, const RemoveSchedule& command) {
         return refuse(Reason::schedule_missing, "scheduleName");
     if (auto refusal = check_rights(rights, {command.traits().needs, schedule->view.queue}))
         return tl::unexpected(std::move(*refusal));
-    core.tenants.drop_link(schedule->view.id);
+    core.tenants.links.erase(schedule->view.id);
     core.schedules.remove(*schedule);
     core.shards.outboxes.note_change();
     return Done{};

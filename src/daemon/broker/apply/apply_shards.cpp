@@ -59,7 +59,7 @@ void trim_foreign_if(Core& core, Stamp now, const Predicate& is_meant) {
     for (const auto& [id, schedule] : core.schedules.all())
         if (schedule.is_foreign && is_meant(schedule.view.space, {})) schedules.push_back(id);
     for (const auto id : schedules) {
-        core.tenants.drop_link(id);
+        core.tenants.links.erase(id);
         core.schedules.remove(*core.schedules.find(id));
     }
     sum_up_foreign(core);

@@ -670,7 +670,8 @@ void record_link(Core& core, const Context& context, const Action& action) {
     if (!owner) return;
     const auto* row = core.tenants.find_key(context.key);
     const bool is_temporary = row && !row->key.parent.empty();
-    core.tenants.set_link(*owner, is_temporary ? std::string_view(row->key.parent) : context.key);
+    core.tenants.links.edit(*owner) =
+        is_temporary ? std::string_view(row->key.parent) : context.key;
 }
 
 }  // namespace cmq::broker

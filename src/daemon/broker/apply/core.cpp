@@ -272,7 +272,7 @@ void Core::link(Queue& queue) {
 
 void Core::end(Queue& queue, Stamp now) {
     streams.forget(queue.id());
-    tenants.drop_link(queue.id().value);
+    tenants.links.erase(queue.id().value);
     if (topics.find(queue.id())) topics.remove(queue.id());
     if (topics.subscription(queue.id())) topics.unsubscribe(queue.id());
     if (!std::exchange(queue.is_foreign, false)) remove_from_indexes(*this, queue);

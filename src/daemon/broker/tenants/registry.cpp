@@ -22,12 +22,12 @@ std::string id_of_name(std::string_view space, std::string_view key) {
 Tenants::Tenants(Flush& flush)
     : rotation(flush, Table::rotation, 0),
       defaults(flush, Table::tenant, defaults_section),
+      links(flush, Table::tenant, link_section),
       namespaces_(flush, Table::name_space, 0),
       keys_(flush, Table::key, 0),
       head_(flush, Table::tenant, head_section),
       deleted_(flush, Table::tenant, deleted_section),
-      files_(flush, Table::tenant, file_section),
-      links_(flush, Table::tenant, link_section) {}
+      files_(flush, Table::tenant, file_section) {}
 
 const NamespaceRow* Tenants::find(Namespace space) const {
     const auto* row = namespaces_.find(space.value);
@@ -255,8 +255,6 @@ void Tenants::drop_file(NodeId node) {
     has_changed_ = true;
 }
 
-void Tenants::set_link(std::uint64_t owner, std::string_view key) { links_.edit(owner) = key; }
-
 std::vector<std::uint64_t> Tenants::links_of(std::string_view key) const {
     const auto leads_to_key = [&](std::string id) {
         for (std::set<std::string> seen; !id.empty() && id != key && seen.insert(id).second;) {
@@ -267,7 +265,7 @@ std::vector<std::uint64_t> Tenants::links_of(std::string_view key) const {
         return id == key;
     };
     std::vector<std::uint64_t> owners;
-    for (const auto& [owner, item] : links_.all())
+    for (const auto& [owner, item] : links.all())
         if (leads_to_key(item.value)) owners.push_back(owner);
     return owners;
 }
@@ -295,7 +293,7 @@ bool Tenants::load(const Row& row) {
     } else if (deleted_.load(row)) {
         index(deleted_.all().at(number).value, number);
     } else {
-        return namespaces_.load(row) || head_.load(row) || files_.load(row) || links_.load(row) ||
+        return namespaces_.load(row) || head_.load(row) || files_.load(row) || links.load(row) ||
                rotation.load(row) || defaults.load(row);
     }
     return true;
@@ -313,7 +311,7 @@ Status Tenants::load(Rows& rows) {
 
 std::uint64_t Tenants::hash(std::uint64_t seed) const {
     seed = keys_.hash(namespaces_.hash(head_.hash(rotation.hash(defaults.hash(seed)))));
-    return links_.hash(files_.hash(deleted_.hash(seed)));
+    return links.hash(files_.hash(deleted_.hash(seed)));
 }
 
 }  // namespace cmq::broker

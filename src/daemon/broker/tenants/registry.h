@@ -143,10 +143,6 @@ public:
     void put(NodeId node, KeyFile file);
     void drop_file(NodeId node);
 
-    /// Records the key that made the dead-letter queue, subscription or schedule of `owner`, which
-    /// is the id of a queue, subscription or schedule.
-    void set_link(std::uint64_t owner, std::string_view key);
-    void drop_link(std::uint64_t owner) { links_.erase(owner); }
     /// Includes the links of the keys that `key` has replaced by rotation.
     std::vector<std::uint64_t> links_of(std::string_view key) const;
 
@@ -168,6 +164,8 @@ public:
 
     RowTable<RotationState> rotation;          // number 0; none before the first rotation
     RowTable<Quotas, ledger_format> defaults;  // number 0; those of new namespaces
+    /// The key that made a link, by the id of the link's queue, subscription or schedule.
+    RowTable<std::string> links;
 
 private:
     struct KeyCounts {
@@ -182,7 +180,6 @@ private:
     RowTable<LogIndex> head_;
     RowTable<DeletedKey> deleted_;
     RowTable<KeyFile> files_;
-    RowTable<std::string> links_;
     bool has_changed_ = false;
 
     std::map<std::string, std::uint64_t, std::less<>> keys_by_id_, deleted_by_id_;
