@@ -14,7 +14,7 @@
 #include <sstream>
 
 #include "api/errors.h"
-#include "base/log.h"
+#include "base/log_output.h"
 #include "base/text.h"
 #include "base/text_input.h"
 #include "cli/errors.h"
@@ -436,6 +436,7 @@ struct Serve final : Command {
             return fail(Code::invalid,
                         "--if-not-running needs --dev, and cannot be used with --config");
         if (background) apart = CMQ_TRY(begin_background());
+        log::buffer_output();
         std::optional<StartedBroker> started;
         if (may_reuse) {
             CMQ_TRY(prepare_dev_directory());
@@ -897,6 +898,7 @@ struct Serve final : Command {
                         << printable(served.data.string()) << "; " << printable(stop) << std::endl;
         }
         offer_context(access);
+        log::flush_output();  // Whoever learns that the broker is ready finds its first lines.
         // As `cmq with` sets them. The key of a broker in production stays in its file.
         if (dev) access.secret_key = CMQ_TRY(config::read_secret(access.secret_key_file));
         if (print_env) print_environment(context.out, access);

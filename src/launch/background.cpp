@@ -10,6 +10,8 @@
 #include <cstring>
 #include <iostream>
 
+#include "base/log_output.h"
+
 namespace cmq::cmd {
 namespace {
 
@@ -67,6 +69,7 @@ Status Background::detach(const std::filesystem::path& log) const {
     if (::setsid() < 0 || ::chdir("/") != 0) return failed("detach");
     std::cout.flush();
     std::cerr.flush();
+    log::flush_output();
     for (const auto& [from, to] : {std::pair{nothing, STDIN_FILENO}, std::pair{out, STDOUT_FILENO},
                                    std::pair{out, STDERR_FILENO}})
         if (::dup2(from, to) < 0) return failed("dup2");

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <mutex>
 
+#include "base/log_output.h"
 #include "base/text.h"
 
 namespace cmq::log {
@@ -54,11 +54,10 @@ void append_field(std::string& line, const Field& field) {
     append_value(line, field.value);
 }
 
-/// One call for the whole line, so that lines of several threads never mix.
-void write_line(Level level, std::string_view text) {
+void write_line(Level level, std::string_view text, Urgency urgency = Urgency::ordinary) {
     auto line = to_rfc3339(SystemClock().wall()) + name_of(level);
     line.append(text).append("\n");
-    (void)std::fwrite(line.data(), 1, line.size(), stderr);  // a failure could be reported nowhere
+    write_output(std::move(line), urgency);
 }
 
 /// Fields that only tell one request from another: who sent it, by how much its clock is off, and
@@ -82,10 +81,11 @@ bool pass_repeats(std::string_view event, std::initializer_list<Field> fields) {
     return repeats.pass(std::string(event), kind, now);
 }
 
-void write_event(Level level, std::string_view event, std::initializer_list<Field> fields) {
+void write_event(Level level, std::string_view event, std::initializer_list<Field> fields,
+                 Urgency urgency = Urgency::ordinary) {
     std::string line(event);
     for (const auto& field : fields) append_field(line, field);
-    write_line(level, line);
+    write_line(level, line, urgency);
 }
 
 void write(Level level, std::string_view event, std::initializer_list<Field> fields) {
@@ -109,6 +109,11 @@ void info(std::string_view event, std::initializer_list<Field> fields) {
 
 void record(std::string_view event, std::initializer_list<Field> fields) {
     if (Level::info <= most) write_event(Level::info, event, fields);
+}
+
+void fatal(std::string_view event, std::initializer_list<Field> fields) {
+    write_event(Level::error, event, fields, Urgency::essential);
+    finish_output();
 }
 
 bool Repeats::pass(const std::string& event, const std::string& kind, Steady now) {

@@ -1,7 +1,8 @@
 #include "base/result.h"
 
-#include <cstdio>
 #include <cstdlib>
+
+#include "base/log_output.h"
 
 namespace cmq {
 
@@ -46,7 +47,10 @@ std::string_view name_of(Code code) {
 }
 
 void check_failed(const char* condition, const char* file, int line) {
-    std::fprintf(stderr, "cmq: invariant broken: %s (%s:%d)\n", condition, file, line);
+    log::write_output(std::string("cmq: invariant broken: ") + condition + " (" + file + ':' +
+                          std::to_string(line) + ")\n",
+                      log::Urgency::essential);
+    log::finish_output();
     std::abort();
 }
 

@@ -18,6 +18,10 @@ namespace {
 template <class Work>
 using Inbox = Mailbox<std::optional<Work>>;
 
+/// An idle group takes a turn this often, so that it can be told from one that hangs.
+constexpr std::chrono::seconds idle_turn_interval{3};
+constexpr std::chrono::seconds turn_age_max{10};
+
 }  // namespace
 
 /// The threads, and what they share.
@@ -44,12 +48,17 @@ struct Engine::Parts {
     void see_to(const Status& done) const {
         if (!done) options.fatal(done.error());
     }
+    Steady next_turn() const {
+        return std::min(host->wake_at().value_or(Steady::max()),
+                        turned_at.load() + idle_turn_interval);
+    }
 
     Options options;
     store::Files& files;
     const Clock& clock;
     std::unique_ptr<Host> host;
     Steady next_look{};  // when the background worker calls `look_around` next
+    std::atomic<Steady> turned_at = clock.steady();  // the end of the last turn
 
     Turns<Event> turns;
     Inbox<WriteJob> writes;
@@ -158,7 +167,7 @@ void Engine::Parts::bring_soon(Submit&& event) {
 void Engine::Parts::take_turn(std::span<Event> events) {
     if (events.empty()) return;
     work(events);
-    turns.end(host->stopped() ? clock.steady() : host->wake_at());  // its own thread sees to it
+    turns.end(host->stopped() ? clock.steady() : next_turn());  // its own thread sees to it
 }
 
 void Engine::Parts::work(std::span<Event> events) {
@@ -166,6 +175,7 @@ void Engine::Parts::work(std::span<Event> events) {
     host->advance();
     has_backlog = host->has_backlog();
     publish();
+    turned_at = clock.steady();
 }
 
 void Engine::Parts::group_loop() {
@@ -173,7 +183,7 @@ void Engine::Parts::group_loop() {
     for (;;) {
         work(turns.await());
         if (host->stopped()) break;
-        turns.end(host->wake_at());
+        turns.end(next_turn());
     }
     // The turn is never given back, so no later event is handled. Earlier ones are refused.
     for (auto& event : turns.more()) host->handle(std::move(event));
@@ -391,6 +401,9 @@ Status Engine::ready() const {
     const bool led =
         parts_->leads || (leader() != raft::NodeId{} && leader() != parts_->options.self);
     if (parts_->stopping) return fail(Code::busy, "it stops");
+    if (parts_->clock.steady() - parts_->turned_at.load() > turn_age_max)
+        return fail(Code::unavailable, "its engine has not run for more than " +
+                                           std::to_string(turn_age_max.count()) + " seconds");
     if (!led) return fail(Code::unavailable, "no node leads that it can reach");
     if (const auto group = figures().group; group.disk_low)
         return fail(Code::disk_full, "its disk is almost full: " + group.disk_low_why);

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/log_output.h"
 #include "node/neighbours.h"
 #include "store/files.h"
 
@@ -322,6 +323,9 @@ void show_process(Registry& registry, Stamp started, const std::string& version)
         "process_start_time_seconds", "Start time of the process, in Unix seconds", [started] {
             return one(std::chrono::duration<double>(started.time_since_epoch()).count());
         });
+    registry.counted("cmq_stderr_lines_dropped_total",
+                     "Log lines dropped because standard error was not read",
+                     [] { return one(log::dropped_lines()); });
     registry.counted("process_cpu_seconds_total", "User and system CPU time of the process", [] {
         rusage usage{};
         getrusage(RUSAGE_SELF, &usage);

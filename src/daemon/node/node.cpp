@@ -8,7 +8,7 @@
 #include <semaphore>
 
 #include "auth/stored_secrets.h"
-#include "base/log.h"
+#include "base/log_output.h"
 #include "base/text.h"
 #include "cluster/legacy/old_follower.h"
 #include "engine/core/bulk.h"
@@ -78,14 +78,14 @@ Result<T> naming_peer_port(Result<T> result, const Options& options) {
 /// too new for this program also ends it here.
 [[noreturn]] void stop_loudly(const Error& error, const std::filesystem::path& data) {
     if (error.code == Code::exists) {
-        log::error("format_too_new", {{"detail", error.message}});
+        log::fatal("format_too_new", {{"detail", error.message}});
         std::_Exit(format_too_new_status);
     }
     if (error.code == Code::corrupt) {
-        log::error("data_damaged", {{"detail", with_remedy(error, data).message}});
+        log::fatal("data_damaged", {{"detail", with_remedy(error, data).message}});
         std::_Exit(exit_failed);
     }
-    log::error("disk_failed", {{"kind", name_of(error.code)}, {"detail", error.message}});
+    log::fatal("disk_failed", {{"kind", name_of(error.code)}, {"detail", error.message}});
     std::abort();
 }
 

@@ -1,0 +1,40 @@
+// base/log_output.h: the way of the log to standard error.
+//
+// A broker must not wait for whoever reads its log. So after `buffer_output`, lines for a pipe, a
+// socket or a terminal go through a bounded buffer, which a thread empties. A line that does not
+// fit is dropped, and a line in place of the gap says how many were. A regular file has no reader
+// to wait for, and is written at once.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <string>
+#include <string_view>
+
+#include "base/log.h"
+
+namespace cmq::log {
+
+inline constexpr std::size_t buffer_bytes_max = 1U << 20;
+
+/// Starts the buffer for the rest of this process; a child of a later fork writes directly. What
+/// goes to std::cerr keeps its order with the log, and is essential. An exit calls `finish_output`.
+void buffer_output();
+
+/// An essential text is never dropped to make room.
+enum class Urgency : std::uint8_t { ordinary, essential };
+void write_output(std::string text, Urgency urgency);
+
+/// Waits until all is written, for two seconds at most.
+void flush_output();
+/// For the end of the process: flushes. If essential text is left then, drops all other lines and
+/// gives the reader five more seconds.
+void finish_output();
+
+std::uint64_t dropped_lines();
+
+/// Logs the error that ends the process, however often it was logged, and finishes the output.
+void fatal(std::string_view event, std::initializer_list<Field> fields);
+
+}  // namespace cmq::log
