@@ -388,6 +388,12 @@ TEST_SUITE("cluster") {
         await_queues(shards, 2, 1);
         site.delete_namespace("gone1");
         good(shards.cmq({"namespace", "create", "newer"}));
+        const auto create = [&shards](const std::string& space) {
+            return std::stoull(
+                good(shards.cmq({"namespace", "create", space, "-o", "template={number}"})).out);
+        };
+        const auto deleted_number = create("brief");  // No backup of shard 1 knows it.
+        site.delete_namespace("brief");
         good(shards.cmq({"backup", site.path("backups"), "--shard", "2"}));
 
         for (cmq::chaos::Number node = 0; node < 3; ++node) shards.nodes().kill(node);
@@ -399,7 +405,7 @@ TEST_SUITE("cluster") {
         site.check_turned_away(1);
         site.publish("new", "saved\nwaits\nunsaved\nnew\n");
         good(shards.cmq({"namespace", "show", "newer"}));
-        good(shards.cmq({"namespace", "create", "newest"}));
+        CHECK(create("newest") == deleted_number + 1);
         await_queues(shards, 1, 1);
     }
 

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -99,6 +100,8 @@ struct DirectoryCopy {
     DirectoryHead head{};
     Owners owners{};
     TenantsView tenants{};
+    /// Their numbers are never used again. A change carries them as `dropped_namespaces`.
+    std::set<Namespace> deleted_namespaces{};
 };
 
 /// Turns the copy of version `from` into that of `head.version`, between nodes and in a log.

@@ -64,7 +64,8 @@ DirectoryCopy ShardView::directory() const {
              nodes.is_founded() ? number_of(nodes.next_number()) : 0, layout(), rotation_of(core),
              core.audit_log.limits()},
             owners(),
-            core.tenants.view()};
+            core.tenants.view(),
+            core.tenants.deleted_namespaces()};
 }
 
 std::vector<QueueLedger> ShardView::ledgers(std::size_t most) const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -66,6 +67,8 @@ DirectoryChange change_between(const DirectoryCopy& older, const DirectoryCopy& 
     }
     if (change.from == LogIndex{}) {
         change.tenants = newer.tenants;
+        change.dropped_namespaces.assign(newer.deleted_namespaces.begin(),
+                                         newer.deleted_namespaces.end());
         return change;
     }
     change.tenants.as_of = newer.tenants.as_of;
@@ -73,6 +76,11 @@ DirectoryChange change_between(const DirectoryCopy& older, const DirectoryCopy& 
     change.tenants.deleted = newer.tenants.deleted;
     find_differences(older.tenants.namespaces, newer.tenants.namespaces, &NamespaceView::number,
                      change.tenants.namespaces, change.dropped_namespaces);
+    auto& dropped = change.dropped_namespaces;
+    const std::set listed(dropped.begin(), dropped.end());
+    for (const auto space : newer.deleted_namespaces)  // `older` may never have had it.
+        if (!older.deleted_namespaces.contains(space) && !listed.contains(space))
+            dropped.push_back(space);
     older.tenants.keys.compare(newer.tenants.keys, [&](const auto& before, const auto& after) {
         if (!after) return change.dropped_keys.push_back(before->id);
         if (!before || *before != *after) change.tenants.keys.put(after);
@@ -96,6 +104,10 @@ Status apply_change(DirectoryCopy& copy, const DirectoryChange& change) {
     tenants.deleted = change.tenants.deleted;
     apply_differences(tenants.namespaces, &NamespaceView::number, change.tenants.namespaces,
                       change.dropped_namespaces);
+    auto& deleted = copy.deleted_namespaces;
+    if (change.from == LogIndex{}) deleted.clear();
+    deleted.insert(change.dropped_namespaces.begin(), change.dropped_namespaces.end());
+    for (const auto& view : change.tenants.namespaces) deleted.erase(view.number);
     for (const auto& id : change.dropped_keys) tenants.keys.erase(id);
     for (const auto& key : change.tenants.keys.items()) tenants.keys.put(key);
     return {};

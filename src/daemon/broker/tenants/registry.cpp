@@ -48,6 +48,13 @@ bool Tenants::is_deleted(Namespace space) const {
     return row && row->name.empty();
 }
 
+std::set<Namespace> Tenants::deleted_namespaces() const {
+    std::set<Namespace> spaces;
+    for (const auto& [number, item] : namespaces_.all())
+        if (item.value.name.empty()) spaces.insert(Namespace{number});
+    return spaces;
+}
+
 Namespace Tenants::unused_namespace() const {
     Namespace space{default_namespace.value + 1};
     while (namespaces_.find(space.value)) ++space.value;

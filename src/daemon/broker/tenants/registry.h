@@ -109,6 +109,7 @@ public:
     const NamespaceRow* find(Namespace space) const;                       // null if deleted, too
     std::optional<Namespace> find_namespace(std::string_view text) const;  // a name or a number
     bool is_deleted(Namespace space) const;
+    std::set<Namespace> deleted_namespaces() const;
     Namespace unused_namespace() const;             // the lowest number that never had one
     std::vector<NamespaceView> namespaces() const;  // without their usage
     /// `space` may be of any Kind. An unknown namespace has no limits.

@@ -50,7 +50,8 @@ struct Recovery::Parts {
     Surroundings& around;
     broker::ShardReport own{};
     broker::DirectoryCopy newest{};
-    broker::Owners owners{};  // all that anybody knows; each is committed somewhere
+    broker::Owners owners{};                // all that anybody knows; each is committed somewhere
+    std::set<broker::Namespace> deleted{};  // likewise; the answer to a join lacks them
     std::set<NodeId> asked{}, answered{};
     std::set<ShardId> forked{};  // some node has the log of these
     std::set<ShardId> led{};     // their leaders have answered
@@ -104,6 +105,7 @@ void Recovery::give_up(ShardId shard) { parts_->lost.insert(shard); }
 
 void Recovery::Parts::consider(const broker::DirectoryCopy& copy) {
     broker::merge_owners(owners, copy.owners);
+    deleted.insert(copy.deleted_namespaces.begin(), copy.deleted_namespaces.end());
     const bool lists_self =
         std::ranges::count(copy.head.nodes, around.self().node, &broker::NodeEntry::node) > 0;
     if (copy.head.version > newest.head.version && lists_self) newest = copy;
@@ -212,6 +214,9 @@ void Recovery::Parts::hear(NodeId node, const CensusAnswer& answer) {
 void Recovery::Parts::conclude() {
     const auto commands = std::make_shared<std::vector<broker::Action>>();
     if (is_first() && newest.head.version > own.adopted) {
+        newest.deleted_namespaces = deleted;
+        for (const auto& view : newest.tenants.namespaces)
+            newest.deleted_namespaces.erase(view.number);
         const auto change = broker::change_between({}, newest);
         for (auto& part : broker::adoption_of(change, recovered_bytes_max))
             commands->emplace_back(std::move(part));

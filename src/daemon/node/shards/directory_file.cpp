@@ -25,6 +25,7 @@ Status DirectoryWriter::write(store::Files& files, const std::filesystem::path& 
     const auto before = std::exchange(written_, std::nullopt);
     const bool can_append = before && copy.head.format >= broker::ledger_format &&
                             size_ < rewrite_at_ && before->head.version < copy.head.version &&
+                            before->head.format == copy.head.format &&
                             before->owners == copy.owners;  // A change cannot take an owner back.
     if (can_append && append(files, data, broker::change_between(*before, copy))) {
         written_ = copy;
@@ -34,6 +35,10 @@ Status DirectoryWriter::write(store::Files& files, const std::filesystem::path& 
     Encoder out(content);
     out.u8(broker::byte_of(broker::shard_format)).text(cluster_id);
     broker::FieldWriter{out}.put(copy);
+    if (copy.head.format >= broker::outcome_format) {
+        out.varint(copy.deleted_namespaces.size());
+        for (const auto space : copy.deleted_namespaces) out.varint(space.value);
+    }
     checksum_ = crc32c(content);
     Encoder(bytes).u32(checksum_).raw(content);
     size_ = bytes.size();
@@ -78,6 +83,9 @@ Result<cluster::SharedDirectory> read_directory(store::Files& files,
     const bool is_own = in.text() == cluster_id;
     broker::DirectoryCopy copy;
     broker::FieldReader{in}.get(copy);
+    if (copy.head.format >= broker::outcome_format)
+        for (auto left = in.varint(); left > 0 && in.ok(); --left)
+            copy.deleted_namespaces.insert(broker::Namespace{in.varint()});
     if (!in.ok()) return damaged;
     for (auto sum = checksum_of_part(); sum != checksum; sum += checksum_of_part()) {
         broker::DirectoryChange change;

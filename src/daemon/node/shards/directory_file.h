@@ -3,6 +3,8 @@
 //
 //     u32 checksum | u8 format | cluster | broker::DirectoryCopy | broker::DirectoryChange ...
 //
+// Since format 18, the numbers of the deleted namespaces follow the copy.
+//
 // The checksum is the CRC32C of the next three fields, plus that of each change (since version 16).
 // Updating it commits a change. So an interrupted append is ignored, whereas the loss of a
 // committed change, which may have revoked a key, shows as damage.
