@@ -39,6 +39,7 @@
 #include "node/config/server.h"
 #include "node/disk_limits.h"
 #include "node/empty_node.h"
+#include "node/identity/cluster_record.h"
 #include "node/identity/joined.h"
 #include "node/identity/setup.h"
 #include "node/node.h"
@@ -639,6 +640,7 @@ struct Serve final : Command {
         auto options = CMQ_TRY(config::read_server_file(file));
         text = CMQ_TRY(config::read_server_text(file));
         if (!data.empty()) options.data = data;
+        options.cluster_record = std::make_shared<node::ClusterRecord>(file);
         CMQ_TRY(take_over(options.data));
         return options;
     }
@@ -960,6 +962,7 @@ struct Serve final : Command {
                 return ServeEvent::stop;
             } else if (errno == EAGAIN) {
                 if (has_context) keep_context(node, served);
+                if (!dev) started.options.cluster_record->refresh(*files);
                 if (std::chrono::abs(clock.wall() - renewed_at) < renewal_interval) continue;
                 renewed_at = clock.wall();
                 renew(node);

@@ -24,6 +24,7 @@
 #include "net/addresses.h"
 #include "node/identity/backup_secrets.h"
 #include "node/identity/joined.h"
+#include "node/identity/restored_access.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
 #include "node/node.h"
@@ -362,8 +363,13 @@ struct BackupRun : BackupOptions {
             if (copied.is_removed)
                 return fail(Code::unavailable,
                             "the backup node was removed from the cluster; try again");
-            if (copied.entries >= entries && copied.has_bodies && node.has_declared_keys())
+            if (copied.entries >= entries && copied.has_bodies && node.has_declared_keys()) {
+                // Without an answer the copy has the settings of its join, and a restore says that
+                // it lacks the names.
+                if (const auto cluster = copier.running->survey_cluster())
+                    CMQ_TRY(node::save_names_and_settings(with.files, options.data, *cluster));
                 return true;
+            }
             if (!copied.lacks_room.empty())
                 return fail(Code::disk_full, copied.lacks_room + "; make room there");
             if (now - looked >= std::chrono::seconds{1}) {
@@ -422,6 +428,15 @@ struct BackupRun : BackupOptions {
                                        ". Try again; if the damage recurs, use another disk");
     }
 
+    void warn_of_other_cluster(Context& context, store::Files& files, const fs::path& copy) const {
+        const auto latest = backup_in(files, directory, Stamp::max());
+        const auto theirs = latest ? cluster_of_backup(files, *latest) : "";
+        if (theirs.empty() || theirs == cluster_of_backup(files, copy)) return;
+        context.err << "cmq: warning: the previous backup, " << printable(latest->string())
+                    << ", is of another cluster; cmq restore now takes the new one. Unless the "
+                       "broker was restored or repaired since, check that it has its data\n";
+    }
+
     /// Verifies the copy and gives it its name. Does nothing if the command was interrupted.
     Status keep(Context& context, const Copying& with, const fs::path& place, const Taken& taken,
                 const Form& form) const {
@@ -442,6 +457,7 @@ struct BackupRun : BackupOptions {
         const auto backup = directory / to_rfc3339(taken.moment);
         const bool has_manifest = copies.size() + taken.missing.size() > 1;
         if (has_manifest) CMQ_TRY(write_manifest(with.files, place, taken.missing));
+        warn_of_other_cluster(context, with.files, copies.front());
         CMQ_TRY(with.files.rename(has_manifest ? place : copies.front(), backup));
         CMQ_TRY(discard(place));
         CMQ_TRY(with.files.sync_directory(directory));

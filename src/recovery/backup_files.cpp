@@ -1,7 +1,13 @@
 #include "recovery/backup_files.h"
 
+#include <algorithm>
+#include <set>
+
 #include "base/text.h"
+#include "cluster/join/lost_identity.h"
+#include "node/identity/cluster_record.h"
 #include "recovery/backup.h"
+#include "store/inspecting_files.h"
 
 namespace cmq::cmd {
 
@@ -36,6 +42,32 @@ std::string problem_in(const node::VerifyReport& report) {
                                 report.certificates_problem, report.secrets_problem})
         if (problem) return *problem;
     return report.membership_problem.value_or("");
+}
+
+std::string cluster_of_backup(store::Files& files, const fs::path& backup) {
+    store::InspectingFiles read_only(files);
+    const auto manifest = read_manifest(read_only, backup);
+    if (!manifest) return {};
+    const auto& data = manifest->folders.front();
+    // A backup that had to leave out damaged messages was repaired as a cluster of its own.
+    if (const auto former = node::former_clusters(read_only, data); former && !former->empty())
+        return former->front();
+    const auto identity = cluster::look_at_identity(read_only, data);
+    return identity && *identity ? (*identity)->cluster : "";
+}
+
+std::vector<fs::path> backups_of_other_clusters(store::Files& files, const fs::path& directory,
+                                                const fs::path& backup) {
+    auto names = files.list(directory).value_or(std::vector<std::string>());
+    std::erase_if(names, [](const auto& name) { return !parse_rfc3339(name); });
+    std::ranges::reverse(names);
+    std::vector<fs::path> newest;
+    std::set<std::string> seen{"", cluster_of_backup(files, backup)};
+    if (seen.size() == 1) return newest;
+    for (const auto& name : names)
+        if (seen.insert(cluster_of_backup(files, directory / name)).second)
+            newest.push_back(directory / name);
+    return newest;
 }
 
 Record backup_record(const fs::path& backup, std::uint64_t messages, std::uint64_t bytes) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 #include "cli/print.h"
@@ -21,6 +22,13 @@ std::uint64_t bytes_in(const std::filesystem::path& directory);
 Status discard(const std::filesystem::path& directory);
 /// Returns the first problem.
 std::string problem_in(const node::VerifyReport& report);
+/// Returns the newest dated backup in `directory` of each cluster other than that of `backup`,
+/// the newest first. Backups that cannot be read are skipped.
+std::vector<std::filesystem::path> backups_of_other_clusters(store::Files& files,
+                                                             const std::filesystem::path& directory,
+                                                             const std::filesystem::path& backup);
+/// Returns the id of the cluster that `backup` was made of; empty if it cannot be read.
+std::string cluster_of_backup(store::Files& files, const std::filesystem::path& backup);
 Record backup_record(const std::filesystem::path& backup, std::uint64_t messages,
                      std::uint64_t bytes);
 

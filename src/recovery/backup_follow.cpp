@@ -16,6 +16,7 @@
 #include "node/config/server.h"
 #include "node/copy_guard.h"
 #include "node/identity/joined.h"
+#include "node/identity/restored_access.h"
 #include "node/identity/setup.h"
 #include "node/offline.h"
 #include "node/place.h"
@@ -141,6 +142,7 @@ public:
                 if (shard.running && now >= renew_at) CMQ_TRY(shard.running->renew());
                 ask_leader(id, shard);
             }
+            CMQ_TRY(save_names_and_settings());
             if (now >= renew_at) renew_at = now + std::chrono::hours{1};
             ask_at = clock_.steady() + follow_report_interval;
             has_asked = true;
@@ -348,6 +350,18 @@ private:
         }
         if (shard.guard->is_waiting() && can_restore(*shard.running, *shard.goal))
             shard.guard->allow(shard.goal->commit);
+    }
+
+    /// These are not in the log. If the nodes do not answer, the next round asks again.
+    Status save_names_and_settings() {
+        const auto& first = shards_.at(broker::first_shard);
+        if (!is_being_fed(first)) return {};
+        const auto cluster = first.running->survey_cluster();
+        for (const auto& [id, shard] : shards_)
+            if (cluster && shard.running)
+                CMQ_TRY(node::save_names_and_settings(
+                    *files_, shard.is_new ? new_folder(id) : listed_folder(id), *cluster));
+        return {};
     }
 
     /// Whether the other copies fit one that has reached `goal`. Adds the shards that are new.

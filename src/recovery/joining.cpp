@@ -395,7 +395,9 @@ Status check_configuration(store::Files& files, const Joining& joining) {
 
 Result<Configured> write_configuration(store::Files& files, const Joining& joining) {
     const auto told = CMQ_TRY(addresses_of(files, joining));
-    const auto names = node::certificate_names(told.listen, told.names);
+    auto more = told.names;
+    more.insert(more.end(), joining.saved_names.begin(), joining.saved_names.end());
+    const auto names = node::certificate_names(told.listen, more);
     const auto setup = CMQ_TRY(node::set_up(files, joining.data, names, SystemClock().wall()));
     const auto settings = CMQ_TRY(choose_settings(files, joining));
     return Configured{CMQ_TRY(write_server_file(files, joining, told, settings)),

@@ -35,10 +35,11 @@ struct Joining {
     std::string restores{};
     std::string probe{};
     bool is_listen_given = false;
-    bool is_backup = false;        // it serves no clients
-    std::string own{};             // as in AddressFacts
-    Pairs settings{};              // of --set
-    bool copies_settings = false;  // those of the cluster or the backup go into cmq.yaml
+    bool is_backup = false;                  // it serves no clients
+    std::string own{};                       // as in AddressFacts
+    Pairs settings{};                        // of --set
+    bool copies_settings = false;            // those of the cluster or the backup go into cmq.yaml
+    std::vector<std::string> saved_names{};  // of a backup: in the certificate, never advertised
 
     /// The arguments of `join` and `replace`.
     void describe(Arguments& arguments);

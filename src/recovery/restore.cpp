@@ -10,6 +10,7 @@
 #include "net/addresses.h"
 #include "node/config/server.h"
 #include "node/identity/backup_secrets.h"
+#include "node/identity/restored_access.h"
 #include "node/identity/setup.h"
 #include "node/offline.h"
 #include "node/place.h"
@@ -39,17 +40,19 @@ struct RestoreRun : RestoreOptions {
                                 shell_quoted(until + " 23:59"));
         }
         CMQ_TRY(check_followed(context, *files));
-        if (only_shard) return restore_shard(context, *files, ShardId{*only_shard}, latest, form);
         const auto backup = CMQ_TRY(backup_in(*files, directory, latest));
+        name_other_clusters(context, *files, backup);
+        if (only_shard) return restore_shard(context, *files, ShardId{*only_shard}, latest, form);
         const auto manifest = CMQ_TRY(read_manifest(*files, backup));
         const auto& sources = manifest.folders;
         CMQ_TRY(check_is_whole(backup, manifest));
-        const auto nodes = CMQ_TRY(nodes_for(*files, backup, sources));
+        auto nodes = CMQ_TRY(nodes_for(*files, backup, sources));
+        for (auto& one : nodes) CMQ_TRY(add_saved_names(*files, sources.front(), one));
         CMQ_TRY(check_secrets(*files, sources.front()));
         const auto place = CMQ_TRY(clear_place(*files));
         const auto restored = restore_all(context, *files, manifest, nodes);
         if (!restored) (void)discard(place);
-        const auto messages = CMQ_TRY(restored);
+        const auto contents = CMQ_TRY(restored);
         CMQ_TRY(put_in_place(*files, place));
         std::vector<Configured> configured;
         for (const auto& one : nodes) {
@@ -57,9 +60,16 @@ struct RestoreRun : RestoreOptions {
             configured.push_back(std::move(its));
         }
         print(context.out, "restored " + backup.string(),
-              backup_record(backup, messages, bytes_in(joining.data)), form);
+              backup_record(backup, contents.messages, bytes_in(joining.data)), form);
+        report_contents(context, contents);
         context.err << configured.front().notes;
+        report_names(context, nodes.front());
         warn_of_age(context, backup);
+        return say_next_steps(context, *files, manifest, nodes.front().data, configured);
+    }
+
+    Status say_next_steps(Context& context, store::Files& files, const Manifest& manifest,
+                          const fs::path& first, const std::vector<Configured>& configured) const {
         for (const auto shard : manifest.missing)
             context.err << "cmq: warning: the backup lacks shard " << shard.value
                         << "; after the start, give it up: cmq cluster remove-shard " << shard.value
@@ -70,13 +80,59 @@ struct RestoreRun : RestoreOptions {
                       "keys again, and set the secrets of subscriptions again\n"
                     : "cmq: warning: keys that were revoked or narrowed after the backup work "
                       "again as they did then; after the start, check: cmq key list\n");
+        auto access = configured.front().access;
+        if (!new_secrets) CMQ_TRY(choose_key(context, files, first, access));
         context.err << "cmq: to connect cmq commands to this broker, run:\n"
-                    << context_command(joining.data, configured.front().access) << '\n';
+                    << context_command(joining.data, access) << '\n';
         for (const auto& one : configured)
-            context.err << "cmq: start " << (nodes.size() > 1 ? "each shard" : "it")
+            context.err << "cmq: start " << (configured.size() > 1 ? "each shard" : "it")
                         << " with: cmq serve --config " << printable(shell_word(one.file.string()))
                         << '\n';
         return {};
+    }
+
+    void name_other_clusters(Context& context, store::Files& files, const fs::path& backup) const {
+        for (const auto& other : backups_of_other_clusters(files, directory, backup))
+            context.err << "cmq: warning: " << printable(directory.string())
+                        << " also has backups of another cluster; the newest is "
+                        << printable(other.string()) << '\n';
+    }
+
+    static void report_contents(Context& context, const engine::StateReport& contents) {
+        context.err << "cmq: the copy's last checkpoint has " << counted(contents.queues, "queue")
+                    << " and " << counted(contents.messages, "message") << '\n';
+    }
+
+    static Status add_saved_names(store::Files& files, const fs::path& source, Joining& restored) {
+        restored.saved_names = CMQ_TRY(node::saved_names(files, source));
+        const auto valid = net::check_names(restored.saved_names);
+        if (valid) return {};
+        return fail(Code::corrupt,
+                    source.string() +
+                        "/identity/certificate_names is damaged; correct or delete it: " +
+                        valid.error().message);
+    }
+
+    static void report_names(Context& context, const Joining& restored) {
+        if (!restored.names.empty() || !restored.saved_names.empty()) return;
+        context.err << "cmq: warning: the backup lacks the names in the broker's certificate; if "
+                       "clients use a host name, add it: cmq certificate reissue "
+                    << printable(shell_word(restored.data.string())) << " --name NAME\n";
+    }
+
+    /// The first key is that of the day when the backup node joined.
+    static Status choose_key(Context& context, store::Files& files, const fs::path& data,
+                             Access& access) {
+        const auto end = CMQ_TRY(node::look_at_shard(files, data));
+        const auto secret = CMQ_TRY(
+            node::owner_secret_if_needed(files, data, end.directory.tenants, SystemClock().wall()));
+        if (!secret) return {};
+        context.err << "cmq: the first key, " << printable(access.secret_id)
+                    << ", was revoked or changed, so the context below has the owner key; use it "
+                       "to create a key of your own: cmq key create NAME --role operator\n";
+        access.secret_id = broker::owner_key_id;
+        access.secret_key_file = data / "identity" / "owner_secret_key";
+        return node::write_whole(files, access.secret_key_file, *secret + '\n');
     }
 
     Status restore_shard(Context& context, store::Files& files, ShardId shard, Stamp latest,
@@ -94,10 +150,11 @@ struct RestoreRun : RestoreOptions {
                                     " loses all changes made after " + source.string() +
                                     ", and its nodes are removed permanently. Nodes that are only "
                                     "disconnected keep serving old data. Restore it?"));
+        CMQ_TRY(add_saved_names(files, source, there));
         there.data = CMQ_TRY(clear_place(files));
-        const auto messages = restore(context, files, source, there, there.data);
-        const auto entered = messages ? restore_into_cluster(files, there, secrets, context.err)
-                                      : Result<ShardId>(tl::unexpected(messages.error()));
+        const auto contents = restore(context, files, source, there, there.data);
+        const auto entered = contents ? restore_into_cluster(files, there, secrets, context.err)
+                                      : Result<ShardId>(tl::unexpected(contents.error()));
         if (!entered) (void)discard(there.data);
         const auto saved = CMQ_TRY(entered);
         CMQ_TRY(put_in_place(files, there.data));
@@ -105,7 +162,8 @@ struct RestoreRun : RestoreOptions {
         const auto [file, access, notes] = CMQ_TRY(write_configuration(files, there));
         context.err << notes;
         print(context.out, "restored " + source.string(),
-              backup_record(source, *messages, bytes_in(joining.data)), form);
+              backup_record(source, contents->messages, bytes_in(joining.data)), form);
+        report_contents(context, *contents);
         warn_of_age(context,
                     source.filename() == shard_folder(saved) ? source.parent_path() : source);
         if (saved != shard)
@@ -185,20 +243,24 @@ struct RestoreRun : RestoreOptions {
         return nodes;
     }
 
-    /// Makes the nodes in the directory "unfinished". Returns how many messages they have.
-    Result<std::uint64_t> restore_all(const Context& context, store::Files& files,
-                                      const Manifest& manifest, std::vector<Joining> nodes) const {
+    /// Makes the nodes in the directory "unfinished". Returns what they have in all.
+    Result<engine::StateReport> restore_all(const Context& context, store::Files& files,
+                                            const Manifest& manifest,
+                                            std::vector<Joining> nodes) const {
         const auto& sources = manifest.folders;
-        std::uint64_t messages = 0;
+        engine::StateReport sum;
         for (std::size_t at = 0; at < nodes.size(); ++at) {
             auto& there = nodes[at];
             there.data = joining.data / unfinished;
             if (nodes.size() > 1) there.data /= sources[at].filename();
-            messages += CMQ_TRY(restore(context, files, sources[at], there, nodes.front().data));
+            const auto its =
+                CMQ_TRY(restore(context, files, sources[at], there, nodes.front().data));
+            sum.messages += its.messages;
+            sum.queues += its.queues;
         }
         if (nodes.size() == 1) {
             CMQ_TRY(node::begin_own_cluster(files, nodes.front().data, node::restore_action));
-            return messages;
+            return sum;
         }
         std::vector<node::RestoredShard> shards;
         for (const auto& one : nodes) {
@@ -206,7 +268,7 @@ struct RestoreRun : RestoreOptions {
             shards.push_back({one.data, told.peer_address, told.endpoint, one.zone});
         }
         CMQ_TRY(node::begin_own_cluster(files, shards, manifest.missing));
-        return messages;
+        return sum;
     }
 
     Status check_secrets(store::Files& files, const fs::path& backup) const {
@@ -225,11 +287,11 @@ struct RestoreRun : RestoreOptions {
                         "which keeps all messages but no keys");
     }
 
-    /// Copies and verifies one data directory, and returns how many messages it has. `first` is the
+    /// Copies and verifies one data directory, and returns what it has. `first` is the
     /// one that gets the secrets first.
-    Result<std::uint64_t> restore(const Context& context, store::Files& files,
-                                  const fs::path& backup, const Joining& there,
-                                  const fs::path& first) const {
+    Result<engine::StateReport> restore(const Context& context, store::Files& files,
+                                        const fs::path& backup, const Joining& there,
+                                        const fs::path& first) const {
         const auto& place = there.data;
         CMQ_TRY(files.make_directory(place));
         CMQ_TRY(check_configuration(files, there));
@@ -249,11 +311,11 @@ struct RestoreRun : RestoreOptions {
                                            problem_in(report) +
                                            ". Choose an earlier backup with --to-time, or try to "
                                            "repair a copy of this one: cmq repair --help");
-        if (only_shard) return report.state.messages;  // Its cluster gives it keys and secrets.
+        if (only_shard) return report.state;  // Its cluster gives it keys and secrets.
         if (const auto keys = config::read_keys(place / "identity" / "keys.yaml"); !keys)
             return fail(Code::corrupt, backup.string() + " lacks the keys of clients: " +
                                            keys.error().message + ". Choose an earlier backup");
-        return report.state.messages;
+        return report.state;
     }
 
     /// The copies are private to their owner whatever modes the backup has: object storage and

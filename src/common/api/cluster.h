@@ -168,6 +168,9 @@ struct NodeHealth {
     /// See node/shared_settings.h. Empty if the node runs 0.3.0 or older.
     std::map<std::string, std::string> settings{};
     std::vector<RecentRefusal> refused_deletes{};  // only for DescribeFlow
+    // Empty if the node runs 0.4.0 or older:
+    std::vector<std::string> certificate_names{};      // of its listeners for clients
+    std::string cluster_mismatch{}, cluster_record{};  // see node/identity/cluster_record.h
 };
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.

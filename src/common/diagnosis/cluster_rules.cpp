@@ -205,6 +205,11 @@ void check_health(Report& report, const NodeView& node, const broker::NodeHealth
              "requests fail, are delayed or are repeated on purpose",
              "cmq chaos --clear" + (is_alone ? "" : " --endpoint " + shell_word(node.endpoint))});
     if (!report.facts.asked.is_for_operator()) return;
+    if (!health.cluster_mismatch.empty())
+        add({"cluster-changed", name + " started on other data: " + health.cluster_mismatch,
+             "the earlier queues and messages are not here; if a volume is not mounted, stop the "
+             "broker and mount it",
+             "rm " + shell_word(health.cluster_record) + "   # there, to accept the new cluster"});
     for (const auto& conflict : health.seed_conflicts)
         add({"seed-not-in-force", conflict, "the seed of " + name + " is out of date",
              "cmq key list   # correct the seed; the next start reads it"});

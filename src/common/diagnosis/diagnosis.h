@@ -64,6 +64,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"certificate-ends", "warning"},
     {"open-files", "warning"},
     {"key-not-in-force", "warning"},
+    {"cluster-changed", "suggestion", true},
     {"requests-refused", "suggestion", true},
     {"no-progress", "suggestion", true},
     {"settings-differ", "suggestion", true},

@@ -63,6 +63,12 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
         one.detail = in.text();
         one.total = in.varint();
     }
+    if (!in.done()) {
+        for (auto left = in.varint(); left > 0 && in.ok(); --left)
+            health.certificate_names.emplace_back(in.text());
+        health.cluster_mismatch = in.text();
+        health.cluster_record = in.text();
+    }
     return in.ok() ? std::optional(health) : std::nullopt;
 }
 
@@ -125,6 +131,9 @@ std::string health_answer(const broker::NodeHealth& own) {
         write_refusal(out, one);
         out.text(one.code).text(one.detail).varint(one.total);
     }
+    out.varint(own.certificate_names.size());
+    for (const auto& name : own.certificate_names) out.text(name);
+    out.text(own.cluster_mismatch).text(own.cluster_record);
     return answer;
 }
 

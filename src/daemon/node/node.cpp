@@ -16,6 +16,7 @@
 #include "net/budget.h"
 #include "node/disk_limits.h"
 #include "node/health_survey.h"
+#include "node/identity/cluster_record.h"
 #include "node/identity/joined.h"
 #include "node/identity/setup.h"
 #include "node/listener_certificate.h"
@@ -169,8 +170,14 @@ Result<std::unique_ptr<Node>> Node::open(Options options) {
     CMQ_TRY(parts->prepare_listeners());
     parts->open_keys();
     CMQ_TRY(parts->start_engine());
-    if (parts->identity.is_new && parts->identity.node == cluster::founder)
+    const auto& cluster_id = parts->identity.cluster;
+    const auto& data = parts->options.data;
+    if (parts->identity.is_new && parts->identity.node == cluster::founder) {
+        log::info("cluster_founded", {{"cluster", cluster_id}, {"data", data.string()}});
         await_newest_format(*parts->engine, parts->clock);
+    }
+    if (const auto& record = parts->options.cluster_record)
+        record->compare(*parts->files, data, cluster_id);
     CMQ_TRY(parts->start_listeners());
     return std::unique_ptr<Node>(new Node(std::move(parts)));
 }

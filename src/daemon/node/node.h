@@ -55,6 +55,7 @@ public:
     Result<broker::ShardState> describe_shard(ShardId shard);  // with its owners
     Result<broker::ShardReport> report_of(ShardId shard);      // also in a cluster without shards
     Result<broker::ClusterView> describe_cluster();
+    Result<broker::ClusterView> survey_cluster();  // with the health of the nodes that answer
     void hold_log();  // it takes no more entries, and goes on routing requests
     void release_log();
 

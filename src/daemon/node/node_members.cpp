@@ -9,6 +9,7 @@
 #include "cluster/shards/restoration.h"
 #include "net/call/http_client.h"
 #include "node/health_survey.h"
+#include "node/identity/cluster_record.h"
 #include "node/node_parts.h"
 #include "node/place.h"
 #include "node/shared_settings.h"
@@ -16,6 +17,8 @@
 
 namespace cmq::node {
 namespace {
+
+constexpr std::chrono::seconds health_timeout{1};
 
 Result<broker::Reply> ask_shard_leader(cluster::Router& router, Steady now, ShardId shard,
                                        cluster::Call call) {
@@ -118,6 +121,15 @@ Result<broker::ClusterView> Node::describe_cluster() {
         CMQ_TRY(ask_shard_leader(*parts_->router, parts_->clock.steady(), {}, call)));
 }
 
+Result<broker::ClusterView> Node::survey_cluster() {
+    const auto heard = std::make_shared<std::promise<broker::Outcome>>();
+    auto future = heard->get_future();
+    survey_health(CMQ_TRY(describe_cluster()), {}, &parts_->neighbours->links(),
+                  parts_->clock.steady() + health_timeout,
+                  [heard](const broker::Answer& answer) { heard->set_value(answer.outcome); });
+    return std::get<broker::ClusterView>(*future.get());
+}
+
 std::string Node::owner_secret() const { return parts_->secrets.owner_secret(); }
 
 void Node::set_seed_conflicts(std::vector<std::string> conflicts) {
@@ -157,13 +169,17 @@ broker::NodeHealth Node::Parts::health() const {
         router->refusals.recent(clock.steady(), cluster::RefusalLog::Requests::deletes);
     if (chores.is_seeded) own.seed_conflicts = chores.seed_conflicts;
     own.settings = shared_settings(options);
+    if (tls) own.certificate_names = tls->names();
+    if (const auto& record = options.cluster_record) {
+        own.cluster_mismatch = record->mismatch();
+        own.cluster_record = record->file().string();
+    }
     return own;
 }
 
 void Node::Parts::survey_cluster(const engine::Continuation& done) {
     const auto described = [this, done](const broker::Answer& answer) {
         if (!answer.outcome) return done(answer);
-        constexpr std::chrono::seconds health_timeout{1};
         survey_health(std::get<broker::ClusterView>(*answer.outcome), health(),
                       neighbours ? &neighbours->links() : nullptr, clock.steady() + health_timeout,
                       done);

@@ -12,6 +12,7 @@
 #include "engine/repair/sole_voter.h"
 #include "log/directory.h"
 #include "net/tls/tls.h"
+#include "node/identity/cluster_record.h"
 #include "node/identity/joined.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
@@ -478,7 +479,7 @@ Status enter_new_cluster(store::Files& files, const StoppedNode& stopped, const 
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
     CMQ_TRY(take_sole_vote(files, stopped, next));
     auto identity = stopped.identity;
-    identity.cluster = name;
+    CMQ_TRY(add_former_cluster(files, data, std::exchange(identity.cluster, name)));
     CMQ_TRY(issue_own_certificate(files, data / "identity", identity));
     for (const auto& of_others : {directory_file(data), data / "nodes",
                                   data / "identity" / "cluster.json", removed_file(data)})

@@ -18,6 +18,7 @@
 
 namespace cmq::node {
 
+class ClusterRecord;
 class CopyGuard;
 
 struct PushOptions {
@@ -88,6 +89,7 @@ struct Options {
     std::shared_ptr<CopyGuard> copy_guard{};  // for `cmq backup --follow`
     bool strict_aws = false;                  // with `dev`: see amazon::Options::strict
     bool awaits_seed = false;                 // it is not ready before Node::set_seed_conflicts
+    std::shared_ptr<ClusterRecord> cluster_record{};  // with a configuration file
 };
 
 }  // namespace cmq::node

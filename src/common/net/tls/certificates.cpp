@@ -449,7 +449,11 @@ bool is_for(const std::string& chain, const std::vector<std::string>& names) {
 std::vector<std::string> names_in(const std::string& chain) {
     const auto certificates = read_certificates(chain);
     if (!certificates) return {};
-    const auto names = alternative_names_in(certificates->front().get());
+    return names_of_leaf(certificates->front().get());
+}
+
+std::vector<std::string> names_of_leaf(X509* leaf) {
+    const auto names = alternative_names_in(leaf);
     ERR_clear_error();
     std::vector<std::string> found;
     for (int at = 0; at < sk_GENERAL_NAME_num(names.get()); ++at) {

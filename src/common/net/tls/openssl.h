@@ -45,6 +45,9 @@ Status check_time(const X509* certificate);
 /// once that bring no data.
 int read_from_client(SSL* session, std::span<char> room);
 
+/// As names_in.
+std::vector<std::string> names_of_leaf(X509* leaf);
+
 struct Tls::Parts {
     std::unique_ptr<SSL_CTX, Free<SSL_CTX_free>> context{SSL_CTX_new(TLS_server_method())};
     Stamp begins{}, expires{};

@@ -309,6 +309,9 @@ Status Tls::reload() {
 
 Stamp Tls::begins() const { return current()->begins; }
 Stamp Tls::expires() const { return current()->expires; }
+std::vector<std::string> Tls::names() const {
+    return names_of_leaf(SSL_CTX_get0_certificate(current()->context.get()));
+}
 
 std::shared_ptr<Tls::Parts> Tls::current() const {
     const std::lock_guard lock(shared_->mutex);

@@ -32,6 +32,7 @@ public:
     Status reload();
     Stamp begins() const;   // of the leaf
     Stamp expires() const;  // of the leaf, or of an issuer in its chain if that is earlier
+    std::vector<std::string> names() const;  // in the leaf
 
     struct Parts;
     std::shared_ptr<Parts> current() const;

@@ -33,6 +33,8 @@ public:
 private:
     Status check(const Queue& queue) {
         firsts_.clear();
+        if (!queue.ended && !queue.is_foreign && kind_of(queue.space) == Kind::queue)
+            ++found_.queues;
         for (const auto& [number, chunk] : queue.chunks) CMQ_TRY(check(queue, chunk));
         for (const auto& [sequence, held] : queue.held.by_sequence())
             if (sequence >= queue.floors.retention) CMQ_TRY(check(queue, held));

@@ -16,6 +16,7 @@ struct Audit {
     std::uint64_t blocks = 0;
     std::uint64_t messages = 0;  // that can be received, now or after a rewind
     LogIndex applied;
+    std::uint64_t queues = 0;  // without topics and subscriptions
 };
 
 /// `has_body`: whether the bodies of an entry can be read.

@@ -28,7 +28,9 @@ public:
         StateReport report;
         report.rows = CMQ_TRY(reader_->verify());
         CMQ_TRY(check_position());
-        report.messages = CMQ_TRY(audit()).messages;
+        const auto counted = CMQ_TRY(audit());
+        report.messages = counted.messages;
+        report.queues = counted.queues;
         return report;
     }
 

@@ -15,6 +15,7 @@ namespace cmq::engine {
 struct StateReport {
     std::uint64_t rows = 0;
     std::uint64_t messages = 0;  // that can be received, now or after a rewind
+    std::uint64_t queues = 0;
 };
 
 /// Reads all of `folder`/0001.db, or of the snapshot that a start would put in its place. The files

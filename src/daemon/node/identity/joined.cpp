@@ -141,10 +141,15 @@ Status write_identity_folder(store::Files& files, const fs::path& data, const st
     CMQ_TRY(write_root_keys(files, data, answer));
     CMQ_TRY(write_keys(files, folder, answer.keys));
     CMQ_TRY(write_whole(files, facts_file(data), facts_text(answer)));
-    std::string settings;
-    for (const auto& [name, value] : answer.settings) settings += name + '=' + value + '\n';
-    if (!settings.empty()) CMQ_TRY(write_whole(files, folder / "settings", settings));
+    CMQ_TRY(write_joined_settings(files, data, answer.settings));
     return files.sync_directory(folder);
+}
+
+Status write_joined_settings(store::Files& files, const fs::path& data,
+                             const std::map<std::string, std::string>& settings) {
+    std::string text;
+    for (const auto& [name, value] : settings) text += name + '=' + value + '\n';
+    return text.empty() ? Status{} : write_whole(files, folder_of(data) / "settings", text);
 }
 
 Result<std::optional<Joined>> read_joined(store::Files& files, const fs::path& data) {

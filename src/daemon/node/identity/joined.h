@@ -7,7 +7,7 @@
 //                joining.pem              token and key of a join that is not finished
 //                cluster.json             the secret and the nodes, for the time until the node has
 //                                         the replicated state, which has both
-//                settings                 the cluster's shared settings at that time, as KEY=VALUE
+//                settings                 the cluster's shared settings, as KEY=VALUE
 //     node.db                             written last: from then on the directory is not new
 //
 // Everything has mode 0600. A certificate for the clients' listener is made at the first start, as
@@ -52,7 +52,9 @@ struct Joined {
 /// Returns nothing if this node founded its cluster. errors  corrupt, io.
 Result<std::optional<Joined>> read_joined(store::Files& files, const std::filesystem::path& data);
 
-/// Returns JoinAnswer::settings of the join that made this node or backup. errors  io.
+Status write_joined_settings(store::Files& files, const std::filesystem::path& data,
+                             const std::map<std::string, std::string>& settings);
+/// Returns JoinAnswer::settings of the join, or the later ones that a backup has saved. errors  io.
 Result<std::map<std::string, std::string>> read_joined_settings(store::Files& files,
                                                                 const std::filesystem::path& data);
 

@@ -108,9 +108,8 @@ constexpr std::size_t first_release_ports = 3;  // HTTPS, HTTP, other nodes
 
 /// Returns no numbers if the file is missing or damaged.
 Result<std::vector<std::uint16_t>> read_port_numbers(store::Files& files, const fs::path& file) {
-    std::istringstream words(CMQ_TRY(read_if_there(files, file)).value_or(""));
     std::vector<std::uint16_t> numbers;
-    for (std::string word; words >> word;) {
+    for (const auto& word : CMQ_TRY(read_words(files, file))) {
         const auto number = parse_digits(word);
         if (!number || *number > UINT16_MAX) return std::vector<std::uint16_t>();
         numbers.push_back(static_cast<std::uint16_t>(*number));
@@ -266,6 +265,13 @@ Result<std::string> read_whole(store::Files& files, const fs::path& file) {
 Result<std::optional<std::string>> read_if_there(store::Files& files, const fs::path& file) {
     if (!CMQ_TRY(files.exists(file))) return std::nullopt;
     return CMQ_TRY(read_whole(files, file));
+}
+
+Result<std::vector<std::string>> read_words(store::Files& files, const fs::path& file) {
+    std::istringstream text(CMQ_TRY(read_if_there(files, file)).value_or(""));
+    std::vector<std::string> words;
+    for (std::string word; text >> word;) words.push_back(word);
+    return words;
 }
 
 }  // namespace cmq::node

@@ -85,5 +85,7 @@ Result<std::string> read_whole(store::Files& files, const std::filesystem::path&
 /// Returns nothing if the file does not exist.
 Result<std::optional<std::string>> read_if_there(store::Files& files,
                                                  const std::filesystem::path& file);
+/// Splits a file at white space. Returns none if the file does not exist.
+Result<std::vector<std::string>> read_words(store::Files& files, const std::filesystem::path& file);
 
 }  // namespace cmq::node

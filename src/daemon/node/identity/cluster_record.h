@@ -1,0 +1,47 @@
+// node/identity/cluster_record.h: notices that a broker has started on other data than before, as
+// when its volume is not mounted.
+//
+//     cmq.yaml.cluster       beside the configuration: the id of the cluster that it last ran
+//     DATA/former_clusters   the ids that this data had before a restore or repair, oldest first
+#pragma once
+
+#include <filesystem>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "store/files.h"
+
+namespace cmq::node {
+
+Result<std::vector<std::string>> former_clusters(store::Files& files,
+                                                 const std::filesystem::path& data);
+Status add_former_cluster(store::Files& files, const std::filesystem::path& data,
+                          const std::string& cluster);
+
+/// Failures are logged: a broker also runs with a configuration that is mounted read-only.
+class ClusterRecord {
+public:
+    explicit ClusterRecord(const std::filesystem::path& configuration);
+
+    /// Records `cluster`, unless the record names one from which `data` does not descend.
+    void compare(store::Files& files, const std::filesystem::path& data,
+                 const std::string& cluster);
+    /// Accepts the present cluster if the operator has deleted the record. Call it regularly.
+    void refresh(store::Files& files);
+
+    /// Says how the data differs from the record; empty if it does not. Any thread.
+    std::string mismatch() const;
+    const std::filesystem::path& file() const { return file_; }
+
+private:
+    void write(store::Files& files);
+
+    const std::filesystem::path file_;
+    std::string cluster_;
+    mutable std::mutex mutex_;
+    std::string mismatch_;
+};
+
+}  // namespace cmq::node

@@ -1,0 +1,200 @@
+// A broker that starts on other data than before, and what a restore gives its clients.
+#include <doctest/doctest.h>
+#include <signal.h>
+
+#include <fstream>
+#include <sstream>
+
+#include "tests/support/await.h"
+#include "tests/support/good.h"
+#include "tests/support/needs.h"
+#include "tests/support/temporary.h"
+#include "tests/support/text.h"
+
+using namespace cmq::support;
+namespace fs = std::filesystem;
+
+namespace {
+
+/// A home directory with a broker from `cmq init` in `broker`, and its context.
+class ProductionSite {
+public:
+    using Words = std::vector<std::string>;
+
+    ProductionSite() {
+        good(cmq({"init", "broker", "--name", "mq.example.org"}));
+        start("broker");
+    }
+
+    fs::path path(const std::string& name) const { return home_.path() / name; }
+    std::string text(const std::string& name) const {
+        std::ostringstream all;
+        all << std::ifstream(path(name)).rdbuf();
+        return all.str();
+    }
+
+    Outcome cmq(Words words) const {
+        words.insert(words.begin(), cmq_binary());
+        return run(words, options());
+    }
+    Outcome shell(const std::string& line) const { return run({"/bin/sh", "-c", line}, options()); }
+    std::unique_ptr<Process> spawn(Words words, const std::string& log) const {
+        words.insert(words.begin(), cmq_binary());
+        auto its = options();
+        fs::remove(*(its.error_file = path(log)));
+        return std::make_unique<Process>(words, its);
+    }
+
+    /// With `saves_context`, it takes the ports of its last start, and becomes the current context.
+    void start(const std::string& directory, bool saves_context = true) {
+        Words words{"serve", "--config", directory + "/cmq.yaml", "--ready-line", "up"};
+        if (saves_context) words.insert(words.end(), {"--port=0", "--save-context", directory});
+        broker_ = spawn(words, "log");
+        REQUIRE_MESSAGE(has(broker_->read_line(), "up"), text("log"));
+    }
+    void stop() {
+        broker_->signal(SIGTERM);
+        CHECK(broker_->finish().status == 0);
+    }
+    void restart_empty() {
+        stop();
+        fs::remove_all(path("broker/data"));
+        start("broker");
+    }
+
+    Outcome restore(const std::string& from, const std::string& to) const {
+        return good(cmq({"restore", from, "--data", to, "--port=0", "--with-settings"}));
+    }
+    /// Starts the restored broker, and runs the line that the restore printed.
+    void go_on_with(const std::string& directory, const Outcome& restored) {
+        start(directory, false);
+        const auto at = restored.err.find("cmq context add");
+        REQUIRE(at != std::string::npos);
+        good(shell(cmq_binary() +
+                   restored.err.substr(at + 3, restored.err.find('\n', at) - at - 3)));
+        good(cmq({"health", "--wait", "60s"}));
+    }
+
+    bool is_trusted_as(const std::string& name, const std::string& directory) const {
+        const auto ports = text(directory + "/ports");
+        const auto authority = name + ':' + ports.substr(0, ports.find(' '));
+        return run({tool("curl"), "-fsS", "--cacert", "broker/identity/ca.pem", "--resolve",
+                    authority + ":127.0.0.1", "https://" + authority + "/healthz"},
+                   options())
+                   .status == 0;
+    }
+
+private:
+    ProcessOptions options() const {
+        return {.environment = {{"HOME", home_.path()}}, .directory = home_.path()};
+    }
+
+    TemporaryDirectory home_;
+    std::unique_ptr<Process> broker_;
+};
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    TEST_CASE("a broker that starts empty says so until that is accepted") {
+        ProductionSite site;
+        CHECK(has(site.text("log"), "cluster_founded"));
+        const auto first = site.text("broker/cmq.yaml.cluster");
+        REQUIRE(first.size() == 33);
+        site.stop();
+        site.start("broker");
+        CHECK_FALSE(has(site.text("log"), "cluster_"));
+        good(site.cmq({"doctor", "--strict"}));
+
+        site.restart_empty();
+        CHECK(has(site.text("log"), "cluster_founded"));
+        site.stop();
+        site.start("broker");
+        CHECK(has(site.text("log"), "cluster_changed"));
+        CHECK(has(site.text("log"), first.substr(0, 32)));
+        CHECK(has(good(site.cmq({"doctor"})).out, "cluster-changed"));
+        const auto strict = site.cmq({"doctor", "--strict", "-o", "template={remedy}"});
+        CHECK(strict.status == 1);
+
+        good(site.shell(strict.out));
+        await("the acceptance", [&] { return site.cmq({"doctor", "--strict"}).status == 0; });
+        CHECK(site.text("broker/cmq.yaml.cluster").size() == 33);
+        CHECK(site.text("broker/cmq.yaml.cluster") != first);
+    }
+
+    TEST_CASE("a broker starts if its record cannot be written, and a repair is no change") {
+        ProductionSite site;
+        const auto first = site.text("broker/cmq.yaml.cluster");
+        site.stop();
+        good(site.cmq({"repair", "broker/data", "--alone", "--apply"}));
+        site.start("broker");
+        CHECK_FALSE(has(site.text("log"), "cluster_"));
+        CHECK(site.text("broker/cmq.yaml.cluster") != first);
+
+        fs::remove(site.path("broker/cmq.yaml.cluster"));
+        fs::create_directory(site.path("broker/cmq.yaml.cluster.new"));  // stops root, too
+        site.restart_empty();
+        CHECK(has(site.text("log"), "cluster_not_recorded"));
+        good(site.cmq({"doctor", "--strict"}));
+    }
+
+    TEST_CASE("the backup of an empty broker does not hide that of the lost one") {
+        ProductionSite site;
+        good(site.cmq({"topic", "create", "events"}));
+        good(site.cmq({"queue", "create", "orders"}));
+        for (const auto* body : {"one", "two"}) good(site.cmq({"send", "orders", body}));
+        good(site.cmq({"backup", "backups"}));
+        auto full = good(site.cmq({"backup", "backups"}));
+        CHECK_FALSE(has(full.err, "another cluster"));
+        full.out.pop_back();
+        site.restart_empty();
+        const auto empty = good(site.cmq({"backup", "backups"}));
+        CHECK(has(empty.err, full.out + ", is of another cluster"));
+        site.stop();
+
+        const auto latest = site.restore("backups", "empty");
+        CHECK(count(latest.err, "another cluster") == 1);
+        CHECK(has(latest.err, "another cluster; the newest is " + full.out + '\n'));
+        CHECK(has(latest.err, "has 0 queues and 0 messages"));
+        const auto named = site.restore(full.out, "full");
+        CHECK(has(named.err, "has 1 queue and 2 messages"));
+        CHECK_FALSE(has(named.err, "owner key"));
+        site.go_on_with("full", named);
+        CHECK(site.is_trusted_as("mq.example.org", "full"));
+        CHECK(good(site.cmq({"receive", "orders"})).out == "one\n");
+
+        fs::remove(site.path(full.out + "/identity/certificate_names"));  // as from 0.4.0
+        CHECK(has(site.restore(full.out, "older").err, "reissue older --name NAME"));
+    }
+
+    TEST_CASE("a continuous backup keeps names and settings current, and its context works") {
+        ProductionSite site;
+        const auto follower = site.spawn({"backup", "--follow", "copy"}, "follower.log");
+        REQUIRE_MESSAGE(has(follower->read_line(), "current as of"), site.text("follower.log"));
+        site.stop();
+        good(site.cmq({"certificate", "reissue", "broker", "--name", "new.example.org"}));
+        good(site.shell(
+            "sed -i 's/ messages_per_second:.*/ messages_per_second: 4321/' broker/cmq.yaml"));
+        site.start("broker");
+        auto id = site.text("broker/identity/secret_id");
+        id.pop_back();
+        const auto as_owner = "export $(" + cmq_binary() +
+                              " key owner broker/data/identity/secrets.pem); " + cmq_binary();
+        good(site.shell(as_owner + " key disable " + id));
+        const auto disabled = good(site.shell("date -u +%Y-%m-%dT%H:%M:%S.%3NZ")).out;
+        await("a current copy", [&] { return site.text("copy/following") > disabled; });
+        follower->signal(SIGKILL);
+        follower->finish();
+        site.stop();
+
+        const auto restored = site.restore("copy", "new");
+        CHECK(has(restored.err, "copied limits.messages_per_second: 4321"));
+        CHECK(has(restored.err, "has the owner key"));
+        site.go_on_with("new", restored);
+        good(site.cmq({"key", "create", "mine", "--role", "operator"}));
+        CHECK(has(good(site.cmq({"key", "show", id})).out, "disabled"));
+        CHECK(site.is_trusted_as("mq.example.org", "new"));
+        CHECK(site.is_trusted_as("new.example.org", "new"));
+        CHECK_FALSE(site.is_trusted_as("other.example.org", "new"));
+    }
+}
