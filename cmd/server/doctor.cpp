@@ -581,8 +581,10 @@ private:
     }
 
     static Finding not_ready(const std::string& reason, const Findings& diagnosis) {
+        const auto lost = std::ranges::find(diagnosis, "files-missing", &Finding::kind);
         return {"not-ready", reason, "messages are refused meanwhile",
-                has_finding(diagnosis, "disk-full")
+                lost != diagnosis.end() ? lost->remedy
+                : has_finding(diagnosis, "disk-full")
                     ? "cmq health --wait 30s   # after making room on the full disk"
                     : "cmq health --wait 30s   # start the other nodes; if all have new "
                       "addresses: cmq serve --peer; if they are lost for good: cmq "

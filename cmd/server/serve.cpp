@@ -455,7 +455,10 @@ struct Serve final : Command {
         service.ready();
         forget_startup_code();
         Status serving;
-        while (serving && wait_for_end(context, *started) == ServeEvent::release) {
+        while (serving) {
+            const auto event = wait_for_end(context, *started);
+            if (!event) serving = tl::unexpected(event.error());
+            if (!event || *event == ServeEvent::stop) break;
             service.reloading();
             if (!dev) config::warn_of_server_variables(file, std::cerr);
             serving = reopen_as_spare(*started);
@@ -944,7 +947,7 @@ struct Serve final : Command {
         return reset_broker(client, served, started.seed, started.seeded);
     }
 
-    ServeEvent wait_for_end(const Context& context, StartedBroker& started) {
+    Result<ServeEvent> wait_for_end(const Context& context, StartedBroker& started) {
         auto& node = *started.node;
         auto& served = started.served;
         const bool has_context = dev && port_file.empty();
@@ -961,6 +964,7 @@ struct Serve final : Command {
             } else if (number > 0) {
                 return ServeEvent::stop;
             } else if (errno == EAGAIN) {
+                CMQ_TRY(node.check_may_serve());
                 if (has_context) keep_context(node, served);
                 if (!dev) started.options.cluster_record->refresh(*files);
                 if (std::chrono::abs(clock.wall() - renewed_at) < renewal_interval) continue;

@@ -99,7 +99,7 @@ AddressFacts facts_for_follower(const std::vector<broker::NodeEntry>& nodes, bro
 
 struct FollowedShard {
     bool is_listed = false;  // in the manifest
-    Stamp as_of{};           // of the listed copy
+    Stamp as_of{};           // of the listed copy; 0: it cannot be restored
     bool is_new = false;     // the node works on a new copy, not on the listed one
     std::optional<Stamp> new_as_of{};
     std::shared_ptr<node::CopyGuard> guard{};
@@ -111,6 +111,7 @@ struct FollowedShard {
     ShardEpoch epoch{};
     std::optional<Steady> stalled_since{};
     std::optional<Stamp> removed_at{};  // when the cluster was first seen without the shard
+    std::string lost_node{};            // a member whose folder may no longer say who it is
 };
 
 bool is_being_fed(const FollowedShard& shard) {
@@ -204,8 +205,12 @@ private:
             CMQ_TRY(check_cluster(listed_folder(id)));
             if (CMQ_TRY(node::was_removed(*files_, listed_folder(id)))) continue;
             auto opened = open(id, shard);
-            if (!opened && opened.error().code != Code::corrupt) return opened;
-            if (!opened) give_up(id, shard, opened.error().message);
+            if (opened) continue;
+            if (const auto code = opened.error().code;
+                code != Code::corrupt && code != Code::not_found)
+                return opened;
+            give_up(id, shard, opened.error().message);
+            shard.as_of = {};
         }
         return {};
     }
@@ -213,7 +218,8 @@ private:
     /// An empty broker that replaces a lost one must not replace its copy, too.
     Status check_cluster(const fs::path& folder) {
         const auto identity = CMQ_TRY(cluster::look_at_identity(*files_, folder));
-        const auto name = identity.value_or(cluster::Identity{}).cluster;
+        if (!identity) return {};
+        const auto name = identity->cluster;
         if (cluster_.empty()) cluster_ = name;
         if (cluster_ == name) return {};
         must_stop_ = true;
@@ -318,6 +324,14 @@ private:
                        FollowedShard& shard) {
         const auto folder = new_folder(id);
         for (const auto& old : {folder, listed_folder(id)}) CMQ_TRY(options_.leave(client, old));
+        for (const auto& node : cluster.nodes)
+            if (node.id == shard.lost_node && broker::is_backup_node(node)) {
+                const auto left =
+                    client.admin().remove_node(node.id, client::Admin::Zones::may_be_one);
+                if (!left && left.error().code != Code::not_found)
+                    return tl::unexpected(left.error());
+            }
+        shard.lost_node.clear();
         CMQ_TRY(remove_tree(folder));
         CMQ_TRY(files_->make_directory(folder));
         CMQ_TRY(options_.join(client, cluster, folder, id));
@@ -326,8 +340,9 @@ private:
             return same;
         }
         say("copying " + shard_names({id}) +
-            (shard.is_listed ? " from the start; the old copy stays until the new one is complete"
-                             : ""));
+            (shard.as_of != Stamp{}
+                 ? " from the start; the old copy stays until the new one is complete"
+                 : ""));
         shard.is_new = true;
         auto opened = open(id, shard);
         if (opened) return {};
@@ -390,7 +405,11 @@ private:
         const auto copied = shard.running->copied();
         if (!copied.lacks_room.empty())
             return fail(Code::disk_full, copied.lacks_room + "; make room there");
-        if (copied.is_removed) {
+        if (const auto missing = shard.running->missing_files(); !missing.empty()) {
+            shard.lost_node = std::to_string(shard.running->id().value);
+            if (!shard.is_new) shard.as_of = {};
+            give_up(id, shard, missing);
+        } else if (copied.is_removed) {
             give_up(id, shard, "its backup node was removed from the cluster");
         } else if (shard.guard->needs_snapshot()) {
             give_up(id, shard, "the cluster no longer has the log that it needs");
@@ -453,6 +472,7 @@ private:
         }
         CMQ_TRY(write_list());
         for (const auto id : replaced) {
+            CMQ_TRY(files_->make_directory(listed_folder(id)));  // It may have been deleted.
             CMQ_TRY(swap_directories(new_folder(id), listed_folder(id)));
             CMQ_TRY(files_->sync_directory(directory_));
             CMQ_TRY(remove_tree(new_folder(id)));
@@ -467,6 +487,13 @@ private:
         CMQ_TRY(files_->sync_directory(directory_));
         CMQ_TRY(node::write_whole(*files_, directory_ / manifest_name, text));
         return files_->sync_directory(directory_);
+    }
+
+    /// Makes the lock and the manifest again if they were deleted.
+    Status keep_own_files() {
+        if (!CMQ_TRY(files_->exists(directory_ / "lock")))
+            lock_ = CMQ_TRY(cluster::DirectoryLock::take(*files_, directory_, ::getpid()));
+        return CMQ_TRY(files_->exists(directory_ / manifest_name)) ? Status{} : write_list();
     }
 
     Stamp current_as_of() const {
@@ -488,7 +515,9 @@ private:
                              "How far the copy was behind when this was written", directory_, lag));
         if (!written) say("warning: " + written.error().message);
         if (!is_listed(broker::first_shard)) return {};
+        CMQ_TRY(keep_own_files());
         CMQ_TRY(note_time(as_of));
+        if (as_of == Stamp{}) return {};  // A copy cannot be restored, so there is no lag to tell.
         const Record record{{{{"backup", "BACKUP"}, directory_.string()},
                              {{"as_of", "AS OF"}, to_rfc3339(as_of)},
                              {{"lag_ms", "LAG"}, static_cast<std::uint64_t>(lag.count())}}};
@@ -504,6 +533,7 @@ private:
     SystemClock clock_;
     std::unique_ptr<store::Files> files_ = store::system_files();
     std::map<ShardId, FollowedShard> shards_;
+    std::optional<cluster::DirectoryLock> lock_;  // in place of the caller's, if that was deleted
     std::string cluster_, said_;
     bool must_stop_ = false;
 };

@@ -182,7 +182,10 @@ struct RestoreRun : RestoreOptions {
         if (!until.empty())
             return fail(Code::invalid,
                         "--to-time needs dated backups; --follow keeps only the latest state");
-        context.err << "cmq: the copy is current as of " << to_rfc3339(*as_of) << '\n';
+        if (*as_of == Stamp{})
+            context.err << "cmq: warning: cmq backup --follow found this copy damaged\n";
+        else
+            context.err << "cmq: the copy is current as of " << to_rfc3339(*as_of) << '\n';
         return {};
     }
 

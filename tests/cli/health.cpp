@@ -1,4 +1,5 @@
-// A log that nobody reads, and an engine that hangs.
+// Health is checked, not remembered: files that were deleted under a running process, a log that
+// nobody reads, and an engine that hangs.
 
 #include <doctest/doctest.h>
 #include <fcntl.h>
@@ -16,6 +17,8 @@
 #include "base/descriptor.h"
 #include "base/log_output.h"
 #include "base/result.h"
+#include "base/text.h"
+#include "tests/chaos/nodes.h"
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/good.h"
@@ -36,6 +39,20 @@ bool mentions(const std::string& text, const std::string& part) {
 
 std::string health_page(const std::string& url) {
     return run({tool("curl"), "-s", "--noproxy", "*", "--max-time", "60", url}).out;
+}
+
+std::string large_lines(int count) {
+    std::string lines;
+    for (int line = 0; line < count; ++line) lines += std::string(60'000, 'x') + '\n';
+    return lines;
+}
+
+void delete_storage(const fs::path& data) {
+    for (const auto* name : {"log", "state", "node.db"}) fs::remove_all(data / name);
+}
+
+void await_log_line(const std::function<std::string()>& log, const std::string& text) {
+    await(text, [&] { return mentions(log(), text); }, {log});
 }
 
 /// Reads until the writers have closed the pipe, or `last` has come.
@@ -126,9 +143,165 @@ private:
     std::vector<pid_t> threads_;
 };
 
+Outcome at_node(const cmq::chaos::Nodes& nodes, cmq::chaos::Number node, HealthWords words) {
+    auto environment = nodes.environment();
+    environment["CMQ_ENDPOINT"] = nodes.broker({node}).endpoints;
+    words.insert(words.begin(), cmq_binary());
+    return run(words, {.environment = environment});
+}
+
+/// Returns once the node has been through a check for its files that began after this call. It
+/// must have a `node.db`, which is back afterwards.
+void await_file_check(const Broker& broker) {
+    const auto is_ready = [&] { return broker.cmq({"health"}).status == 0; };
+    fs::rename(broker.data() / "node.db", broker.directory() / "node.db");
+    await("the check", [&] { return !is_ready(); });
+    fs::rename(broker.directory() / "node.db", broker.data() / "node.db");
+    await("the next check", is_ready, {[&] { return broker.log(); }});
+}
+
 }  // namespace
 
 TEST_SUITE("cli") {
+    SCENARIO(
+        "a lone broker whose files were deleted refuses sends, and lets its messages be saved") {
+        Broker broker;
+        good(broker.cmq({"queue", "create", "orders"}));
+        good(broker.cmq({"queue", "create", "bulk"}));
+        good(broker.cmq({"send", "orders", "--lines"}, "1\n2\n3\n"));
+        constexpr int bulk = 1'200;  // more than a segment
+        good(broker.cmq({"send", "bulk", "--lines"}, large_lines(bulk)));
+        await_file_check(broker);
+        delete_storage(broker.data());
+        await_log_line([&] { return broker.log(); }, "log/2.*");
+
+        const auto sent = broker.cmq({"send", "orders", "4"});
+        CHECK(sent.status == 8);
+        CHECK_MESSAGE(mentions(sent.err, "files that a restart needs are missing"), sent.err);
+        CHECK_MESSAGE(mentions(sent.err, "cmq export QUEUE"), sent.err);
+        CHECK_FALSE(mentions(sent.err, "space"));
+        CHECK(mentions(health_page(broker.http() + "/readyz"), "\"ready\":false"));
+        CHECK(mentions(health_page(broker.http() + "/servingz"), "\"ready\":true"));
+        const auto doctor = broker.cmq({"doctor"}).out;
+        CHECK_MESSAGE(mentions(doctor, "files-missing"), doctor);
+        CHECK_MESSAGE(!mentions(doctor, "disk-full"), doctor);
+        CHECK_MESSAGE(!mentions(doctor, "repair --alone"), doctor);
+
+        CHECK(std::ranges::count(good(broker.cmq({"export", "orders"})).out, '\n') == 3);
+        CHECK(good(broker.cmq({"receive", "orders", "--count", "3"})).out == "1\n2\n3\n");
+        CHECK(good(broker.cmq({"receive", "bulk"})).out == large_lines(1));
+        // The commits of these jobs go beyond the space that the log had claimed.
+        good(broker.cmq({"receive", "bulk", "--count", "300", "--", "true"}));
+        broker.stop();
+        CHECK_FALSE(fs::exists(broker.data() / "log"));
+    }
+
+    SCENARIO("each file of the log and the state is missed") {
+        const HealthWords names{"log/1.seg",     "log/1.seg-wal",     "log/mark",
+                                "state/0001.db", "state/0001.db-wal", "identity/secrets.pem"};
+        std::vector<std::unique_ptr<Broker>> brokers;
+        for (const auto& name : names)
+            REQUIRE(fs::remove(brokers.emplace_back(std::make_unique<Broker>())->data() / name));
+        for (std::size_t at = 0; at < names.size(); ++at)
+            await_log_line([&] { return brokers[at]->log(); }, ": " + names[at] + ';');
+    }
+
+    SCENARIO("spare files are not missed, nor those that compaction removes") {
+        Broker broker;
+        good(broker.cmq({"queue", "create", "bulk", "--rewind", "0"}));
+        fs::remove_all(broker.data() / "log" / "pool");
+        for (const auto* name : {"nodes", "ports"}) fs::remove(broker.data() / name);
+        good(broker.cmq({"send", "bulk", "--lines"}, large_lines(1'200)));
+        good(broker.cmq({"queue", "delete", "bulk", "--yes"}));
+        await("the end of the first segment",
+              [&] { return !fs::exists(broker.data() / "log/1.seg"); });
+        await_file_check(broker);
+        CHECK_MESSAGE(!mentions(broker.log(), "log/"), broker.log());
+        CHECK(mentions(broker.log(), "files_found"));
+        good(broker.cmq({"queue", "create", "orders"}));
+        good(broker.cmq({"send", "orders", "1"}));
+    }
+
+    SCENARIO("a development broker ends with its directory") {
+        UnreadBroker broker;
+        fs::remove_all(broker.path("data"));
+        CHECK(mentions(broker.read(), "was deleted; the broker stops"));
+        CHECK(broker.process->finish().status != 0);
+    }
+
+    SCENARIO("a node whose files were deleted stops only while the others can do without it") {
+        cmq::chaos::Nodes nodes(cmq::chaos::steady_places());
+        good(at_node(nodes, 0, {"queue", "create", "orders"}));
+        good(at_node(nodes, 0, {"send", "orders", "1"}));
+        const auto first = nodes.await_leader();
+        std::vector<cmq::chaos::Number> staying{nodes.other(first), nodes.other(first, 2)};
+        SUBCASE("the leader's, and then another node's") {
+            delete_storage(nodes.data(first));
+            nodes.await("the end of the node", [&] { return nodes.is_gone(first); });
+            CHECK(mentions(nodes.last_words(first), "cmq cluster replace"));
+            good(at_node(nodes, staying[0], {"send", "orders", "2", "--delay", "1h"}));
+            delete_storage(nodes.data(staying[0]));
+        }
+        SUBCASE("those of all") {
+            staying.push_back(first);
+            for (const auto node : staying) delete_storage(nodes.data(node));
+        }
+        await_log_line([&] { return nodes.log(staying[0]); }, "files_missing");
+        std::this_thread::sleep_for(6s);  // A node that may stop has done so by then.
+        for (const auto node : staying) CHECK_FALSE(nodes.is_gone(node));
+        CHECK(at_node(nodes, staying[1], {"send", "orders", "3"}).status == 8);
+        CHECK(mentions(at_node(nodes, staying[1], {"doctor"}).out, "files-missing"));
+        CHECK(good(at_node(nodes, staying[0], {"receive", "orders"})).out == "1\n");
+    }
+
+    SCENARIO("the only voter of two nodes hands over before it stops") {
+        cmq::chaos::Nodes nodes(cmq::chaos::steady_places(2));
+        good(at_node(nodes, 0, {"queue", "create", "orders"}));
+        const auto first = nodes.await_leader();
+        delete_storage(nodes.data(first));
+        nodes.await("the end of the node", [&] { return nodes.is_gone(first); });
+        good(at_node(nodes, nodes.other(first), {"send", "orders", "1"}));
+    }
+
+    SCENARIO("a following backup whose files were deleted claims no lag until it has a new copy") {
+        Broker broker;
+        good(broker.cmq({"queue", "create", "orders"}));
+        good(broker.cmq({"send", "orders", "1"}));
+        const auto copy = broker.directory() / "copy", log = broker.directory() / "follow.log";
+        const auto metrics = broker.directory() / "follow.prom";
+        Process follower({cmq_binary(), "backup", "--follow", copy, "-o", "template={as_of}",
+                          "--metrics-file", metrics},
+                         {.environment = broker.environment(), .error_file = log});
+        REQUIRE_MESSAGE(!follower.read_line().empty(), read_file(log));
+
+        broker.stop();
+        follower.signal(SIGSTOP);
+        REQUIRE(::waitpid(follower.id(), nullptr, WUNTRACED) == follower.id());
+        for (const auto& entry : std::vector(fs::directory_iterator(copy), {}))
+            fs::remove_all(entry);
+        follower.signal(SIGCONT);
+        await_log_line([&] { return read_file(log); }, "cannot resume: files that a restart needs");
+        await("a time of 0", [&] { return mentions(read_file(metrics), "\"} 0.0\n"); });
+        broker.restart();
+        const auto now = cmq::to_rfc3339(cmq::SystemClock().wall());
+        await("a new copy", [&] {
+            const auto line = follower.read_line();
+            REQUIRE_MESSAGE(!line.empty(), read_file(log));
+            CHECK_FALSE(line.starts_with("1970"));
+            return line > now;
+        });
+        const HealthWords restore{"restore", copy, "--data", broker.directory() / "new",
+                                  "--port=0"};
+        CHECK(mentions(broker.cmq(restore).err, "stop it first"));
+        follower.signal(SIGTERM);
+        CHECK(follower.finish().status == 0);
+        const auto status = good(broker.cmq({"cluster", "status", "-o", "json"})).out;
+        CHECK(nlohmann::json::parse(status).at("nodes").size() == 2);
+        good(broker.cmq(restore));
+        const Broker restored(broker.directory() / "new");
+        CHECK(good(restored.cmq({"receive", "orders"})).out == "1\n");
+    }
+
     SCENARIO("a broker whose log nobody reads goes on, and obeys SIGTERM") {
         UnreadBroker broker;
         broker.overflow();
@@ -141,13 +314,14 @@ TEST_SUITE("cli") {
         CHECK(broker.process->finish().status == 0);
     }
 
-    SCENARIO("a late reader gets the fatal error") {
+    SCENARIO("a late reader gets the fatal error, and a renamed directory has lost no files") {
         UnreadBroker broker;
         broker.overflow();
         fs::rename(broker.path("data"), broker.path("moved"));
         std::this_thread::sleep_for(1500ms);  // The error comes while the pipe is full.
         const auto text = broker.read();
         CHECK(mentions(text, " error disk_failed "));
+        CHECK_FALSE(mentions(text, "files_missing"));
         CHECK(broker.process->finish().status == 128 + SIGABRT);
     }
 

@@ -154,6 +154,11 @@ struct RecentRefusal {
     }
 };
 
+/// Begins the field of a refusal as Reason::disk_low if the disk lacks files, not space.
+inline constexpr std::string_view files_missing_note = "files that a restart needs are missing";
+inline constexpr std::string_view files_missing_advice =
+    "; sends are refused. Before you stop the broker, save each queue: cmq export QUEUE > FILE";
+
 /// What only the node itself knows (node/health_survey.h).
 struct NodeHealth {
     std::uint64_t disk_free_bytes = 0;
@@ -171,6 +176,9 @@ struct NodeHealth {
     // Empty if the node runs 0.4.0 or older:
     std::vector<std::string> certificate_names{};      // of its listeners for clients
     std::string cluster_mismatch{}, cluster_record{};  // see node/identity/cluster_record.h
+    std::string missing_files{};  // begins with files_missing_note; empty: none is known to be
+    /// How long ago the last check for them began. Nothing if the node runs 0.4.0 or older.
+    std::optional<std::chrono::milliseconds> files_checked_ago{};
 };
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.

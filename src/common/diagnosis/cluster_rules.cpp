@@ -196,6 +196,10 @@ void check_health(Report& report, const NodeView& node, const broker::NodeHealth
     const auto add = [&](Finding finding) { report.add(about_node(node, std::move(finding))); };
     const auto name = node_title(node);
     check_disk(report, node, health);
+    if (!health.missing_files.empty())
+        add({"files-missing", name + ": " + health.missing_files,
+             "it takes no more messages, and those that only it has are lost when it stops",
+             "cmq export QUEUE > FILE   # for each queue, before you stop the broker"});
     if (health.is_clock_stopped)
         add({"clock-stopped", "time stands still on this development broker",
              "no delay or lease ends, and nothing expires", "cmq clock resume"});

@@ -65,6 +65,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"open-files", "warning"},
     {"key-not-in-force", "warning"},
     {"cluster-changed", "suggestion", true},
+    {"files-missing", "suggestion", true},
     {"requests-refused", "suggestion", true},
     {"no-progress", "suggestion", true},
     {"settings-differ", "suggestion", true},

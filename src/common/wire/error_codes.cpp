@@ -1,5 +1,6 @@
 #include "wire/error_codes.h"
 
+#include "api/cluster.h"
 #include "api/quotas.h"
 #include "base/text.h"
 
@@ -85,7 +86,9 @@ WireError wire_error(const broker::Refusal& refusal) {
     auto text = std::string(row.text);
     if (refusal.reason == not_delayed && refusal.field == "delaySeconds")
         text = "message can be received already; only a delayed one gets another time";
-    if (refusal.reason == disk_low && !refusal.field.empty())
+    if (refusal.reason == disk_low && refusal.field.starts_with(broker::files_missing_note))
+        text = refusal.field;
+    else if (refusal.reason == disk_low && !refusal.field.empty())
         text += ": " + refusal.field + "; make room there";
     const bool is_other =
         refusal.field == "targetQueueName" || refusal.field == "deadLetterQueueName";

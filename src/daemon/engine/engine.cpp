@@ -10,6 +10,7 @@
 #include "base/mailbox.h"
 #include "base/turns.h"
 #include "engine/host.h"
+#include "engine/storage/needed_files.h"
 
 namespace cmq::engine {
 namespace {
@@ -44,9 +45,11 @@ struct Engine::Parts {
     void background_loop();
     void look_around();
     void state_loop();
-    /// A failure is the end of the process.
-    void see_to(const Status& done) const {
-        if (!done) options.fatal(done.error());
+    void run(StateJob job);
+    bool check_files();
+    /// A failure is the end of the process, unless that would close the last copy of deleted files.
+    void see_to(const Status& done) {
+        if (!done && !check_files()) options.fatal(done.error());
     }
     Steady next_turn() const {
         return std::min(host->wake_at().value_or(Steady::max()),
@@ -58,6 +61,12 @@ struct Engine::Parts {
     const Clock& clock;
     std::unique_ptr<Host> host;
     Steady next_look{};  // when the background worker calls `look_around` next
+    Steady next_file_check{};
+    std::optional<NeededFiles> needed_files;
+    std::mutex files_mutex;  // held while they are checked, or the checkpoint is replaced
+    /// Files of the log or the state were deleted. The engine then keeps to those that it has open:
+    /// the names may soon be those of another broker's files.
+    std::atomic<bool> has_lost_storage = false;
     std::atomic<Steady> turned_at = clock.steady();  // the end of the last turn
 
     Turns<Event> turns;
@@ -141,6 +150,9 @@ Status Engine::Parts::open() {
         tidied.release();
     };
     host = CMQ_TRY(Host::open(std::move(of_host), files, clock, std::move(ports)));
+    if (!options.needed_files) return {};
+    const auto checkpoint = host->checkpoint_file().lexically_relative(options.directory);
+    needed_files = CMQ_TRY(NeededFiles::open(options.directory, checkpoint, *options.needed_files));
     return {};
 }
 
@@ -235,7 +247,10 @@ void Engine::Parts::writer_loop() {
 /// then nothing more may be written. Nobody was promised what is given up.
 bool Engine::Parts::write(std::span<WriteJob> jobs) {
     while (!jobs.empty()) {
+        const bool had_lost_storage = has_lost_storage;
         const auto done = host->log_writer().write(jobs);
+        if (!done && done.error().code == Code::not_found && !had_lost_storage && check_files())
+            continue;
         if (!done && done.error().code != Code::disk_full)
             return options.fatal(done.error()), false;
         if (!done && stopping) return false;
@@ -266,14 +281,15 @@ void Engine::Parts::await_tidying() {
 void Engine::Parts::background_loop() {
     name_thread("background");
     auto& worker = host->background();
+    const auto next_work = [&] { return has_lost_storage ? Steady::max() : worker.next_work(); };
     std::vector<std::optional<BackgroundJob>> batch;
     for (;;) {
-        background_work.take(batch, std::min(worker.next_work(), clock.steady() + room_interval));
+        background_work.take(batch, std::min(next_work(), clock.steady() + room_interval));
         for (auto& work : batch) {
             if (!work) return;
             see_to(worker.run(*std::move(work)));
         }
-        if (batch.empty() && worker.next_work() <= clock.steady()) see_to(worker.work());
+        if (batch.empty() && next_work() <= clock.steady()) see_to(worker.work());
         look_around();
     }
 }
@@ -281,12 +297,57 @@ void Engine::Parts::background_loop() {
 void Engine::Parts::look_around() {
     if (clock.steady() < next_look) return;
     next_look = clock.steady() + room_interval;
+    if (needed_files && clock.steady() >= next_file_check) {
+        next_file_check = clock.steady() + file_check_interval;
+        if (!check_files()) host->archive().hold_open();
+    }
+    if (has_lost_storage) return;
     std::uint64_t commits = 0;
     {
         const std::lock_guard lock(figures_mutex);
         commits = figures.log.commits;
     }
     see_to(host->background().look_around(commits));
+}
+
+/// Any worker. Tells the group and the log what is missing, and returns `has_lost_storage`. That
+/// is for good: a file that comes back may lack what was written meanwhile.
+bool Engine::Parts::check_files() {
+    if (!needed_files) return false;
+    const std::lock_guard checking(files_mutex);
+    const auto began = clock.steady();
+    auto missing = needed_files->look(host->raft_log());
+    if (missing.is_storage) {
+        host->raft_log().stay_in_segment();
+        has_lost_storage = true;
+    }
+    std::string before;
+    {
+        const std::lock_guard lock(figures_mutex);
+        before = figures.missing_files;
+    }
+    if (has_lost_storage && !missing.is_storage) missing.text = before;
+    bring(FilesChecked{missing.text});  // each time: a group that is being replaced drops it
+    {
+        const std::lock_guard lock(figures_mutex);
+        figures.missing_files = missing.text;
+        figures.is_directory_deleted = missing.is_directory;
+        figures.files_checked_at = began;
+    }
+    if (missing.text != before && missing.text.empty()) log::info("files_found");
+    if (missing.text != before && !missing.text.empty())
+        log::error("files_missing", {{"detail", missing.text + std::string(options.files_advice)}});
+    return has_lost_storage;
+}
+
+/// Only a snapshot can be done without: the group waits for the other jobs.
+void Engine::Parts::run(StateJob job) {
+    const bool is_snapshot = std::holds_alternative<SnapshotJob>(job);
+    std::unique_lock replacing(files_mutex, std::defer_lock);
+    if (std::holds_alternative<TakeState>(job)) replacing.lock();
+    const auto done = host->state_writer().run(std::move(job));
+    if (is_snapshot) return see_to(done);
+    if (!done) options.fatal(done.error());
 }
 
 void Engine::Parts::state_loop() {
@@ -297,7 +358,7 @@ void Engine::Parts::state_loop() {
         for (auto& work : batch) {
             ends = !work;
             if (ends) break;
-            see_to(host->state_writer().run(*std::move(work)));
+            run(*std::move(work));
         }
         host->state_writer().write_track();
     }
@@ -405,8 +466,11 @@ Status Engine::ready() const {
         return fail(Code::unavailable, "its engine has not run for more than " +
                                            std::to_string(turn_age_max.count()) + " seconds");
     if (!led) return fail(Code::unavailable, "no node leads that it can reach");
-    if (const auto group = figures().group; group.disk_low)
-        return fail(Code::disk_full, "its disk is almost full: " + group.disk_low_why);
+    const auto now = figures();
+    if (!now.missing_files.empty())
+        return fail(Code::disk_full, now.missing_files + std::string(parts_->options.files_advice));
+    if (now.group.disk_low)
+        return fail(Code::disk_full, "its disk is almost full: " + now.group.disk_low_why);
     return {};
 }
 

@@ -8,6 +8,8 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/result.h"
@@ -19,6 +21,8 @@
 namespace cmq::engine {
 
 using BulkAnswered = std::function<void(Result<std::string>)>;
+
+inline constexpr std::chrono::seconds file_check_interval{2};
 
 struct Options {
     std::filesystem::path directory;  // holds log/ and state/
@@ -50,6 +54,10 @@ struct Options {
     /// Takes news of this node's shard, at the start and after each change. Called in the group's
     /// turn, must not block.
     std::function<void(ShardNews)> on_shard = {};
+    /// The files in `directory` that a restart needs beside the log and the state, if they exist at
+    /// the start. Nothing: no files are checked, as on a simulated disk.
+    std::optional<std::vector<std::filesystem::path>> needed_files = {};
+    std::string_view files_advice = {};  // follows the names of missing files in the log
 };
 
 class Engine {
@@ -117,7 +125,8 @@ public:
     void stop();
 
     /// Whether a durable send can be acknowledged now. errors  with the reason:
-    /// unavailable: there is no leader; busy: it stops; disk_full.
+    /// unavailable: there is no leader, or the group hangs; busy: it stops; disk_full: also if
+    /// files are missing.
     Status ready() const;
 
     struct Figures {
@@ -126,6 +135,9 @@ public:
         std::uint64_t free_bytes = 0;
         std::uint64_t reserve_bytes = 0;  // with less free space sends are refused
         broker::FormatVersion assumed_format{};
+        std::string missing_files{};  // of those that a restart needs, for people; empty: none is
+        bool is_directory_deleted = false;
+        Steady files_checked_at{};  // when that check began
     };
     Figures figures() const;
 

@@ -172,6 +172,7 @@ void Group::handle(Event event) {
         [this](const Damaged& one) { bodies_.take(one); },
         [this](const Room& one) { context_.disk.looked(one); },
         [this](const LogWaits& one) { context_.disk.log_waits(one.why); },
+        [this](FilesChecked& one) { context_.disk.set_missing_files(std::move(one.missing)); },
         [this](const Flushed& one) { flushed(one); },
         [this](NotFlushed& one) { context_.flushes.not_written(std::move(one), context_.now()); },
         [this](MissingFound& one) { bodies_.take(std::move(one)); },

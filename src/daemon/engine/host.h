@@ -83,6 +83,9 @@ public:
     StateWriter& state_writer() { return *state_writer_; }
 
     log::Log::Cost log_cost() const { return log_->cost(); }  // the writer's thread
+    log::Log& raft_log() { return *log_; }
+    log::Archive& archive() { return *archive_; }  // the background worker's thread
+    std::filesystem::path checkpoint_file() const { return store_.file(); }
 
 private:
     Host(Options options, store::Files& files, const Clock& clock, Ports ports)

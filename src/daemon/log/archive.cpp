@@ -345,6 +345,18 @@ raft::Index Archive::behind(std::uint64_t bytes) const {
     return {};
 }
 
+void Archive::hold_open() {
+    std::size_t open = 0;
+    for (const auto& [number, file] : parts_->all)
+        if (!file.is_sealed() && (file.rows || file.kept)) ++open;
+    for (auto& [number, file] : parts_->all) {
+        if (open >= open_files_max) return;
+        if (file.rows || file.kept) continue;
+        (void)parts_->open_file(number, file);  // Whoever reads the file reports a failure.
+        ++open;
+    }
+}
+
 Status Archive::sync_mark() {
     auto& mark = parts_->mark;
     if (!mark) mark = CMQ_TRY(parts_->files.open(parts_->directory.mark(), store::Open::existing));

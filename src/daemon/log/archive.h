@@ -92,6 +92,9 @@ public:
     /// fewer bytes.
     raft::Index behind(std::uint64_t bytes) const;
 
+    /// Opens as many files as may stay open, so that they can be read even if they are deleted.
+    void hold_open();
+
     /// Syncs the mark (log/mark.h). Call about once a second.
     Status sync_mark();
 

@@ -1,6 +1,8 @@
 #include "log/log.h"
 
 #include <algorithm>
+#include <atomic>
+#include <mutex>
 
 #include "base/result.h"
 #include "log/archive.h"
@@ -24,7 +26,9 @@ constexpr std::uint64_t in_place_bytes_min = 128U << 10;
 /// An error after something was written must not be retried.
 template <class T>
 Result<T> fatal(Result<T> result) {
-    if (!result && result.error().code == Code::disk_full) result.error().code = Code::io;
+    if (!result &&
+        (result.error().code == Code::disk_full || result.error().code == Code::not_found))
+        result.error().code = Code::io;
     return result;
 }
 
@@ -67,6 +71,7 @@ struct Log::Parts {
 
     Status open();
     void describe();
+    void publish_segments();
     std::uint64_t sealing_bytes(std::size_t more_entries) const;
     Result<Appended> append(const Commit& commit);
     Result<Appended> append_to_next(const Commit& commit);
@@ -96,6 +101,9 @@ struct Log::Parts {
     std::string body;          // buffer for write_commit, reused
     Cost cost;
     bool failed = false;
+    std::atomic<bool> stays_in_segment = false;
+    std::mutex named_mutex;
+    std::vector<std::uint64_t> named;  // see named_segments
 };
 
 Log::Log(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
@@ -103,6 +111,18 @@ Log::~Log() = default;
 
 const Recovered& Log::recovered() const { return parts_->recovered; }
 Log::Cost Log::cost() const { return parts_->cost; }
+void Log::stay_in_segment() { parts_->stays_in_segment = true; }
+
+std::vector<std::uint64_t> Log::named_segments() const {
+    const std::lock_guard lock(parts_->named_mutex);
+    return parts_->named;
+}
+
+void Log::Parts::publish_segments() {
+    const std::lock_guard lock(named_mutex);
+    named.assign(active->older.begin(), active->older.end());
+    named.push_back(active->number);
+}
 
 Result<std::unique_ptr<Log>> Log::open(store::Files& files, Options options, Archive& archive) {
     auto parts = std::make_unique<Parts>(files, std::move(options), archive);
@@ -124,6 +144,7 @@ Status Log::Parts::open() {
         archive.adopt_kept(kept.number, std::move(kept.ranges), kept.file_bytes);
     for (auto& sealed : found.sealed) archive.adopt(std::move(sealed));
     if (!active) return {};
+    publish_segments();
     CMQ_TRY(claim.begin(directory.wal(active->number)));
     const auto& replaced = active->fold.replaced_from();
     if (const auto from = replaced.find(first_group); from != replaced.end())
@@ -182,7 +203,7 @@ Result<Appended> Log::append(const Commit& commit) {
     if (appended) appended->voided = std::move(voided);
     if (appended) return appended;
     const auto code = appended.error().code;
-    parts_->failed = code != Code::disk_full && code != Code::invalid;
+    parts_->failed = code != Code::disk_full && code != Code::invalid && code != Code::not_found;
     return appended;
 }
 
@@ -191,9 +212,10 @@ Result<Appended> Log::Parts::append(const Commit& commit) {
     if (!active) CMQ_TRY(Fold().check(commit));
     if (!active || active->sealed) return append_to_next(commit);
     const auto needed = active->wal_bytes + row_bytes(commit) + sealing_bytes(entry_count(commit));
-    if (needed > options.segment_bytes) return append_to_next(commit);
+    const bool stays = stays_in_segment;
+    if (!stays && needed > options.segment_bytes) return append_to_next(commit);
     Appended appended;
-    const bool grew = CMQ_TRY(claim.cover(needed));
+    const bool grew = !stays && CMQ_TRY(claim.cover(needed));
     const auto before = frames;
     CMQ_TRY(fatal(write_commit(commit)));
     count_writes(before);
@@ -221,6 +243,7 @@ Result<Appended> Log::Parts::append_to_next(const Commit& commit) {
     auto rows = CMQ_TRY(open_next());
     auto sealed = CMQ_TRY(fatal(begin_next(commit, opening, std::move(rows))));
     claim = std::move(claimed);
+    publish_segments();
     ++next_number;
     ++cost.commits;
     ++cost.segments;
@@ -253,12 +276,13 @@ Result<Rows> Log::Parts::open_next() {
     return rows;
 }
 
-/// Free space after a commit; nothing if too many files are open to find out. The commit is valid
-/// in any case.
+/// Free space after a commit; nothing if too many files are open to find out, or the directory is
+/// missing. The commit is valid in any case.
 Result<std::optional<Room>> Log::Parts::room_after() const {
     auto room = pool.room();
     if (room) return std::optional<Room>(*room);
-    if (room.error().code == Code::disk_full) return std::optional<Room>();
+    if (const auto code = room.error().code; code == Code::disk_full || code == Code::not_found)
+        return std::optional<Room>();
     return tl::unexpected(room.error());
 }
 

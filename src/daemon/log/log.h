@@ -111,8 +111,15 @@ public:
     Status replay_active(raft::Group group, const std::function<void(const raft::Entry&)>& take);
 
     /// Durable when it returns. errors  io: stop the process. disk_full: nothing was written; the
-    /// same call may be made again later. invalid: a gap in the indexes.
+    /// same call may be made again later. not_found: the same, but a file or directory is missing.
+    /// invalid: a gap in the indexes.
     Result<Appended> append(const Commit& commit);
+
+    /// Any thread. Returns the segments that a restart would look for, rising.
+    std::vector<std::uint64_t> named_segments() const;
+    /// Any thread. For a log whose files were deleted: from now on it only writes to the files that
+    /// it has open, however large the segment gets.
+    void stay_in_segment();
 
     /// Totals since the log was opened, for metrics.
     struct Cost {

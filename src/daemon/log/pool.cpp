@@ -19,11 +19,20 @@ constexpr std::uint64_t unsynced_bytes_max = 2 << 20;
 constexpr auto no_suffix = "";
 constexpr auto blank_suffix = ".blank";
 
+/// The pool has only spare files, so it is made again if somebody has deleted it.
+Result<std::vector<std::string>> list_pool(store::Files& files, const Directory& directory) {
+    auto names = files.list(directory.pool());
+    if (names || names.error().code != Code::not_found || !CMQ_TRY(files.exists(directory.mark())))
+        return names;
+    CMQ_TRY(files.make_directory(directory.pool()));
+    return std::vector<std::string>{};
+}
+
 /// Numbers of the files in the pool, rising.
 Result<std::vector<std::uint64_t>> numbers_in(store::Files& files, const Directory& directory,
                                               std::string_view suffix) {
     std::vector<std::uint64_t> numbers;
-    for (const std::string_view name : CMQ_TRY(files.list(directory.pool()))) {
+    for (const std::string_view name : CMQ_TRY(list_pool(files, directory))) {
         if (!name.ends_with(suffix)) continue;
         if (const auto number = parse_digits(name.substr(0, name.size() - suffix.size())))
             numbers.push_back(*number);
@@ -94,6 +103,7 @@ Status Pool::hold_headroom(std::uint64_t left_bytes) {
     if (held >= options_.headroom_bytes) return {};
     const auto free_bytes = CMQ_TRY(files_.free_bytes(directory_.root));
     if (free_bytes <= left_bytes) return {};
+    CMQ_TRY(list_pool(files_, directory_));
     const auto file = CMQ_TRY(files_.open(headroom(), store::Open::create));
     // On a file system that cannot allocate, the file stays empty.
     CMQ_TRY(file->allocate(std::min(options_.headroom_bytes, held + free_bytes - left_bytes)));
@@ -156,6 +166,7 @@ Result<bool> Pool::fill_piece(std::uint64_t bytes_max) {
     if (filling_->bytes < options_.segment_bytes) return true;
     const bool is_only_allocated = filling_->is_only_allocated;
     filling_.reset();
+    if (!CMQ_TRY(files_.exists(unfinished))) return true;  // Somebody has deleted it.
     const auto number = CMQ_TRY(add(unfinished, no_suffix));
     only_allocated_.erase(number);  // Numbers are used again.
     if (is_only_allocated) only_allocated_.insert(number);

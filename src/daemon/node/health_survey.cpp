@@ -68,6 +68,8 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
             health.certificate_names.emplace_back(in.text());
         health.cluster_mismatch = in.text();
         health.cluster_record = in.text();
+        health.missing_files = in.text();
+        health.files_checked_ago = std::chrono::milliseconds{in.zigzag()};
     }
     return in.ok() ? std::optional(health) : std::nullopt;
 }
@@ -134,6 +136,8 @@ std::string health_answer(const broker::NodeHealth& own) {
     out.varint(own.certificate_names.size());
     for (const auto& name : own.certificate_names) out.text(name);
     out.text(own.cluster_mismatch).text(own.cluster_record);
+    out.text(own.missing_files)
+        .zigzag(own.files_checked_ago.value_or(std::chrono::milliseconds::max()).count());
     return answer;
 }
 

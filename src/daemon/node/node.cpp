@@ -90,6 +90,18 @@ Result<T> naming_peer_port(Result<T> result, const Options& options) {
     std::abort();
 }
 
+/// Returns the files in the data directory that say who a node is, and that open its secrets.
+std::vector<std::filesystem::path> identity_files(const Options& options) {
+    std::vector<std::filesystem::path> names{"node.db"};
+    const std::filesystem::path folder = "identity";
+    for (const auto* name :
+         {"secrets.pem", "secrets_in_use", "node.pem", "node_key.pem", "ca.pem", "ca_key.pem"})
+        names.push_back(folder / name);
+    if (options.only_copies)
+        names.insert(names.end(), {folder / "cluster.json", folder / "keys.yaml"});
+    return names;
+}
+
 /// Returns the events that `faults` remembers, timed by the clock that `cmq clock` moves.
 amazon::RecentEvents recent_events(server::Faults& faults, const engine::Engine& engine,
                                    const Clock& clock) {
@@ -299,6 +311,8 @@ Status Node::Parts::start_engine() {
         engine_options.log.headroom_bytes = engine_options.group.disk_floor_bytes = 0;
     engine_options.founder = identity.node == cluster::founder;
     engine_options.fatal = [data = options.data](const Error& error) { stop_loudly(error, data); };
+    engine_options.needed_files = identity_files(options);
+    if (!options.only_copies) engine_options.files_advice = broker::files_missing_advice;
     engine_options.send = [this](const raft::Message& message, const engine::JournalNote& note) {
         if (neighbours) neighbours->send(message, note);
     };
@@ -734,6 +748,8 @@ Node::Copied Node::copied() const {
             now.bodies_fetched, now.leader != raft::NodeId{},
             parts_->is_removed, now.log_waits ? now.disk_low_why : std::string()};
 }
+
+std::string Node::missing_files() const { return parts_->engine->figures().missing_files; }
 
 bool Node::has_declared_keys() const { return parts_->keys->ready().has_value(); }
 

@@ -72,6 +72,12 @@ public:
     /// Replaces certificates that expire soon. Call it regularly, but not while `reload` runs.
     Status renew();
 
+    /// Names the files that a restart needs and that are missing, for people; empty: none is.
+    std::string missing_files() const;
+    /// Call it about once a second, from one thread. errors  corrupt: files are missing and nobody
+    /// needs those that this node has open, so it is to be stopped.
+    Status check_may_serve();
+
     /// Whether all event loops and the group respond within `patience`, whatever the answer.
     bool responds(std::chrono::microseconds patience) const;
 

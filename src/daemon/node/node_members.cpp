@@ -86,7 +86,66 @@ void connect_back(net::Loops& loops, cluster::JoinRequest request,
     });
 }
 
+/// The other replicas of a node's shard that are in sync, and found all their files in a check that
+/// began less than `age` ago.
+struct SoundPeers {
+    std::size_t replicas = 0, votes = 0;
+    std::size_t votes_in_shard = 0;  // of all nodes
+    bool is_spare = false;           // the node itself
+};
+
+SoundPeers sound_peers(const broker::ClusterView& cluster, NodeId self, Steady::duration age) {
+    SoundPeers peers;
+    const auto own = std::ranges::find(cluster.nodes, self, &broker::NodeView::id);
+    if (own == cluster.nodes.end()) return peers;
+    peers.is_spare = own->duty == broker::Duty::spare;
+    for (const auto& node : cluster.nodes) {
+        if (node.shard != own->shard || broker::is_backup_node(node)) continue;
+        const bool votes = node.role != broker::NodeRole::learner;
+        if (votes) ++peers.votes_in_shard;
+        if (node.id == self || !node.in_sync || !node.health) continue;
+        const auto checked = node.health->files_checked_ago;
+        if (!checked || *checked >= age || !node.health->missing_files.empty()) continue;
+        ++peers.replicas;
+        if (votes) ++peers.votes;
+    }
+    return peers;
+}
+
 }  // namespace
+
+/// The files may have been deleted on all nodes at once, so only later checks of the peers count.
+Status Node::check_may_serve() {
+    auto& parts = *parts_;
+    const auto now = parts.clock.steady();
+    const auto figures = parts.engine->figures();
+    if (figures.missing_files.empty()) {
+        parts.lacks_files_since.reset();
+        parts.has_sound_peers = false;
+        return {};
+    }
+    // The key and the CA of a development broker were in there, and `cmq stop` cannot find it.
+    if (parts.options.dev && figures.is_directory_deleted)
+        return fail(Code::corrupt, parts.options.data.string() + " was deleted; the broker stops");
+    if (parts.has_sound_peers)
+        return fail(Code::corrupt, figures.missing_files +
+                                       "; the other nodes have all the data, so this one stops. "
+                                       "Replace it: cmq cluster replace --help");
+    if (!parts.lacks_files_since) parts.lacks_files_since = now;
+    if (!parts.neighbours) return {};
+    const auto age = now - *parts.lacks_files_since - engine::file_check_interval;
+    parts.survey_cluster([&parts, age](const broker::Answer& answer) {
+        if (!answer.outcome) return;  // The next call asks again.
+        const auto peers =
+            sound_peers(std::get<broker::ClusterView>(*answer.outcome), parts.identity.node, age);
+        if (peers.is_spare || 2 * peers.votes > peers.votes_in_shard)
+            parts.has_sound_peers = true;
+        else if (peers.votes_in_shard == 1 && peers.replicas > 0)
+            parts.wants_successor = true;
+    });
+    if (parts.wants_successor.exchange(false)) parts.engine->leave({});
+    return {};
+}
 
 Status Node::pause_shard(ShardId shard, const broker::PauseShard& pause) {
     CMQ_TRY(ask_shard_leader(*parts_->router, parts_->clock.steady(), shard,
@@ -174,6 +233,9 @@ broker::NodeHealth Node::Parts::health() const {
         own.cluster_mismatch = record->mismatch();
         own.cluster_record = record->file().string();
     }
+    own.missing_files = figures.missing_files;
+    own.files_checked_ago =
+        std::chrono::ceil<std::chrono::milliseconds>(clock.steady() - figures.files_checked_at);
     return own;
 }
 

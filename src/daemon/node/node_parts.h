@@ -154,6 +154,9 @@ struct Node::Parts {
     enum class Phase { starting, serving, stopped };
     std::atomic<Phase> phase = Phase::starting;
     std::atomic<bool> is_removed = false;  // from its cluster
+    std::optional<Steady> lacks_files_since;
+    std::atomic<bool> has_sound_peers = false;  // which can do without this node
+    std::atomic<bool> wants_successor = false;  // It has the only vote, and a sound peer.
 };
 
 }  // namespace cmq::node

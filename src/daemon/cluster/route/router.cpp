@@ -154,6 +154,7 @@ std::optional<broker::Refusal> refusal_at(const Routing::Next& next, const Erran
 /// Queues that look empty may hold the space that a send lacks. Older nodes would not recognise the
 /// field of a quota with the note.
 broker::Answer with_rewind_note(broker::Answer answer, const engine::Engine& engine) {
+    if (answer.outcome.error().field.starts_with(broker::files_missing_note)) return answer;
     if (engine.format() >= broker::ledger_format && engine.figures().group.state.rewindable > 0)
         answer.outcome.error().field += broker::rewind_note;
     return answer;

@@ -31,7 +31,7 @@ void DiskSpace::looked(const log::Room& room) {
 DiskLevel DiskSpace::level() const {
     if (is_full()) return DiskLevel::full;
     if (room_.free_bytes < reserve_bytes_ / 2) return DiskLevel::scarce;
-    return is_low() ? DiskLevel::low : DiskLevel::ample;
+    return is_low() || !missing_files_.empty() ? DiskLevel::low : DiskLevel::ample;
 }
 
 void DiskSpace::log_waits(const std::string& why) {

@@ -34,6 +34,10 @@ public:
     /// The log can write again. The next `looked` tells whether there is room for sends, too.
     void log_goes_on();
 
+    /// Missing files count as DiskLevel::low: nothing more may be stored here.
+    void set_missing_files(std::string missing) { missing_files_ = std::move(missing); }
+    const std::string& missing_files() const { return missing_files_; }
+
     bool is_low() const { return !why_.empty(); }
     bool is_full() const { return usable_bytes() < floor_bytes_; }
     DiskLevel level() const;
@@ -46,7 +50,7 @@ private:
     std::string directory_;
     std::uint64_t reserve_bytes_, floor_bytes_;
     log::Room room_{UINT64_MAX};
-    std::string why_;
+    std::string why_, missing_files_;
     bool stops_log_ = false;
 };
 

@@ -218,6 +218,10 @@ using log::Room;
 struct LogWaits {
     std::string why;
 };
+/// The result of a check for the files that a restart needs.
+struct FilesChecked {
+    std::string missing;  // for people; empty: none is
+};
 struct FromPeer {
     raft::Message message;
     Stamp wall;  // of its node's clock when it was sent
@@ -283,11 +287,12 @@ struct Answered {
 /// The new state is in place: the group that was replaced can go on.
 struct StateTaken {};
 struct Stop {};
-using AnyEvent = std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, FromPeer, MetFormat,
-                              HandOver, Leave, SetSelf, Reached, Written, SegmentSealed, EntryRead,
-                              raft::Loaded, Damaged, Room, LogWaits, Flushed, NotFlushed,
-                              MissingFound, Copied, CopyRead, SnapshotCame, Asked, Answered,
-                              StateTaken, Stop, Recheck, LookAtSecrets, LookAtShard, FoundShard>;
+using AnyEvent =
+    std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, FromPeer, MetFormat, HandOver,
+                 Leave, SetSelf, Reached, Written, SegmentSealed, EntryRead, raft::Loaded, Damaged,
+                 Room, LogWaits, Flushed, NotFlushed, MissingFound, Copied, CopyRead, SnapshotCame,
+                 Asked, Answered, StateTaken, Stop, Recheck, LookAtSecrets, LookAtShard, FoundShard,
+                 FilesChecked>;
 struct Event : LargeVariant<AnyEvent> {
     using LargeVariant::LargeVariant;
 };

@@ -44,9 +44,12 @@ raft::NodeId Commands::known_leader() const {
 void Commands::refuse(const Continuation& done, broker::Reason reason) const {
     if (!done) return;
     broker::Refusal refusal{reason, {}, {}};
-    if (reason == broker::Reason::disk_low)
-        refusal.field =
-            group_.disk.is_low() ? group_.disk.why() : "too few replicas have disk space";
+    if (reason == broker::Reason::disk_low && !group_.disk.missing_files().empty())
+        refusal.field = group_.disk.missing_files() + std::string(broker::files_missing_advice);
+    else if (reason == broker::Reason::disk_low)
+        refusal.field = group_.disk.is_low()
+                            ? group_.disk.why()
+                            : "too few replicas have disk space and all their files";
     if (reason == broker::Reason::not_leader) refusal.leader = known_leader();
     done(broker::Answer{tl::unexpected(std::move(refusal)), {}});
 }

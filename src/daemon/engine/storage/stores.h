@@ -47,9 +47,9 @@ struct StateStore {
     std::unique_ptr<CheckpointWriter> checkpoint;
     std::unique_ptr<broker::State> state;  // as of the checkpoint
     raft::Index bodies_lack;               // as in CheckpointHead, when it was loaded
+    std::filesystem::path file() const;
 
 private:
-    std::filesystem::path file() const;
     Status open_files(store::Files& files);
     Status replace_files(store::Files& files, const raft::Base& base);
     Result<CheckpointHead> load(store::Files& files);
