@@ -57,6 +57,25 @@ Json to_json(const client::ClusterNode& node) {
             {"digest", or_null(node.digest)}};
 }
 
+/// `node` belongs to `cmq backup --follow`. An older release does not say what it is doing.
+std::string backup_state_of(const client::ClusterNode& node) {
+    if (node.health && !node.health->backup_state.empty()) return node.health->backup_state;
+    return node.state == "down" && !node.health ? "down" : "up";
+}
+
+std::optional<std::chrono::milliseconds> backup_lag_of(const client::ClusterNode& node) {
+    return node.health ? node.health->backup_lag : std::nullopt;
+}
+
+Json backup_json(const client::ClusterNode& node) {
+    const auto lag = backup_lag_of(node);
+    return {{"state", backup_state_of(node)},
+            {"lag_ms", lag ? Json(lag->count()) : Json()},
+            {"key_id", or_null(node.backup_key.id)},
+            {"key_name", or_null(node.backup_key.name)},
+            {"key_revoked", or_null(node.backup_key.revoked)}};
+}
+
 Json to_json(const client::ClusterGroup& group) {
     Json replicas = Json::array();
     for (const auto& replica : group.replicas)
@@ -80,6 +99,7 @@ void print_json(std::ostream& out, const client::ClusterDetails& cluster) {
             shown["shard"] = node.shard == 0 ? Json() : Json(node.shard);
             shown["duty"] = node.duty;
         }
+        if (broker::is_following_node(node)) shown["backup"] = backup_json(node);
         json["nodes"].push_back(std::move(shown));
     }
     json["copies_in_sync"] = cluster.copies_in_sync;
@@ -117,11 +137,17 @@ const std::vector<Column> cluster_columns{{"id", "ID", 0, true},
 /// The last two columns are left out while every node holds a copy, unless a template may ask.
 Table table_of(const client::ClusterDetails& cluster, Format format) {
     Table table{"nodes", cluster_columns, {}};
-    for (const auto& node : cluster.nodes)
+    for (auto node : cluster.nodes) {
+        if (format == Format::table && broker::is_backup_node(node)) node.role = "backup";
+        if (format == Format::table && broker::is_following_node(node)) {
+            node.state = backup_state_of(node);
+            if (node.state != "copying") node.progress.clear();
+        }
         table.rows.push_back({node.id, node.number, node.role, node.state, node.lag, node.in_sync,
                               or_none(node.progress), or_none(node.zone), or_none(node.endpoint),
                               or_none(node.address), node.newest_format,
                               node.shard == 0 ? Value{} : Value{node.shard}, node.duty});
+    }
     if (cluster.settings.replicas == 0 && format != Format::pattern) {
         table.columns.resize(table.columns.size() - 2);
         for (auto& row : table.rows) row.resize(table.columns.size());
@@ -141,6 +167,18 @@ void print_standbys(std::ostream& out, const client::ClusterDetails& cluster) {
     }
 }
 
+void print_backups(std::ostream& out, const client::ClusterDetails& cluster) {
+    for (const auto& node : cluster.nodes) {
+        if (!broker::is_following_node(node)) continue;
+        const auto lag = backup_lag_of(node);
+        const auto& revoked = node.backup_key.revoked;
+        out << printable(diagnosis::backup_title(node_view(node))) << ": " << backup_state_of(node);
+        if (lag)
+            out << ", lag " << lag->count() / 1'000 << '.' << lag->count() % 1'000 / 100 << 's';
+        out << (revoked.empty() ? "" : "; its key is ") << revoked << '\n';
+    }
+}
+
 void print_groups(std::ostream& out, const client::ClusterDetails& cluster, const Form& form) {
     out << '\n';
     if (cluster.shards.empty()) {
@@ -151,6 +189,7 @@ void print_groups(std::ostream& out, const client::ClusterDetails& cluster, cons
             << ", spares: " << diagnosis::spares_up(cluster_view(cluster)) << '\n';
     }
     print_standbys(out, cluster);
+    print_backups(out, cluster);
     const auto leader_of = [&](const client::ClusterGroup& group) {
         for (const auto& node : cluster.nodes)
             if (node.id == group.leader) return "leader node " + std::to_string(node.number);
@@ -192,6 +231,11 @@ struct ClusterStatus final : Command {
             "output they go to standard error. JSON output has \"critical_zones\", and a "
             "\"digest\" for each node.");
         arguments.about(
+            "The table shows a node of `cmq backup` with the role backup. A line below the table "
+            "gives the lag of each continuous backup, and the key with which it joined; in JSON "
+            "they are in the node's \"backup\". In plain and JSON output, the role of a backup is "
+            "learner.");
+        arguments.about(
             "Once the number of replicas is set (see `cmq cluster set`), each node also has a "
             "SHARD and a DUTY, and a table of the shards follows.");
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(cluster_columns));
@@ -205,7 +249,11 @@ struct ClusterStatus final : Command {
         auto options = CMQ_TRY(context.client_options());
         options.patience = std::chrono::seconds{2};  // it may be asked because there is no leader
         auto client = CMQ_TRY(client::Client::open(std::move(options)));
-        const auto cluster = client.admin().cluster();
+        auto cluster = client.admin().cluster();
+        // Only a continuous backup itself knows its lag.
+        if (cluster &&
+            std::ranges::any_of(cluster->nodes, broker::is_following_node<client::ClusterNode>))
+            cluster = client.admin().survey_cluster();
         if (!cluster) return tl::unexpected(cluster.error());
         if (form.format == Format::json) {
             print_json(context.out, *cluster);

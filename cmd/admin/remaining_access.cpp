@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "base/text.h"
+#include "cli/cluster_view.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "client/client.h"
+#include "diagnosis/diagnosis.h"
 
 namespace cmq::cmd {
 namespace {
@@ -17,6 +19,27 @@ bool may_share_rotation(const broker::KeyDefinition& one, const broker::KeyDefin
     const auto is_guess = [](const auto& key) { return key.origin.empty() && key.is_rotated(); };
     return (is_guess(one) || is_guess(other)) && other.parent.empty() && one.space == other.space &&
            one.rights == other.rights && one.description == other.description;
+}
+
+/// Adds the continuous backups that joined with a key of the same series of rotations. With
+/// `only_revoked`, that key must be of no more use for joining.
+Status add_backups(client::Client& client, const broker::KeyDefinition& key, bool only_revoked,
+                   std::vector<RemainingAccess::Item>& items) {
+    const bool is_operator = key.rights.role == broker::Role::cluster_operator;
+    const auto cluster = client.admin().cluster();
+    if (!cluster && cluster.error().code == Code::forbidden && !is_operator) return {};
+    if (!cluster) return tl::unexpected(cluster.error());
+    for (const auto& node : cluster->nodes) {
+        const auto& used = node.backup_key;
+        const bool is_its = used.id.empty() ? is_operator : used.series == key.series();
+        if (!broker::is_following_node(node) || !is_its || (only_revoked && used.revoked.empty()))
+            continue;
+        items.push_back({diagnosis::backup_title(node_view(node)) +
+                             (used.id.empty() ? " may have joined with it, and" : "") +
+                             " goes on copying all messages, keys and cluster secrets",
+                         "cmq cluster remove " + node.id});
+    }
+    return {};
 }
 
 class AccessSearch {
@@ -37,6 +60,7 @@ public:
             return view.key.id == key.id && view.key.enabled && !view.key.expires;
         });
         add_rotated_keys(is_only_narrowed);
+        CMQ_TRY(add_backups(client_, key, is_only_narrowed, items_));
         if (is_only_narrowed) return {};
         CMQ_TRY(add_deleted_ids());
         for (const auto& id : ids_) CMQ_TRY(read_audit_log(id));
@@ -160,6 +184,17 @@ std::optional<RemainingAccess> access_after_own_revocation(const client::Options
                                                            const std::string& id) {
     if (id != connection.signer.secret_id) return std::nullopt;
     return search_access(connection, nullptr);
+}
+
+void report_backups_of_rotated_key(client::Options connection, const broker::KeyView& successor,
+                                   std::ostream& err) {
+    if (successor.key.rights.role != broker::Role::cluster_operator) return;
+    connection.patience = {};
+    RemainingAccess found;
+    auto client = client::Client::open(connection);
+    found.search = client ? add_backups(*client, successor.key, false, found.items)
+                          : Status(tl::unexpected(client.error()));
+    report_remaining_access(connection, {successor}, err, std::move(found));
 }
 
 void report_remaining_access(const client::Options& connection, const broker::KeyChanged& changed,

@@ -29,4 +29,8 @@ std::optional<RemainingAccess> access_after_own_revocation(const client::Options
 void report_remaining_access(const client::Options& connection, const broker::KeyChanged& changed,
                              std::ostream& err, std::optional<RemainingAccess> found = {});
 
+/// Lists the continuous backups that outlast the grace period of a rotation.
+void report_backups_of_rotated_key(client::Options connection, const broker::KeyView& successor,
+                                   std::ostream& err);
+
 }  // namespace cmq::cmd

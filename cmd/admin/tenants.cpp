@@ -880,11 +880,17 @@ struct KeyRotate final : Command {
 
     Status run(Context& context) override {
         auto client = CMQ_TRY(context.connect());
-        return delivery.run(context, client, [&] {
-            return key.attempt(context, client, "rotate", [&](const std::string& id) {
-                return client.tenants().rotate_key(id, grace);
-            });
-        });
+        const auto connection = CMQ_TRY(context.client_options());
+        broker::KeyView successor;
+        const auto rotation = [&](const std::string& id) {
+            auto rotated = client.tenants().rotate_key(id, grace);
+            if (rotated) successor = rotated->view;
+            return rotated;
+        };
+        auto done = delivery.run(context, client,
+                                 [&] { return key.attempt(context, client, "rotate", rotation); });
+        report_backups_of_rotated_key(connection, successor, context.err);
+        return done;
     }
 };
 

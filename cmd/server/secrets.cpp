@@ -4,10 +4,12 @@
 
 #include "api/tenants.h"
 #include "base/text.h"
+#include "cli/cluster_view.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "client/client.h"
 #include "cmd/commands.h"
+#include "diagnosis/diagnosis.h"
 #include "node/identity/secrets_file.h"
 
 namespace cmq::cmd {
@@ -21,6 +23,22 @@ Record rotation_record(const client::Rotation& rotation) {
              {{"ca", "CA"}, rotation.authorities}}};
 }
 
+/// One that is down now gets the secrets when it returns, so it is named, too.
+Status name_backups(Context& context, client::Client& client) {
+    const auto cluster = CMQ_TRY(client.admin().cluster());
+    for (const auto& node : cluster.nodes) {
+        if (!broker::is_following_node(node)) continue;
+        const auto& revoked = node.backup_key.revoked;
+        context.err << "cmq: warning: the new secrets also go to "
+                    << printable(diagnosis::backup_title(node_view(node)))
+                    << (revoked.empty() ? "" : ", although that key is ") << revoked
+                    << "; if it must not have them, run cmq cluster remove " << node.id
+                    << ", and then start again\n"
+                    << std::flush;
+    }
+    return {};
+}
+
 struct ClusterRotate final : Command {
     ClusterRotate() : Command("cluster rotate", "Replace the cluster's CA and root key") {}
     std::string step;
@@ -28,7 +46,8 @@ struct ClusterRotate final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "`start` creates a new CA and a new root key, and gives them to every member, so first "
-            "remove the nodes that must not have them. Where cluster.secrets is set, you supply "
+            "remove the nodes that must not have them. Continuous backups are members, too; the "
+            "command names them before it sends anything. Where cluster.secrets is set, you supply "
             "the new secrets: append a file from `cmq init --secrets` to the cluster.secrets file "
             "on every node. The nodes then trust both CAs, and refuse join tokens of the old root "
             "key. The command prints the certificates of both CAs, for the CA files of all "
@@ -53,6 +72,7 @@ struct ClusterRotate final : Command {
         const bool starts = step == "start";
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
+        if (starts) CMQ_TRY(name_backups(context, client));
         const auto rotation =
             CMQ_TRY(client.admin().rotate_secrets(starts ? Step::start : Step::finish));
         if (form.format == Format::plain || form.format == Format::table) {

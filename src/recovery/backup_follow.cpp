@@ -244,6 +244,7 @@ private:
         own.dev = own.only_copies = true;
         own.keys = CMQ_TRY(config::read_keys(own.data / "identity" / "keys.yaml"));
         own.copy_guard = shard.guard = std::make_shared<node::CopyGuard>(!shard.is_new);
+        shard.guard->set_current_as_of(shard.is_listed ? shard.as_of : Stamp{});
         shard.goal.reset();
         shard.new_as_of.reset();
         shard.stalled_since.reset();
@@ -402,6 +403,7 @@ private:
 
     Status advance(ShardId id, FollowedShard& shard) {
         if (!shard.running) return {};
+        shard.guard->set_current_as_of(shard.is_listed ? shard.as_of : Stamp{});
         const auto copied = shard.running->copied();
         if (!copied.lacks_room.empty())
             return fail(Code::disk_full, copied.lacks_room + "; make room there");

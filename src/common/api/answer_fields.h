@@ -330,6 +330,8 @@ void fields(auto& visit, Extends<NodeHealth> auto& health) {
     visit("disk_reserve_bytes", health.disk_reserve_bytes, Shown::added);
     visit("disk_low", health.is_disk_low, Shown::added);
     visit("certificate_expires", health.certificate_expires, Shown::seconds);
+    visit("backup_state", health.backup_state, Shown::if_set);
+    visit("backup_lag_ms", health.backup_lag);
 }
 
 void fields(auto& visit, Extends<NodeView> auto& node) {
@@ -353,6 +355,11 @@ void fields(auto& visit, Extends<NodeView> auto& node) {
         visit({15, Since{13}}, "duty", node.duty);
     }
     visit({13, Since{12}}, "name", node.name, Shown::if_set | Shown::free_text);
+    constexpr auto if_known = Shown::if_set | Shown::any_bytes;
+    visit({16, Since{17}}, "backup_key_id", node.backup_key.id, if_known);
+    visit({17, Since{17}}, "backup_key_name", node.backup_key.name, if_known);
+    visit({18, Since{17}}, "backup_key_origin", node.backup_key.series, if_known);
+    visit({19, Since{17}}, "backup_key_revoked", node.backup_key.revoked, Shown::if_set);
     visit.flatten("disk_free_bytes", node.health);
 }
 

@@ -26,6 +26,7 @@ struct SurveyCluster {};
 struct CreateJoinToken {
     std::chrono::seconds lifetime{3600};  // 60 to 86400
     bool is_for_backup = false;           // as the client says; only for the audit log
+    std::string key_id{};                 // of the caller; filled in by the node
 };
 /// Removes a node for good. Without `force` it is refused if all remaining copies would lie in one
 /// zone.
@@ -179,6 +180,9 @@ struct NodeHealth {
     std::string missing_files{};  // begins with files_missing_note; empty: none is known to be
     /// How long ago the last check for them began. Nothing if the node runs 0.4.0 or older.
     std::optional<std::chrono::milliseconds> files_checked_ago{};
+    // Only of a node of `cmq backup --follow`:
+    std::string backup_state{};                             // "copying", "paused" or "following"
+    std::optional<std::chrono::milliseconds> backup_lag{};  // nothing: it has no complete copy
 };
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.
@@ -192,6 +196,16 @@ inline constexpr std::string_view following_zone = "follow";
 bool is_following_node(const auto& node) {
     return is_backup_node(node) && node.zone == following_zone;
 }
+
+/// The client key with which such a node joined. The node does not need the key to go on.
+struct BackupKey {
+    std::string id{};      // empty: it is not known
+    std::string name{};    // when the node joined
+    std::string series{};  // as in KeyDefinition
+    /// "disabled", "expired", "deleted", "replaced" (its id has another secret now) or "restricted"
+    /// (it is no operator any more); empty: it is valid.
+    std::string revoked{};
+};
 
 struct NodeView {
     NodeId id;
@@ -210,6 +224,7 @@ struct NodeView {
     ShardId shard = first_shard;  // 0: a spare
     Duty duty = Duty::replica;
     std::optional<NodeHealth> health{};  // filled in by the node that the client asked
+    BackupKey backup_key{};              // only the first shard's leader knows it
 };
 struct ClusterView {
     std::vector<NodeView> nodes;  // by id

@@ -65,6 +65,7 @@
 //         tickets halt, are renewed only by a change, and are open to a temporary key's parent
 //         a retry removes a job's dead letter, and a redriven job rejoins its ticket
 //         the dead letter of an undecided transaction has a reason of its own
+//         the directory has the key with which a following backup joined
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

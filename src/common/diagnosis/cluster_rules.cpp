@@ -357,6 +357,7 @@ void check_cluster(Report& report) {
     for (auto& warning : warnings_about(cluster)) report.add(std::move(warning));
     for (const auto& shard : cluster.shards) check_shard(report, shard);
     check_shared_settings(report);
+    check_backups(report);
     for (const auto& [id, shard] : report.facts.shards) check_keys(report, shard);
     if (cluster.settings.replicas == 0 && members >= wasteful_from)
         report.add(

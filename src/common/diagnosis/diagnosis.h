@@ -66,6 +66,10 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"key-not-in-force", "warning"},
     {"cluster-changed", "suggestion", true},
     {"files-missing", "suggestion", true},
+    {"backup-key-revoked", "suggestion", true},
+    {"backup-blocked", "suggestion", true},
+    {"backup-gone", "suggestion", true},
+    {"backup-behind", "suggestion", true},
     {"requests-refused", "suggestion", true},
     {"no-progress", "suggestion", true},
     {"settings-differ", "suggestion", true},
@@ -106,5 +110,9 @@ std::size_t spares_up(const broker::ClusterView& cluster);
 /// Returns the findings that `cmq cluster status` adds to its table: replicas that differ, critical
 /// zones, and shards that do not serve or lack replicas.
 Findings warnings_about(const broker::ClusterView& cluster);
+
+/// Returns a phrase about a node of `cmq backup --follow`, such as
+/// "the continuous backup at 10.1.0.5:7900 (node 2, key ann)".
+std::string backup_title(const broker::NodeView& node);
 
 }  // namespace cmq::diagnosis

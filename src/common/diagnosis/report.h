@@ -60,6 +60,7 @@ std::string amount(std::uint64_t count, const std::string& thing);  // 2 message
 std::string rounded_time(std::chrono::seconds time);                // 5 minutes
 Finding about(std::string type, std::string subject, Finding finding);
 
+void check_backups(Report& report);  // backup_rules.cpp
 void check_cluster(Report& report);  // cluster_rules.cpp
 void check_queues(Report& report);   // queue_rules.cpp
 void check_limits(Report& report);   // limit_rules.cpp

@@ -49,6 +49,14 @@ bool CopyGuard::may_send(const raft::Message& message) {
     return !is_waiting();
 }
 
+void CopyGuard::describe(broker::NodeHealth& health, Stamp now) const {
+    health.backup_state = !is_whole_                       ? "copying"
+                          : is_waiting_ || awaits_secrets_ ? "paused"
+                                                           : "following";
+    if (const auto as_of = current_as_of_.load(); as_of != Stamp{})
+        health.backup_lag = std::max(now, as_of) - as_of;
+}
+
 bool CopyGuard::may_take(std::string_view bulk_request) {
     if (!is_whole_) return true;
     const auto request = engine::decode_bulk_request(bulk_request);

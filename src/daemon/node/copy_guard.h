@@ -7,6 +7,7 @@
 #include <functional>
 #include <string_view>
 
+#include "api/cluster.h"
 #include "broker/rotation.h"
 #include "raft/messages.h"
 
@@ -34,6 +35,11 @@ public:
     bool needs_snapshot() const { return needs_snapshot_; }
     std::uint64_t durable() const { return durable_; }  // the last entry that is on this disk
 
+    /// The copy that can be restored has all that was acknowledged before `time`; 0: there is none.
+    void set_current_as_of(Stamp time) { current_as_of_ = time; }
+    /// Adds what the cluster shows of this backup.
+    void describe(broker::NodeHealth& health, Stamp now) const;
+
     /// Whether the node lacks the root key of that rotation. The node sets it as it starts.
     std::function<bool(const broker::RotationState&)> lacks_secrets;
 
@@ -41,6 +47,7 @@ private:
     bool must_wait(const raft::Entry& entry);
 
     bool is_whole_;
+    std::atomic<Stamp> current_as_of_{};
     std::atomic<std::uint64_t> allowed_ = 0, durable_ = 0;
     std::atomic<bool> is_waiting_ = false, awaits_secrets_ = false, needs_snapshot_ = false;
 };

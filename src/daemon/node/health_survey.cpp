@@ -71,6 +71,8 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
         health.missing_files = in.text();
         health.files_checked_ago = std::chrono::milliseconds{in.zigzag()};
     }
+    if (!in.done()) health.backup_state = in.text();
+    if (!in.done() && in.u8() != 0) health.backup_lag = std::chrono::milliseconds{in.zigzag()};
     return in.ok() ? std::optional(health) : std::nullopt;
 }
 
@@ -95,7 +97,8 @@ void survey_health(broker::ClusterView view, const broker::NodeHealth& own, clus
     for (auto& node : survey->view.nodes) {
         if (!links || node.id == links->self()) {
             node.health = own;
-        } else if (node.state != broker::NodeState::down) {
+        } else if (node.state != broker::NodeState::down || broker::is_following_node(node)) {
+            // A paused backup is silent towards its leader, and so counts as down.
             ++survey->unanswered;
             links->call(node.id, cluster::Stream::calls, std::string(cluster::health_mark),
                         deadline, [survey, &node](const Result<std::string>& answer) {
@@ -138,6 +141,8 @@ std::string health_answer(const broker::NodeHealth& own) {
     out.text(own.cluster_mismatch).text(own.cluster_record);
     out.text(own.missing_files)
         .zigzag(own.files_checked_ago.value_or(std::chrono::milliseconds::max()).count());
+    out.text(own.backup_state).u8(own.backup_lag ? 1 : 0);
+    if (own.backup_lag) out.zigzag(own.backup_lag->count());
     return answer;
 }
 

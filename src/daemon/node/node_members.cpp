@@ -4,6 +4,7 @@
 #include <future>
 
 #include "base/log.h"
+#include "broker/catalog/directory.h"
 #include "broker/shards/owners.h"
 #include "cluster/legacy/old_leader.h"
 #include "cluster/shards/restoration.h"
@@ -236,6 +237,7 @@ broker::NodeHealth Node::Parts::health() const {
     own.missing_files = figures.missing_files;
     own.files_checked_ago =
         std::chrono::ceil<std::chrono::milliseconds>(clock.steady() - figures.files_checked_at);
+    if (options.copy_guard) options.copy_guard->describe(own, clock.wall());
     return own;
 }
 
@@ -281,7 +283,8 @@ void Node::Parts::make_token(const broker::CreateJoinToken& wish,
                                                               : broker::Reason::no_cluster);
     const auto fingerprint = net::fingerprint(house->authority.certificate);
     if (!fingerprint) return refuse(broker::Reason::no_cluster);
-    const auth::JoinToken token{random_bytes(auth::join_token_id_bytes),
+    const auto mark = broker::token_mark_of(wish.key_id);
+    const auth::JoinToken token{mark + random_bytes(auth::join_token_id_bytes - mark.size()),
                                 clock.wall() + wish.lifetime, *fingerprint};
     const auto text = auth::make_token(house->token_secrets.front(), token);
     done({broker::Reply{broker::JoinToken{text}}, {}});

@@ -529,6 +529,8 @@ bool Service::answer_here(const Shared& exchange, const protocol::Call& call) {
         return done({tl::unexpected(*refusal), {}});
     if (auto* asked = std::get_if<broker::Diagnose>(&*own))
         asked->rights = router.rights_of(exchange->request->client);
+    if (auto* token = std::get_if<broker::CreateJoinToken>(&*own))
+        token->key_id = exchange->request->client->id;
     const bool is_track = std::holds_alternative<broker::QueryTrack>(*own);
     options_.on_own(*own, [this, exchange, is_track](broker::Answer answer) {
         if (is_track) answer = visible_track(std::move(answer), exchange->request->client, router);

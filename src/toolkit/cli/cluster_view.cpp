@@ -4,18 +4,19 @@
 #include "base/text.h"
 
 namespace cmq::cmd {
-namespace {
 
 broker::NodeView node_view(const client::ClusterNode& node) {
     using enum broker::Duty;
     broker::NodeView view;
     view.id = broker::node_id(node.number, node.incarnation);
+    view.address = node.address;
     view.endpoint = node.endpoint;
     view.zone = node.zone;
     view.lag = node.lag;
     view.in_sync = node.in_sync;
     view.knows.value = node.newest_format;
     view.shard.value = node.shard;
+    view.backup_key = node.backup_key;
     if (node.role == "leader") view.role = broker::NodeRole::leader;
     if (node.role == "learner") view.role = broker::NodeRole::learner;
     if (node.state == "down") view.state = broker::NodeState::down;
@@ -26,6 +27,8 @@ broker::NodeView node_view(const client::ClusterNode& node) {
         if (node.duty == broker::name_of(duty)) view.duty = duty;
     return view;
 }
+
+namespace {
 
 broker::ShardSummary shard_view(const client::ClusterShard& shard) {
     using enum broker::ShardStage;

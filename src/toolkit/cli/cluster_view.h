@@ -7,6 +7,7 @@
 
 namespace cmq::cmd {
 
+broker::NodeView node_view(const client::ClusterNode& node);
 broker::ClusterView cluster_view(const client::ClusterDetails& cluster);
 
 }  // namespace cmq::cmd

@@ -12,6 +12,12 @@ Result<ClusterDetails> Admin::cluster() {
     return decode_cluster(answer);
 }
 
+Result<ClusterDetails> Admin::survey_cluster() {
+    const auth::Parameters parameters{{"withHealth", "true"}};
+    return decode_cluster(
+        CMQ_TRY(session_.call("DescribeCluster", parameters, Session::Repeat::elsewhere)));
+}
+
 Result<std::string> Admin::create_join_token(std::chrono::seconds lifetime) {
     const auto answer = CMQ_TRY(
         session_.call("CreateJoinToken", {{"ttlSeconds", std::to_string(lifetime.count())}}));

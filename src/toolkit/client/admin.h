@@ -24,6 +24,8 @@ public:
 
     // `node` is an id as in ClusterNode.
     Result<ClusterDetails> cluster();
+    /// The same, with the health of each node that answers within a second.
+    Result<ClusterDetails> survey_cluster();
     /// A token that admits one new node. errors  invalid: not 60 s to 24 h.
     Result<std::string> create_join_token(std::chrono::seconds lifetime);
     /// The same for ten minutes; the audit log says that it is for a backup.

@@ -260,6 +260,17 @@ TEST_SUITE("unit/engine") {
         CHECK(group.settle() == "L v . V");
     }
 
+    SCENARIO("the node of a silent backup is removed, unless the backup is continuous") {
+        for (const bool is_following : {false, true}) {
+            Group group("L .");
+            auto& backup = *group.find(id_of(2));
+            backup.is_copier = true;
+            backup.is_following = is_following;
+            backup.silent = std::chrono::days{400};
+            CHECK(group.settle() == (is_following ? "L ." : "L"));
+        }
+    }
+
     SCENARIO("a node is removed, up or down, in clusters of one to five") {
         const auto remove = [](const char* group, std::uint64_t number) {
             return Group(group).remove(number);

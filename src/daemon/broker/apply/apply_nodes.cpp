@@ -64,7 +64,34 @@ tl::expected<NodeId, Refusal> next_id(const Directory& directory, NodeId replace
     return *next;
 }
 
+/// Finds the key that asked for the token of a following backup.
+JoiningKey joining_key(const Core& core, const AddNode& command) {
+    if (core.format < outcome_format || !is_following_node(command)) return {};
+    if (command.token.starts_with(token_mark_of(owner_key_id))) return {std::string(owner_key_id)};
+    for (const auto* row : core.tenants.keys())
+        if (command.token.starts_with(token_mark_of(row->key.id)))
+            return {row->key.id, row->key.name, row->key.series(), row->fingerprint, row->created};
+    return {};
+}
+
+std::string revocation_of(const Tenants& tenants, const JoiningKey& used, Stamp wall) {
+    if (used.id.empty() || used.id == owner_key_id) return {};
+    const auto* row = tenants.find_key(used.id);
+    if (!row) return "deleted";
+    if (row->fingerprint != used.fingerprint || row->created > used.created) return "replaced";
+    if (!row->key.enabled) return "disabled";
+    const auto authority = tenants.authority_of(used.id, wall);
+    if (!authority) return "expired";
+    return authority->is_operator() ? "" : "restricted";
+}
+
 }  // namespace
+
+BackupKey backup_key_of(const Core& core, NodeId node, Stamp now) {
+    const auto used = core.directory.key_of(node);
+    return {used.id, used.name, used.series,
+            revocation_of(core.tenants, used, core.store.time.wall(now))};
+}
 
 void raise_format(Core& core, FormatVersion to) {
     if (core.format < digest_format && to >= digest_format) mark_limits_for_repair(core);
@@ -98,7 +125,7 @@ Outcome on(Core& core, const Context& context, const AddNode& command) {
     const auto node = CMQ_TRY(next_id(directory, command.replaces));
     auto entry = CMQ_TRY(entry_of(node, command));
     if (core.format < FormatVersion{2}) entry.key.clear();
-    directory.add(std::move(entry));
+    directory.add(std::move(entry), joining_key(core, command));
     if (core.shards.is_scaled()) {
         const auto post = post_for(core, command);
         core.shards.edit_layout().posts[node] = post;

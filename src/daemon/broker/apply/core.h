@@ -362,6 +362,7 @@ Outcome on(Core& core, const Context& context, const AdvanceRotation& command);
 Outcome on(Core& core, const Context& context, const Reseal& command);
 RotationState rotation_of(const Core& core);
 bool has_secrets_under(Core& core, std::string_view root_key);
+BackupKey backup_key_of(const Core& core, NodeId node, Stamp now);
 SecretsView secrets_of(Core& core, const std::optional<std::string>& root_key);
 
 // activity.cpp

@@ -38,6 +38,9 @@ ShardId ShardView::id() const { return core_->shards.id(); }
 ShardEpoch ShardView::epoch() const { return core_->shards.own().epoch; }
 LogIndex ShardView::version() const { return core_->shards.own().version; }
 const ShardLayout& ShardView::layout() const { return core_->shards.layout(); }
+BackupKey ShardView::backup_key(NodeId node, Stamp now) const {
+    return backup_key_of(*core_, node, now);
+}
 const Owners& ShardView::owners() const { return core_->shards.owners(); }
 const std::optional<SplitRecord>& ShardView::split() const { return core_->shards.own().split; }
 bool ShardView::is_recovering() const { return core_->shards.own().is_recovering; }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/limits.h"
+#include "base/hash.h"
 #include "base/result.h"
 
 namespace cmq::broker {
@@ -16,6 +17,12 @@ constexpr FormatVersion with_key{2};  // a member
 constexpr std::uint64_t head_part = 0, member_part = 1, token_part = 2;
 
 }  // namespace
+
+std::string token_mark_of(std::string_view key_id) {
+    std::string mark;
+    Encoder(mark).u64(xxh3(key_id));
+    return mark;
+}
 
 std::string Directory::Head::encoded() const {
     std::string bytes;
@@ -36,10 +43,14 @@ std::string Directory::Member::encoded() const {
     Encoder out(bytes);
     auto version = entry.key.empty() ? FormatVersion{node_row_version} : with_key;
     if (!entry.name.empty()) version = tenant_format;
+    if (!joined_with.id.empty()) version = outcome_format;
     out.u8(byte_of(version)).varint(next_incarnation);
     out.text(entry.peer_address).text(entry.endpoint).text(entry.zone);
     if (version >= with_key) out.text(entry.key);
     if (version >= tenant_format) out.text(entry.name);
+    if (version < outcome_format) return bytes;
+    out.text(joined_with.id).text(joined_with.name).text(joined_with.series);
+    out.text(joined_with.fingerprint).zigzag(milliseconds_of(joined_with.created));
     return bytes;
 }
 
@@ -53,7 +64,13 @@ bool Directory::Member::decode(std::string_view bytes) {
     entry.zone = in.text();
     if (found >= with_key.value) entry.key = in.text();
     if (found >= tenant_format.value) entry.name = in.text();
-    return can_read_row(found, tenant_format) && in.done() && is_node_id(entry.node) &&
+    if (found >= outcome_format.value) {
+        auto& with = joined_with;
+        for (auto* text : {&with.id, &with.name, &with.series, &with.fingerprint})
+            *text = in.text();
+        with.created = stamp_of(in.zigzag());
+    }
+    return can_read_row(found, outcome_format) && in.done() && is_node_id(entry.node) &&
            next_incarnation > incarnation_of(entry.node);
 }
 
@@ -117,13 +134,20 @@ Directory::Member& Directory::make(NodeEntry entry) {
     return member;
 }
 
-void Directory::add(NodeEntry entry) {
+JoiningKey Directory::key_of(NodeId node) const {
+    const auto found = members_.find(node.value);
+    return found == members_.end() ? JoiningKey{} : found->second.joined_with;
+}
+
+void Directory::add(NodeEntry entry, JoiningKey key) {
     const auto number = number_of(entry.node);
     if (number >= head_->next_number) {
         flush_.touch(*head_);
         head_->next_number = number + 1;
     }
-    const auto next = make(std::move(entry)).next_incarnation;
+    auto& added = make(std::move(entry));
+    added.joined_with = std::move(key);
+    const auto next = added.next_incarnation;
     for (auto& [id, member] : members_) {
         if (number_of(member.entry.node) != number || member.next_incarnation == next) continue;
         flush_.touch(member);

@@ -18,6 +18,17 @@
 
 namespace cmq::broker {
 
+/// Returns how the id of a join token begins if this client key asked for the token. The token is
+/// signed, so the node that brings it cannot name another key.
+std::string token_mark_of(std::string_view key_id);
+
+/// The client key with which a following backup joined, as it was then. Since `outcome_format`.
+struct JoiningKey {
+    std::string id{}, name{}, series{};
+    std::string fingerprint{};  // as in KeyRow
+    Stamp created{};
+};
+
 class Directory {
 public:
     explicit Directory(Flush& flush) : flush_(flush) {}
@@ -35,10 +46,11 @@ public:
     /// are used up.
     std::optional<NodeId> next_incarnation(NodeId node) const;
     /// `entry.node` comes from one of the two functions above.
-    void add(NodeEntry entry);
-    void skip_to(std::uint64_t number);  // no lower one is given out from now on
-    void set(NodeEntry entry);           // the node must exist
-    void drop(NodeId node);              // the node must exist
+    void add(NodeEntry entry, JoiningKey key = {});
+    JoiningKey key_of(NodeId node) const;  // without an id if it is not known
+    void skip_to(std::uint64_t number);    // no lower one is given out from now on
+    void set(NodeEntry entry);             // the node must exist
+    void drop(NodeId node);                // the node must exist
 
     /// What a token was used for.
     struct Use {
@@ -68,6 +80,7 @@ private:
         std::string encoded() const override;
         bool decode(std::string_view bytes);
         NodeEntry entry;
+        JoiningKey joined_with;
         // The same in all members with this node number.
         std::uint64_t next_incarnation = 0;
     };

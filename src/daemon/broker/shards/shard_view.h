@@ -36,6 +36,7 @@ public:
     std::vector<OutboxView> busy_outboxes() const;
 
     bool is_leased(QueueId queue, Handle handle) const;
+    BackupKey backup_key(NodeId node, Stamp now) const;  // only the first shard knows it
 
     // These look at every key or every queue.
     DirectoryCopy directory() const;

@@ -28,6 +28,7 @@
 //     16  the origins and successors of keys
 //         the number of a delivered job; the incidents of a held clock
 //     17  outcomes of leases; healthy workers; halted tickets; dead letters that a retry leaves
+//         the keys of following backups
 //
 // An older leader must be able to read a call. So a member that only shards use ends the call, and
 // is left out unless it is set.

@@ -169,8 +169,13 @@ broker::ClusterView overview_of(const broker::DirectoryCopy& directory, const Re
     broker::ClusterView view;
     view.format = first ? first->format : head.format;
     view.settings = head.layout.settings;
-    for (const auto& row : head.nodes)
-        view.nodes.push_back(overview_of_node(row, head.layout, reports, shards, now));
+    for (const auto& row : head.nodes) {
+        auto& node =
+            view.nodes.emplace_back(overview_of_node(row, head.layout, reports, shards, now));
+        if (!first) continue;
+        const auto known = std::ranges::find(first->nodes, row.node, &broker::NodeView::id);
+        if (known != first->nodes.end()) node.backup_key = known->backup_key;
+    }
     auto entries = head.layout.shards;
     entries.try_emplace(broker::first_shard);
     for (const auto& [shard, entry] : entries) {

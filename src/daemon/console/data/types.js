@@ -164,6 +164,11 @@
  * @property {number} [disk_free_bytes]
  * @property {boolean} [disk_low]
  * @property {number} [certificate_expires]
+ * @property {string} [backup_state]
+ * @property {number} [backup_lag_ms]
+ * @property {string} [backup_key_id]
+ * @property {string} [backup_key_name]
+ * @property {string} [backup_key_revoked]
  */
 
 /**

@@ -44,6 +44,12 @@ const nodeName = (node) => node.name || `Node ${node.number}`;
 /** @param {ClusterNode} node */
 const shardOf = (node) => node.shard ?? 1;
 
+/** @param {ClusterNode} node */
+const isBackup = (node) => node.endpoint === "backup";
+
+/** @param {ClusterNode} node */
+const isContinuousBackup = (node) => isBackup(node) && node.zone === "follow";
+
 /** @param {ClusterNode} node @returns {{stage: string, percent?: number}} */
 function progressOf({ progress, state, in_sync: isInSync, lag }) {
   const percent = /^state (\d+)%$/.exec(progress)?.[1];
@@ -60,6 +66,8 @@ function workInProgress({ nodes, shards = [] }) {
   const ofNode = (/** @type {ClusterNode} */ node) => {
     const [name, shard] = [nodeName(node), shards.find(({ id }) => id === shardOf(node))];
     const { stage, percent } = progressOf(node);
+    if (isContinuousBackup(node) && node.backup_state !== "copying") return [];
+    if (isBackup(node)) return { title: `${name} makes a backup`, stage, percent };
     if (node.duty === "leaving")
       return { title: `${name} leaves shard ${node.shard}`, stage: "being replaced" };
     if (node.duty === "incoming") {
@@ -99,7 +107,8 @@ function workCard(work) {
 }
 
 /** @param {ClusterNode} node */
-function health({ state, in_sync: isInSync, duty = "replica" }) {
+function health({ state, in_sync: isInSync, duty = "replica", backup_state: backup }) {
+  if (backup) return badge(backup, backup === "following" ? "good" : "warning");
   if (state === "down") return badge("down", "bad");
   if (duty !== "replica") return badge("up", "good");
   return isInSync
@@ -107,12 +116,20 @@ function health({ state, in_sync: isInSync, duty = "replica" }) {
     : badge(state === "up" ? "not in sync" : state, "warning");
 }
 
+/** @param {ClusterNode} node */
+function backupKey({ backup_key_id: id, backup_key_name: name, backup_key_revoked: revoked }) {
+  const key = name ?? id ?? "unknown";
+  return revoked ? h("span.problem", `${key} (${revoked})`) : key;
+}
+
 /** @param {ClusterNode} node @param {number} now */
 function nodeTile(node, now) {
-  const { role, duty = "replica", disk_free_bytes: free, certificate_expires: expires } = node;
+  const { duty = "replica", disk_free_bytes: free, certificate_expires: expires } = node;
+  const role = isBackup(node) ? "backup" : node.role;
+  const lag = node.backup_lag_ms;
   return h(
     "li.node",
-    { key: node.id, class: node.state === "down" ? "down" : undefined },
+    { key: node.id, class: node.state === "down" && !node.backup_state ? "down" : undefined },
     h(
       "p",
       h("strong", nodeName(node)),
@@ -121,7 +138,11 @@ function nodeTile(node, now) {
     ),
     h("p.muted.mono", node.endpoint),
     facts([
-      ["Lag", role !== "spare" && count(node.lag)],
+      [
+        "Lag",
+        lag === undefined ? role !== "spare" && count(node.lag) : `${(lag / 1000).toFixed(1)} s`,
+      ],
+      ["Key", isContinuousBackup(node) && backupKey(node)],
       [
         "Disk free",
         free !== undefined &&

@@ -285,7 +285,9 @@ void Administration::make(const Settled& settled) {
 broker::ClusterView Administration::cluster_view() const {
     const auto status = raft::status(consensus_.raft(), group_.now());
     broker::ClusterView view;
-    for (const auto& node : group_.state.nodes()) view.nodes.push_back(view_of(node, status));
+    for (const auto& node : group_.state.nodes())
+        view.nodes.emplace_back(view_of(node, status)).backup_key =
+            group_.state.shard().backup_key(node.node, group_.time.now());
     view.copies_in_sync = raft::copies_in_sync(consensus_.raft(), group_.now());
     view.leader = status.leader;
     view.term = status.term.value;
