@@ -105,12 +105,14 @@ _cmq() {
                 --listen) COMPREPLY=(); return;;
                 --port) COMPREPLY=(); return;;
                 --name) COMPREPLY=(); return;;
+                --advertise) COMPREPLY=(); return;;
+                --peer-address) COMPREPLY=(); return;;
                 --zone) COMPREPLY=(); return;;
                 --secrets) _cmq_files -f; return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--listen --port --name --no-advertise --zone --secrets --color --help -h'
+                _cmq_words '--listen --port --name --advertise --peer-address --no-advertise --zone --secrets --color --help -h'
             else
                 _cmq_files -d
             fi;;
@@ -2025,6 +2027,7 @@ _cmq() {
             case "$before" in
                 --listen) COMPREPLY=(); return;;
                 --port) COMPREPLY=(); return;;
+                --peer-address) COMPREPLY=(); return;;
                 --shard) COMPREPLY=(); return;;
                 --metrics-file) _cmq_files -f; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
@@ -2037,7 +2040,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--listen --port --without-secrets --partial --shard --follow --metrics-file --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--listen --port --peer-address --without-secrets --partial --shard --follow --metrics-file --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_files -d
             fi;;
