@@ -2,6 +2,7 @@
 
 #include <sstream>
 
+#include "api/cluster.h"
 #include "base/log.h"
 #include "net/addresses.h"
 #include "node/identity/setup.h"
@@ -14,6 +15,12 @@ namespace {
 constexpr auto address_record = "address";
 constexpr auto added_name_record = "added_address";
 constexpr auto detected_mark = "detected";
+
+/// Returns the address in the form in which it is advertised; empty for a wildcard.
+std::string host_of_listener(const std::string& listen) {
+    const auto listeners = net::listen_addresses(listen);
+    return listeners && !net::is_wildcard(listen) ? listeners->front() : "";
+}
 
 /// Adds `host` to the certificate, in place of the address that the last move added.
 Status certify_address(store::Files& files, const node::Options& options, const std::string& host) {
@@ -55,19 +62,17 @@ Status follow_address(store::Files& files, node::Options& options, const std::st
     if (!std::filesystem::equivalent(options.certificate, identity / "certificate.pem", missing))
         return {};
     // Releases up to 0.4.0 left no record.
-    std::istringstream record(
-        CMQ_TRY(node::read_if_there(files, identity / address_record)).value_or(configured));
+    std::istringstream record(CMQ_TRY(node::read_if_there(files, identity / address_record))
+                                  .value_or(host_of_listener(configured)));
     std::string from, mark;
     record >> from >> mark;
-    auto to = from;
-    if (const auto listeners = net::listen_addresses(options.listen);
-        listeners && !net::is_wildcard(options.listen))
-        to = listeners->front();
-    if (to == from && mark == detected_mark && !is_own_address(from)) {
+    auto to = host_of_listener(options.listen);
+    if ((to.empty() || to == from) && mark == detected_mark && !is_own_address(from)) {
         std::vector<std::string> peers;
         const auto known = node::read_nodes(files, options.data);  // The start reports an error.
         for (const auto& row : known.value_or(broker::DirectoryView{}).nodes)
-            if (row.peer_address != options.peer_address) peers.push_back(row.peer_address);
+            if (row.peer_address != options.peer_address && !broker::is_backup_node(row))
+                peers.push_back(row.peer_address);
         to = address_towards_peers(peers);
     }
     if (to.empty() || to == from) return {};
