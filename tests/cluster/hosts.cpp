@@ -44,4 +44,8 @@ TEST_SUITE("cluster") {
     SCENARIO("a shard that is restored on a new host finds its address") {
         run_on_hosts("lost_shard");
     }
+    SCENARIO("drill: the manual's backup outlives its site, and a worker from before goes on") {
+        cmq::support::need_tools({"nft"});
+        run_on_hosts("drill");
+    }
 }
