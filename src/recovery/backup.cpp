@@ -33,6 +33,7 @@
 #include "recovery/backup.h"
 #include "recovery/backup_files.h"
 #include "recovery/backup_follow.h"
+#include "recovery/choices.h"
 #include "recovery/joining.h"
 #include "recovery/own_address.h"
 
@@ -61,29 +62,6 @@ std::string address_for(const client::ClusterDetails& cluster) {
     for (const auto& node : cluster.nodes)
         if (!broker::is_backup_node(node)) peers.push_back(node.address);
     return address_towards_peers(peers);
-}
-
-/// A node joins over HTTPS only.
-std::string addresses_of(const std::string& endpoints, const client::ClusterDetails& cluster) {
-    std::vector<std::string> all;
-    for (std::size_t at = 0; at < endpoints.size();) {
-        const auto comma = std::min(endpoints.find(',', at), endpoints.size());
-        all.push_back(endpoints.substr(at, comma - at));
-        at = comma + 1;
-    }
-    for (const auto& node : cluster.nodes)
-        if (node.state != "down") all.push_back(node.endpoint);
-    std::erase_if(all, [](const auto& one) { return !one.starts_with("https://"); });
-    return joined(all, ",");
-}
-
-/// Returns the live shards that have no leader, or are recovering.
-std::vector<ShardId> stopped_shards(const client::ClusterDetails& cluster) {
-    std::vector<ShardId> stopped;
-    for (const auto& shard : cluster.shards)
-        if (shard.stage == "live" && (shard.leader == "0" || shard.is_recovering))
-            stopped.push_back(ShardId{shard.id});
-    return stopped;
 }
 
 bool is_known_as_stopped(client::Client& client, ShardId shard) {
@@ -244,7 +222,9 @@ struct BackupRun : BackupOptions {
         for (int attempt = 1;; ++attempt) {
             const auto token = random_number() | 1;
             const auto cluster = CMQ_TRY(with.client.admin().cluster());
-            auto cut = choose_shards(cluster, copies);
+            const auto missing = shards_left_out(cluster, only_shard, is_partial);
+            auto cut = missing ? Status{} : Status(tl::unexpected(missing.error()));
+            if (missing) copies.missing = *missing;
             if (cut && !CMQ_TRY(catch_up(with, cluster, place, copies)))
                 cut = fail(Code::unavailable, "a shard has lost its leader");
             if (with.interrupt.happened()) return {};
@@ -264,22 +244,6 @@ struct BackupRun : BackupOptions {
             if (!cut) cut.error().message += "; try again, and see: cmq cluster status";
             return cut;
         }
-    }
-
-    /// Decides which shards are left out. errors  unavailable: one that is needed is down.
-    Status choose_shards(const client::ClusterDetails& cluster, Copies& copies) const {
-        const auto stopped = stopped_shards(cluster);
-        if (cluster.groups.empty() || std::ranges::count(stopped, broker::first_shard) > 0)
-            return fail(Code::unavailable, "shard 1 is down, and every backup needs it");
-        if (only_shard && std::ranges::count(stopped, ShardId{*only_shard}) > 0)
-            return fail(Code::unavailable, "shard " + std::to_string(*only_shard) + " is down");
-        if (!only_shard && !is_partial && !stopped.empty())
-            return fail(Code::unavailable, "no leader serves " + shard_names(stopped) +
-                                               " (--partial saves the others)");
-        copies.missing = only_shard ? std::vector<ShardId>() : stopped;
-        for (const auto& group : cluster.groups)
-            if (only_shard && group.id != *only_shard) copies.missing.push_back(ShardId{group.id});
-        return {};
     }
 
     /// Starts a copier for each chosen shard that has none, and waits until all have caught up.
@@ -326,7 +290,7 @@ struct BackupRun : BackupOptions {
         options.peer_address = plan.peer_address;
 
         Joining joining;
-        joining.addresses = addresses_of(with.endpoints, cluster);
+        joining.addresses = endpoints_for_join(with.endpoints, cluster);
         auto token = with.client.admin().create_backup_token();
         if (!token && token.error().code == Code::invalid)
             token.error().message += "; a backup needs cluster.peer_port in its configuration";

@@ -16,6 +16,7 @@
 #include "node/offline.h"
 #include "recovery/backup.h"
 #include "recovery/backup_follow.h"
+#include "recovery/choices.h"
 #include "store/inspecting_files.h"
 
 namespace cmq::cmd {
@@ -134,19 +135,6 @@ Result<std::vector<ShardId>> ask_lineage(store::Files& files, const std::filesys
         if (at->first == lineage.back() && at->second.parent != ShardId{})
             lineage.push_back(at->second.parent);
     return lineage;
-}
-
-/// Whether the copy is of a shard in `lineage`, and has not trimmed what it passed down that line.
-bool has_queues_of(const engine::EndOfLog& end, const std::vector<ShardId>& lineage) {
-    for (const auto shard : lineage) {
-        if (shard == end.shard) return true;
-        const bool is_kept = end.split && end.split->child == shard &&
-                             end.split->stage == broker::SplitStage::finished;
-        if (!is_kept && std::ranges::count(end.directory.owners, shard,
-                                           &broker::Owners::value_type::second) > 0)
-            return false;
-    }
-    return false;
 }
 
 /// Goes back from `backup` to one that has the first shard of `lineage` that existed at its time.

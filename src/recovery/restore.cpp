@@ -17,6 +17,7 @@
 #include "recovery/backup.h"
 #include "recovery/backup_files.h"
 #include "recovery/backup_follow.h"
+#include "recovery/choices.h"
 
 namespace cmq::cmd {
 namespace {
@@ -45,7 +46,7 @@ struct RestoreRun : RestoreOptions {
         if (only_shard) return restore_shard(context, *files, ShardId{*only_shard}, latest, form);
         const auto manifest = CMQ_TRY(read_manifest(*files, backup));
         const auto& sources = manifest.folders;
-        CMQ_TRY(check_is_whole(backup, manifest));
+        CMQ_TRY(check_is_whole(backup, manifest, is_partial));
         auto nodes = CMQ_TRY(nodes_for(*files, backup, sources));
         for (auto& one : nodes) CMQ_TRY(add_saved_names(*files, sources.front(), one));
         CMQ_TRY(check_secrets(*files, sources.front()));
@@ -189,15 +190,6 @@ struct RestoreRun : RestoreOptions {
         return {};
     }
 
-    Status check_is_whole(const fs::path& backup, const Manifest& manifest) const {
-        const bool has_first = std::ranges::count(manifest.missing, broker::first_shard) == 0;
-        if (manifest.missing.empty() || (is_partial && has_first)) return {};
-        return fail(Code::invalid,
-                    backup.string() + " lacks " + shard_names(manifest.missing) +
-                        ". Take an earlier backup with --to-time, or one shard with --shard" +
-                        (has_first ? ", or restore without the missing shards: --partial" : ""));
-    }
-
     /// Returns the directory in which the new nodes are made.
     Result<fs::path> clear_place(store::Files& files) const {
         CMQ_TRY(files.make_directory(joining.data));
@@ -220,7 +212,6 @@ struct RestoreRun : RestoreOptions {
     /// Returns where the node for each of `sources` will live and listen.
     Result<std::vector<Joining>> nodes_for(store::Files& files, const fs::path& backup,
                                            const std::vector<fs::path>& sources) const {
-        constexpr std::size_t ports_apart = 10;
         if (sources.size() == 1) {
             if (!CMQ_TRY(files.exists(backup / ".." / manifest_name)))
                 return std::vector<Joining>{joining};
@@ -228,22 +219,7 @@ struct RestoreRun : RestoreOptions {
                                            " is one shard of a backup; name the parent directory, "
                                            "which has all shards, or give --shard");
         }
-        if (!joining.advertise.empty() || !joining.peer_address.empty())
-            return fail(Code::invalid,
-                        "--advertise and --peer-address are for a single node, and this backup has "
-                        "several shards; give --listen, and edit each cmq.yaml afterwards");
-        std::vector<Joining> nodes;
-        for (const auto& source : sources) {
-            auto one = joining;
-            one.data /= source.filename();
-            const std::size_t base = joining.port.value_or(0);
-            const auto own_port = base == 0 ? base : base + ports_apart * nodes.size();
-            if (own_port > UINT16_MAX)
-                return fail(Code::invalid, "--port: too high, as each shard needs ten ports");
-            if (!nodes.empty()) one.port = static_cast<std::uint16_t>(own_port);
-            nodes.push_back(std::move(one));
-        }
-        return nodes;
+        return nodes_for_shards(joining, sources);
     }
 
     /// Makes the nodes in the directory "unfinished". Returns what they have in all.
