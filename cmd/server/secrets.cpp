@@ -23,7 +23,8 @@ Record rotation_record(const client::Rotation& rotation) {
              {{"ca", "CA"}, rotation.authorities}}};
 }
 
-/// One that is down now gets the secrets when it returns, so it is named, too.
+/// One that is down now gets the secrets when it returns, so it is named, too. A repeated start
+/// sends the same secrets, so only the next rotation excludes it.
 Status name_backups(Context& context, client::Client& client) {
     const auto cluster = CMQ_TRY(client.admin().cluster());
     for (const auto& node : cluster.nodes) {
@@ -33,7 +34,7 @@ Status name_backups(Context& context, client::Client& client) {
                     << printable(diagnosis::backup_title(node_view(node)))
                     << (revoked.empty() ? "" : ", although that key is ") << revoked
                     << "; if it must not have them, run cmq cluster remove " << node.id
-                    << ", and then start again\n"
+                    << ", finish this rotation, and then rotate again\n"
                     << std::flush;
     }
     return {};

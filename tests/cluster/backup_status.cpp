@@ -170,9 +170,15 @@ TEST_SUITE("cluster") {
         const auto said = good(broker.cmq({"cluster", "rotate", "start"})).err;
         CHECK(as_checked(said) == Contains("key ann), although that key is deleted"));
         CHECK(said.find(followed.removal()) < said.find("these members have the new secrets"));
+        CHECK(as_checked(said) == Contains("finish this rotation, and then rotate again"));
         followed.on_call.cure("backup-key-revoked");
-        CHECK(as_checked(good(broker.cmq({"cluster", "rotate", "start"})).err) !=
-              Contains("backup"));
+        const auto root_key_after = [&](const std::string& step) {
+            const auto done = good(broker.cmq({"cluster", "rotate", step, "-o", "json"}));
+            CHECK(as_checked(done.err) != Contains("backup"));
+            return nlohmann::json::parse(done.out).at("root_key").get<std::string>();
+        };
+        const auto leaked = root_key_after("finish");
+        CHECK(root_key_after("start") != leaked);
     }
 
     SCENARIO("doctor names the port for which a split has paused a continuous backup") {
