@@ -1,6 +1,7 @@
 #include "cmd/admin/remaining_access.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -60,15 +61,17 @@ public:
             return view.key.id == key.id && view.key.enabled && !view.key.expires;
         });
         add_rotated_keys(is_only_narrowed);
+        const auto listed = items_.size();
         CMQ_TRY(add_backups(client_, key, is_only_narrowed, items_));
-        if (is_only_narrowed) return {};
+        const bool has_followers = items_.size() > listed;
+        if (is_only_narrowed) return add_secrets(has_followers);
         CMQ_TRY(add_deleted_ids());
         for (const auto& id : ids_) CMQ_TRY(read_audit_log(id));
         for (const auto& view : keys_)
             if (view.key.parent.empty() && !ids_.contains(view.key.id) &&
                 (created_.contains(view.key.id) || created_.contains(view.key.series())))
                 add_key(view, "was created with it");
-        return add_join_tokens();
+        return add_secrets(has_followers);
     }
 
 private:
@@ -127,18 +130,44 @@ private:
         return {};
     }
 
-    /// Whoever has used a join token, or made a backup, has the cluster secrets.
-    Status add_join_tokens() {
-        if (token_ == Stamp{}) return {};
-        broker::ListAudit query{.action = "StartSecretsRotation", .from = token_};
+    Result<std::set<Stamp>> times_of(const std::string& action) {
+        std::set<Stamp> times;
+        broker::ListAudit query{.action = action};
         do {
             const auto page = CMQ_TRY(client_.tenants().audit(query));
-            if (!page.records.empty()) return {};
+            for (const auto& record : page.records) times.insert(record.at);
             query.before = page.next;
         } while (query.before);
-        items_.push_back({"its join tokens and backups, the latest of " + to_rfc3339(token_) +
-                              ", give access to the cluster secrets",
-                          "cmq cluster rotate start"});
+        return times;
+    }
+
+    /// Whoever has used a join token, or made a backup, has the cluster secrets. A continuous
+    /// backup also has those of later rotations, and keeps them when it is removed.
+    Status add_secrets(bool has_followers) {
+        if (token_ == Stamp{} && !has_followers) return {};
+        const auto starts = CMQ_TRY(times_of("StartSecretsRotation"));
+        const auto finishes = CMQ_TRY(times_of("FinishSecretsRotation"));
+        // A start during a rotation makes no new secrets.
+        const auto is_rotating_at = [&](Stamp time) {
+            const auto later = starts.lower_bound(time);
+            if (later == starts.begin()) return false;
+            const auto finish = finishes.lower_bound(*std::prev(later));
+            return finish == finishes.end() || *finish >= time;
+        };
+        const auto replaces = [&](Stamp at) { return at >= token_ && !is_rotating_at(at); };
+        if (!has_followers && std::ranges::any_of(starts, replaces)) return {};
+        const auto holders =
+            has_followers
+                ? std::string("its continuous backups, even once removed,")
+                : "its join tokens and backups, the latest of " + to_rfc3339(token_) + ',';
+        const bool is_rotating = is_rotating_at(Stamp::max());
+        items_.push_back(
+            {holders +
+                 " give access to the cluster secrets, and to all keys until you "
+                 "replace them" +
+                 (is_rotating ? "; clients first need the CA of the unfinished rotation" : ""),
+             std::string(is_rotating ? "cmq cluster rotate finish && " : "") +
+                 "cmq cluster rotate start"});
         return {};
     }
 

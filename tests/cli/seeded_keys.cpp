@@ -412,6 +412,19 @@ TEST_SUITE("cli") {
               "cmq key disable A2 --namespace default\ncmq cluster rotate start\n");
     }
 
+    SCENARIO("revoking: a join token counts until a start has made new cluster secrets") {
+        const SeededBroker site("");
+        const auto boss = site.make("create --role operator");
+        const auto keeper = as_key(site.make("create --role operator"));
+        site.out(keeper + "cmq cluster rotate start");
+        site.out(as_key(boss) + "cmq cluster token; cmq cluster rotate start");
+        const auto revoked = good(site.person.shell(keeper + "cmq key disable " + boss));
+        CHECK(commands_in(revoked.err) ==
+              "cmq cluster rotate finish && cmq cluster rotate start\n");
+        site.out(keeper + commands_in(revoked.err));
+        CHECK(good(site.person.shell(keeper + "cmq key disable " + boss)).err.empty());
+    }
+
     SCENARIO("seeded keys: renaming a namespace revives no secret") {
         SeededBroker site(key_entry("app", "A1") + key_entry("web", "B1"));
         site.make("rotate A1 --grace 0s");

@@ -171,6 +171,8 @@ TEST_SUITE("cluster") {
         CHECK(as_checked(said) == Contains("key ann), although that key is deleted"));
         CHECK(said.find(followed.removal()) < said.find("these members have the new secrets"));
         CHECK(as_checked(said) == Contains("finish this rotation, and then rotate again"));
+        const auto rest = good(broker.cmq({"key", "disable", "ann"})).err;
+        CHECK(as_checked(rest) == Contains("continuous backups, even once removed"));
         followed.on_call.cure("backup-key-revoked");
         const auto root_key_after = [&](const std::string& step) {
             const auto done = good(broker.cmq({"cluster", "rotate", step, "-o", "json"}));
