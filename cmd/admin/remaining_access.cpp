@@ -27,10 +27,12 @@ bool may_share_rotation(const broker::KeyDefinition& one, const broker::KeyDefin
 Status add_backups(client::Client& client, const broker::KeyDefinition& key, bool only_revoked,
                    std::vector<RemainingAccess::Item>& items) {
     const bool is_operator = key.rights.role == broker::Role::cluster_operator;
-    const auto cluster = client.admin().cluster();
-    if (!cluster && cluster.error().code == Code::forbidden && !is_operator) return {};
-    if (!cluster) return tl::unexpected(cluster.error());
-    for (const auto& node : cluster->nodes) {
+    if (!is_operator) {  // The broker would log and count a refusal. The owner key has no row.
+        const auto caller = client.tenants().key();
+        if (caller && caller->key.rights.role != broker::Role::cluster_operator) return {};
+    }
+    const auto cluster = CMQ_TRY(client.admin().cluster());
+    for (const auto& node : cluster.nodes) {
         const auto& used = node.backup_key;
         const bool is_its = used.id.empty() ? is_operator : used.series == key.series();
         if (!broker::is_following_node(node) || !is_its || (only_revoked && used.revoked.empty()))

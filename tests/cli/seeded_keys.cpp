@@ -425,6 +425,17 @@ TEST_SUITE("cli") {
         CHECK(good(site.person.shell(keeper + "cmq key disable " + boss)).err.empty());
     }
 
+    SCENARIO("revoking: the search of an admin causes no refused request") {
+        Broker broker;
+        good(OnCall{broker.options()}.shell(R"(
+            cmq key create --name app --allow send:q > made
+            id=$(cmq key create --role admin --save-secret admin -o 'template={secret_id}')
+            export CMQ_SECRET_ID=$id CMQ_SECRET_KEY=$(cat admin)
+            cmq key disable app)"));
+        broker.stop();
+        CHECK_FALSE(has(broker.log(), "forbidden"));
+    }
+
     SCENARIO("seeded keys: renaming a namespace revives no secret") {
         SeededBroker site(key_entry("app", "A1") + key_entry("web", "B1"));
         site.make("rotate A1 --grace 0s");
