@@ -111,7 +111,7 @@ struct FollowedShard {
     ShardEpoch epoch{};
     std::optional<Steady> stalled_since{};
     std::optional<Stamp> removed_at{};  // when the cluster was first seen without the shard
-    std::string lost_node{};            // a member whose folder may no longer say who it is
+    std::string lost_node{};            // a member whose folder may lack its id or present address
 };
 
 bool is_being_fed(const FollowedShard& shard) {
@@ -254,6 +254,7 @@ private:
 
     void give_up(ShardId id, FollowedShard& shard, const std::string& why) {
         say(shard_names({id}) + " cannot resume: " + why);
+        if (shard.running) shard.lost_node = std::to_string(shard.running->id().value);
         shard.running.reset();
         shard.new_as_of.reset();
     }
@@ -326,7 +327,8 @@ private:
         const auto folder = new_folder(id);
         for (const auto& old : {folder, listed_folder(id)}) CMQ_TRY(options_.leave(client, old));
         for (const auto& node : cluster.nodes)
-            if (node.id == shard.lost_node && broker::is_backup_node(node)) {
+            if (node.id == shard.lost_node && node.address == shard.address &&
+                broker::is_backup_node(node)) {
                 const auto left =
                     client.admin().remove_node(node.id, client::Admin::Zones::may_be_one);
                 if (!left && left.error().code != Code::not_found)
@@ -408,7 +410,6 @@ private:
         if (!copied.lacks_room.empty())
             return fail(Code::disk_full, copied.lacks_room + "; make room there");
         if (const auto missing = shard.running->missing_files(); !missing.empty()) {
-            shard.lost_node = std::to_string(shard.running->id().value);
             if (!shard.is_new) shard.as_of = {};
             give_up(id, shard, missing);
         } else if (copied.is_removed) {

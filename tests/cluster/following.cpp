@@ -28,11 +28,12 @@ public:
         return read_file(path("log")).find(text) != std::string::npos;
     }
 
-    void start() {
+    void start(const Shards::Words& more = {}) {
         fs::remove(path("log"));
-        const Shards::Words words{
+        Shards::Words words{
             cmq_binary(), "backup",           "--follow",       path("copy"),
             "-o",         "template={as_of}", "--metrics-file", path("follow.prom")};
+        words.insert(words.end(), more.begin(), more.end());
         process_ = std::make_unique<Process>(
             words, ProcessOptions{.environment = environment_, .error_file = path("log")});
     }
@@ -152,9 +153,17 @@ TEST_SUITE("cluster") {
         site.await_current();
         CHECK_FALSE(site.has_said("copying"));
         CHECK(site.end(SIGTERM) == 0);
+        const Shards::Words moved{"--listen",
+                                  "127.0.0.2"};  // Its old node must leave all the same.
+        site.start(moved);
+        await("the new address", [&] {
+            return good(broker.cmq({"cluster", "status", "-o", "json"})).out.find("127.0.0.2") !=
+                   std::string::npos;
+        });
+        CHECK(site.end(SIGTERM) == 0);
 
         outrun_follower(broker);
-        site.start();
+        site.start(moved);
         site.await_saying("copying shard 1 from the start");
         site.end(SIGKILL);
         CHECK(site.has_said("no longer has the log"));
