@@ -68,7 +68,7 @@ public:
         const bool has_followers = items_.size() > listed;
         if (is_only_narrowed) return add_secrets(has_followers);
         CMQ_TRY(add_deleted_ids());
-        for (const auto& id : ids_) CMQ_TRY(read_audit_log(id));
+        CMQ_TRY(read_audit_logs());
         for (const auto& view : keys_)
             if (view.key.parent.empty() && !ids_.contains(view.key.id) &&
                 (created_.contains(view.key.id) || created_.contains(view.key.series())))
@@ -77,10 +77,14 @@ public:
     }
 
 private:
+    bool works(const broker::KeyDefinition& key) const {
+        const auto now = client_.broker_time() + std::chrono::seconds{1};  // It is rounded down.
+        return key.enabled && !(key.expires && *key.expires < now);
+    }
+
     void add_key(const broker::KeyView& view, const std::string& relation) {
         const auto& key = view.key;
-        const auto now = client_.broker_time() + std::chrono::seconds{1};  // It is rounded down.
-        if (!key.enabled || (key.expires && *key.expires < now)) return;
+        if (!works(key)) return;
         items_.push_back({"key " + key.id + (key.name.empty() ? "" : " (" + key.name + ')') + ' ' +
                               relation + (relation.empty() ? "works" : ", and works") +
                               (key.expires ? " until " + to_rfc3339(*key.expires) : ""),
@@ -116,6 +120,20 @@ private:
         return {};
     }
 
+    /// A created key that works is listed, and its own revocation lists what it has created. Any
+    /// other is searched here.
+    Status read_audit_logs() {
+        std::set<std::string> seen = ids_;
+        for (const auto& view : keys_)
+            if (works(view.key)) seen.insert(view.key.id);
+        for (const auto& id : ids_) CMQ_TRY(read_audit_log(id));
+        while (!makers_.empty()) {
+            const auto id = makers_.extract(makers_.begin()).value();
+            if (seen.insert(id).second) CMQ_TRY(read_audit_log(id));
+        }
+        return {};
+    }
+
     Status read_audit_log(const std::string& id) {
         broker::ListAudit query{.key = id, .limit = broker::audit_page.most};
         do {
@@ -124,8 +142,14 @@ private:
                 const auto& detail = record.detail;
                 if (record.action == "CreateKey") created_.insert(record.target);
                 if (record.action == "CreateJoinToken") token_ = std::max(token_, record.at);
-                if (const auto from = detail.find('=') + 1; record.action == "RotateKey")
-                    created_.insert(detail.substr(from, detail.rfind(' ') - from));  // newKeyId
+                if (record.action == "CreateKey" && detail.starts_with("role=") &&
+                    detail.find(" parentKeyId=") == std::string::npos)
+                    makers_.insert(record.target);
+                if (record.action != "RotateKey") continue;
+                const auto from = detail.find('=') + 1;
+                const auto successor = detail.substr(from, detail.rfind(' ') - from);  // newKeyId
+                created_.insert(successor);
+                makers_.insert(successor);
             }
             query.before = page.next;
         } while (query.before);
@@ -179,6 +203,7 @@ private:
     std::vector<broker::KeyView> keys_;
     std::set<std::string> ids_{revoked_.key.id};  // of all keys of its rotations
     std::set<std::string> created_;               // ids of the keys that those created
+    std::set<std::string> makers_;                // those of them that may have created more
     Stamp token_{};                               // when those last created a join token
 };
 

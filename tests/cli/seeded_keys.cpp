@@ -436,6 +436,15 @@ TEST_SUITE("cli") {
         CHECK_FALSE(has(broker.log(), "forbidden"));
     }
 
+    SCENARIO("revoking: a deleted key does not hide the keys that it created") {
+        const SeededBroker site(key_entry("app", "A1"));
+        site.out(as_key("A1") + "cmq key import A2 --from A2.key --role admin");
+        site.out(as_key("A2") + "cmq key import A3 --from A3.key --role admin");
+        site.out("cmq key delete A2 --yes");
+        CHECK(commands_in(good(site.person.shell("cmq key disable A1")).err) ==
+              "cmq key disable A3 --namespace team\n");
+    }
+
     SCENARIO("seeded keys: renaming a namespace revives no secret") {
         SeededBroker site(key_entry("app", "A1") + key_entry("web", "B1"));
         site.make("rotate A1 --grace 0s");
