@@ -196,9 +196,13 @@ private:
         say("the copy contains the cluster secrets, so whoever can read it controls the broker");
         if (!CMQ_TRY(files_->exists(directory_ / manifest_name))) return {};
         const auto noted = CMQ_TRY(node::read_whole(*files_, directory_ / following_name));
-        const auto folders = CMQ_TRY(read_manifest(*files_, directory_)).folders;
+        // read_manifest would refuse a copy that has lost its files, which is only to be made
+        // again.
+        const auto names = CMQ_TRY(node::read_words(*files_, directory_ / manifest_name));
+        if (std::ranges::count(names, shard_folder(broker::first_shard)) == 0)
+            CMQ_TRY(read_manifest(*files_, directory_));
         for (auto id = broker::first_shard; id <= broker::shard_max; ++id.value) {
-            if (std::ranges::count(folders, listed_folder(id)) == 0) continue;
+            if (std::ranges::count(names, shard_folder(id)) == 0) continue;
             auto& shard = shards_[id];
             shard.is_listed = true;
             shard.as_of = parse_rfc3339(noted).value_or(Stamp{});
@@ -375,10 +379,13 @@ private:
         const auto& first = shards_.at(broker::first_shard);
         if (!is_being_fed(first)) return {};
         const auto cluster = first.running->survey_cluster();
-        for (const auto& [id, shard] : shards_)
-            if (cluster && shard.running)
-                CMQ_TRY(node::save_names_and_settings(
-                    *files_, shard.is_new ? new_folder(id) : listed_folder(id), *cluster));
+        for (const auto& [id, shard] : shards_) {
+            if (!cluster || !shard.running) continue;
+            const auto folder = shard.is_new ? new_folder(id) : listed_folder(id);
+            auto saved = node::save_names_and_settings(*files_, folder, *cluster);
+            // The node's next check reports a folder that was deleted.
+            if (!saved && saved.error().code != Code::not_found) return saved;
+        }
         return {};
     }
 
@@ -492,10 +499,12 @@ private:
         return files_->sync_directory(directory_);
     }
 
-    /// Makes the lock and the manifest again if they were deleted.
+    /// Makes the directory, the lock and the manifest again if they were deleted.
     Status keep_own_files() {
-        if (!CMQ_TRY(files_->exists(directory_ / "lock")))
+        if (!CMQ_TRY(files_->exists(directory_ / "lock"))) {
+            CMQ_TRY(files_->make_directory(directory_));
             lock_ = CMQ_TRY(cluster::DirectoryLock::take(*files_, directory_, ::getpid()));
+        }
         return CMQ_TRY(files_->exists(directory_ / manifest_name)) ? Status{} : write_list();
     }
 

@@ -302,6 +302,46 @@ TEST_SUITE("cli") {
         CHECK(good(restored.cmq({"receive", "orders"})).out == "1\n");
     }
 
+    SCENARIO("a following backup copies afresh while its broker runs, and after a restart") {
+        Broker broker;
+        good(broker.cmq({"queue", "create", "orders"}));
+        good(broker.cmq({"send", "orders", "1"}));
+        const auto copy = broker.directory() / "copy", log = broker.directory() / "follow.log";
+        std::unique_ptr<Process> follower;
+        const auto start = [&] {
+            follower = std::make_unique<Process>(
+                HealthWords{cmq_binary(), "backup", "--follow", copy},
+                ProcessOptions{.environment = broker.environment(), .error_file = log});
+        };
+        const auto await_copy = [&] {
+            await("a copy", [&] {
+                REQUIRE_MESSAGE(!follower->read_line().empty(), read_file(log));
+                return fs::exists(copy / "shard-1" / "node.db");
+            });
+        };
+        const auto stop = [&] {
+            follower->signal(SIGTERM);
+            CHECK(follower->finish().status == 0);
+        };
+        start();
+        await_copy();
+
+        follower->signal(SIGSTOP);
+        REQUIRE(::waitpid(follower->id(), nullptr, WUNTRACED) == follower->id());
+        fs::remove_all(copy);
+        follower->signal(SIGCONT);
+        await_copy();
+        stop();
+
+        fs::remove_all(copy / "shard-1");
+        start();
+        await_copy();
+        stop();
+        good(broker.cmq({"restore", copy, "--data", broker.directory() / "new", "--port=0"}));
+        const Broker restored(broker.directory() / "new");
+        CHECK(good(restored.cmq({"receive", "orders"})).out == "1\n");
+    }
+
     SCENARIO("a broker whose log nobody reads goes on, and obeys SIGTERM") {
         UnreadBroker broker;
         broker.overflow();
