@@ -254,13 +254,18 @@ TEST_SUITE("cli") {
         CHECK(good(at_node(nodes, staying[0], {"receive", "orders"})).out == "1\n");
     }
 
-    SCENARIO("the only voter of two nodes hands over before it stops") {
+    SCENARIO("the only voter of two nodes hands over before it stops, and founds no new cluster") {
         cmq::chaos::Nodes nodes(cmq::chaos::steady_places(2));
         good(at_node(nodes, 0, {"queue", "create", "orders"}));
         const auto first = nodes.await_leader();
         delete_storage(nodes.data(first));
+        fs::remove(nodes.data(first) / "nodes");
         nodes.await("the end of the node", [&] { return nodes.is_gone(first); });
         good(at_node(nodes, nodes.other(first), {"send", "orders", "1"}));
+        const auto again =
+            run({cmq_binary(), "serve", "--dev", "--data", nodes.data(first), "--port=0"},
+                {.environment = {{"HOME", nodes.directory()}}});
+        CHECK_MESSAGE(mentions(again.err, "would create a new, empty cluster"), again.err);
     }
 
     SCENARIO("a following backup whose files were deleted claims no lag until it has a new copy") {

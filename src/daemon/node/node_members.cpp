@@ -11,6 +11,7 @@
 #include "net/call/http_client.h"
 #include "node/health_survey.h"
 #include "node/identity/cluster_record.h"
+#include "node/identity/setup.h"
 #include "node/node_parts.h"
 #include "node/place.h"
 #include "node/shared_settings.h"
@@ -128,10 +129,19 @@ Status Node::check_may_serve() {
     // The key and the CA of a development broker were in there, and `cmq stop` cannot find it.
     if (parts.options.dev && figures.is_directory_deleted)
         return fail(Code::corrupt, parts.options.data.string() + " was deleted; the broker stops");
-    if (parts.has_sound_peers)
+    if (parts.has_sound_peers) {
+        // A service manager starts it again at once. In an empty directory it would found a cluster
+        // at this address, unless it has seeds; the list of nodes prevents that (check_may_found).
+        if (parts.options.seeds.empty()) {
+            const auto& data = parts.options.data;
+            auto kept = parts.files->make_directory(data);
+            if (kept) kept = write_nodes(*parts.files, data, parts.neighbours->directory());
+            if (!kept) log::warn("nodes_not_written", {{"detail", kept.error().message}});
+        }
         return fail(Code::corrupt, figures.missing_files +
                                        "; the other nodes have all the data, so this one stops. "
                                        "Replace it: cmq cluster replace --help");
+    }
     if (!parts.lacks_files_since) parts.lacks_files_since = now;
     if (!parts.neighbours) return {};
     const auto age = now - *parts.lacks_files_since - engine::file_check_interval;
