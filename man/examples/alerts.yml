@@ -57,6 +57,15 @@ groups:
         labels: {severity: page}
         annotations:
           summary: A node is refusing messages for lack of disk space. See cmq doctor.
+      - alert: CmqFilesMissing
+        expr: sum by (namespace, job) (cmq_findings{finding="files-missing"}) > 0
+        labels: {severity: page}
+        annotations:
+          summary: A node has lost files, and may hold the last copy of messages. Do not stop it; see cmq doctor.
+      - alert: CmqClusterChanged
+        expr: sum by (namespace, job) (cmq_findings{finding="cluster-changed"}) > 0
+        annotations:
+          summary: A node started on other data than before; its volume may not be mounted. See cmq doctor.
       - alert: CmqDiskFills
         expr: predict_linear(cmq_disk_free_bytes[6h], 86400) < 0
         for: 30m

@@ -464,6 +464,8 @@ class Alerts(unittest.TestCase):
         ("CmqOutboxBacklog", {'cmq_findings finding="outbox-backlog"': 1}),
         ("CmqReplicaDiffers", {'cmq_findings finding="replica-differs"': 1}),
         ("CmqDiskLow", {'cmq_findings finding="disk-full"': 1}),
+        ("CmqFilesMissing", {'cmq_findings finding="files-missing",severity="suggestion"': 1}),
+        ("CmqClusterChanged", {'cmq_findings finding="cluster-changed",severity="suggestion"': 1}),
         ("CmqQueueNotServed", {'cmq_findings finding="no-consumer"': 1}),
         ("CmqQueueNotServed", {'cmq_findings finding="consumers-behind"': 1}),
         ("CmqDeadLetters", {'cmq_findings finding="dead-letters"': 1}),
