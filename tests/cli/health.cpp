@@ -198,7 +198,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("each file of the log and the state is missed") {
         const HealthWords names{"log/1.seg",     "log/1.seg-wal",     "log/mark",
-                                "state/0001.db", "state/0001.db-wal", "identity/secrets.pem"};
+                                "state/0001.db", "state/0001.db-wal", "node.db"};
         std::vector<std::unique_ptr<Broker>> brokers;
         for (const auto& name : names)
             REQUIRE(fs::remove(brokers.emplace_back(std::make_unique<Broker>())->data() / name));

@@ -23,6 +23,8 @@ public:
 
     ProductionSite() {
         good(cmq({"init", "broker", "--name", "mq.example.org"}));
+        // Otherwise `doctor` reports the limit of open files on many machines.
+        good(shell("sed -i 's/ connections:.*/ connections: 100/' broker/cmq.yaml"));
         start("broker");
     }
 
@@ -180,7 +182,7 @@ TEST_SUITE("cli") {
         id.pop_back();
         const auto as_owner = "export $(" + cmq_binary() +
                               " key owner broker/data/identity/secrets.pem); " + cmq_binary();
-        good(site.shell(as_owner + " key disable " + id));
+        good(site.shell(as_owner + " key disable --yes " + id));
         const auto disabled = good(site.shell("date -u +%Y-%m-%dT%H:%M:%S.%3NZ")).out;
         await("a current copy", [&] { return site.text("copy/following") > disabled; });
         follower->signal(SIGKILL);

@@ -415,14 +415,14 @@ TEST_SUITE("cli") {
     SCENARIO("revoking: a join token counts until a start has made new cluster secrets") {
         const SeededBroker site("");
         const auto boss = site.make("create --role operator");
-        const auto keeper = as_key(site.make("create --role operator"));
-        site.out(keeper + "cmq cluster rotate start");
+        const auto as_other = as_key(site.make("create --role operator"));
+        site.out(as_other + "cmq cluster rotate start");
         site.out(as_key(boss) + "cmq cluster token; cmq cluster rotate start");
-        const auto revoked = good(site.person.shell(keeper + "cmq key disable " + boss));
+        const auto revoked = good(site.person.shell(as_other + "cmq key disable " + boss));
         CHECK(commands_in(revoked.err) ==
               "cmq cluster rotate finish && cmq cluster rotate start\n");
-        site.out(keeper + commands_in(revoked.err));
-        CHECK(good(site.person.shell(keeper + "cmq key disable " + boss)).err.empty());
+        site.out(as_other + commands_in(revoked.err));
+        CHECK(good(site.person.shell(as_other + "cmq key disable " + boss)).err.empty());
     }
 
     SCENARIO("revoking: the search of an admin causes no refused request") {

@@ -349,8 +349,8 @@ def manual(page, title, beginning):
 def put_behind_router(host, router):
     """Leaves `host` only those connections to and from the bridge that the manual's recipe names."""
     recipe = manual_section("recovery", "Following from another site")
-    outward = re.search(r"\| backup machine \| every node \| (.*?) \|", recipe)[1]
-    inward = re.search(r"\| every node \| backup machine \| (.*?) \|", recipe)[1]
+    outward = re.search(r"from the backup machine to every node, ports (.*?):", recipe)[1]
+    inward = re.search(r"from every node to the backup machine, ports (.*?):", recipe)[1]
     shell(f"""ip link delete {host.name}
         ip -n {router.name} link add inside up type veth peer name eth0 netns {host.name}
         ip -n {router.name} address add 192.168.0.1/24 dev inside

@@ -91,12 +91,13 @@ Result<T> naming_peer_port(Result<T> result, const Options& options) {
 }
 
 /// Returns the files in the data directory that say who a node is, and that open its secrets.
-std::vector<std::filesystem::path> identity_files(const Options& options) {
+std::vector<std::filesystem::path> identity_files(const Options& options, bool has_peer_port) {
     std::vector<std::filesystem::path> names{"node.db"};
     const std::filesystem::path folder = "identity";
-    for (const auto* name :
-         {"secrets.pem", "secrets_in_use", "node.pem", "node_key.pem", "ca.pem", "ca_key.pem"})
+    for (const auto* name : {"secrets.pem", "secrets_in_use", "node.pem", "node_key.pem", "ca.pem"})
         names.push_back(folder / name);
+    // A broker without a peer port starts although the CA's key was moved away.
+    if (has_peer_port) names.push_back(folder / "ca_key.pem");
     if (options.only_copies)
         names.insert(names.end(), {folder / "cluster.json", folder / "keys.yaml"});
     return names;
@@ -311,7 +312,7 @@ Status Node::Parts::start_engine() {
         engine_options.log.headroom_bytes = engine_options.group.disk_floor_bytes = 0;
     engine_options.founder = identity.node == cluster::founder;
     engine_options.fatal = [data = options.data](const Error& error) { stop_loudly(error, data); };
-    engine_options.needed_files = identity_files(options);
+    engine_options.needed_files = identity_files(options, static_cast<bool>(neighbours));
     if (!options.only_copies) engine_options.files_advice = broker::files_missing_advice;
     engine_options.send = [this](const raft::Message& message, const engine::JournalNote& note) {
         if (neighbours) neighbours->send(message, note);

@@ -267,7 +267,8 @@ TEST_SUITE("unit/engine") {
             backup.is_copier = true;
             backup.is_following = is_following;
             backup.silent = std::chrono::days{400};
-            CHECK(group.settle() == (is_following ? "L ." : "L"));
+            const auto move = Membership().next(group.view);
+            CHECK((move && std::holds_alternative<raft::Change>(*move)) == !is_following);
         }
     }
 
