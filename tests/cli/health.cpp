@@ -224,7 +224,11 @@ TEST_SUITE("cli") {
 
     SCENARIO("a development broker ends with its directory") {
         UnreadBroker broker;
-        fs::remove_all(broker.path("data"));
+        await("the deletion", [&] {
+            std::error_code raced;  // The broker may be writing a file.
+            fs::remove_all(broker.path("data"), raced);
+            return !raced;
+        });
         CHECK(mentions(broker.read(), "was deleted; the broker stops"));
         CHECK(broker.process->finish().status != 0);
     }

@@ -48,7 +48,7 @@ struct ListedFields {
 
 STORED(OfQueue, "queue/queue.h",
        "tally chunks held groups handles totals role woken clearing_bytes is_foreign keeps_expired "
-       "arrivals first_recorded_lease",
+       "arrivals first_recorded_lease flow published",
        &Queue::space, &Queue::name, &Queue::attributes, &Queue::created, &Queue::modified,
        &Queue::ended, &Queue::in_order, &Queue::limit_needs_repair, &Queue::ledger, &Queue::young,
        &Queue::next, &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors,
@@ -60,10 +60,10 @@ STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::epoch, &Block::do
        &Block::extents, &Block::members, &Block::sizes, &Block::receives_, &Block::admissions_,
        &Block::results);
 STORED(OfMembers, "queue/members.h", "", &Members::runs_);
-STORED(OfHeld, "queue/held.h", "linked_ holder", &Held::phase, &Held::lease, &Held::until,
-       &Held::eligible, &Held::receives, &Held::earlier, &Held::first_received, &Held::stored,
-       &Held::reason, &Held::sqs_lease, &Held::earlier_leases, &Held::errors, &Held::requeued,
-       &Held::workers);
+STORED(OfHeld, "queue/held.h", "linked_ holder has_failed", &Held::phase, &Held::lease,
+       &Held::until, &Held::eligible, &Held::receives, &Held::earlier, &Held::first_received,
+       &Held::stored, &Held::reason, &Held::sqs_lease, &Held::earlier_leases, &Held::errors,
+       &Held::requeued, &Held::workers);
 STORED(OfGroup, "queue/groups.h", "busy_ free_", &Group::first, &Group::last, &Group::since,
        &Group::turn);
 STORED(OfDedup, "queue/dedup.h", "place", &Dedup::Entry::id, &Dedup::Entry::earlier,
@@ -73,7 +73,7 @@ STORED(OfStripes, "queue/stripes.h", "flush_ latest_ cleared_bytes_", &Stripes::
 STORED(OfDirectoryHead, "catalog/directory.h", "", &Directory::Head::next_number,
        &Directory::Head::next_token);
 STORED(OfNode, "catalog/directory.h", "", &Directory::Member::entry,
-       &Directory::Member::next_incarnation);
+       &Directory::Member::joined_with, &Directory::Member::next_incarnation);
 STORED(OfToken, "catalog/directory.h", "", &Directory::Token::use);
 STORED(OfTopic, "catalog/topics.h", "subscriptions", &Topic::routes, &Topic::published);
 STORED(OfSubscription, "catalog/topics.h", "policy", &Subscription::protocol,
@@ -344,6 +344,7 @@ TEST_SUITE("unit/broker") {
             [](auto& member) {
                 member.entry.node.value = some_key.minor;
                 member.next_incarnation |= 4;
+                if (member.joined_with.id.empty()) member.joined_with = {};
             },
             some_key);
         check_row<OfToken>(unconstrained, some_key);

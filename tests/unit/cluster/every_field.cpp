@@ -73,6 +73,9 @@ void constrain(broker::Peeked& page) {
         item.result = std::make_shared<const broker::JobResult>(result);
     }
 }
+void constrain(broker::Activity& activity) {
+    for (auto& lease : activity.leases) lease.queue = 0;  // the same
+}
 void constrain(broker::Watched& watched) { constrain(watched.page); }
 void constrain(broker::ScheduleList& list) {
     for (auto& schedule : list.schedules) schedule.advanced = {};  // the same
