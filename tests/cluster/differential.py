@@ -35,14 +35,14 @@ RETRY_PAUSE = 15  # seconds within which one broker tries a full or missing targ
 
 
 def comparable(value):
-    """Leaves out ids, handles, positions, times and client addresses."""
+    """Leaves out ids, handles, positions, times (a generation is made of one) and client addresses."""
     if isinstance(value, list):
         return [comparable(item) for item in value]
     if isinstance(value, str):
         return re.sub(r"\d{16,}", "ID", value)
     if not isinstance(value, dict):
         return value
-    own = ("Id", "Time", "TimeMs", "Since", "Handle", "Salt", "equence", "address")
+    own = ("Id", "Time", "TimeMs", "Since", "Handle", "Salt", "equence", "address", "generation")
     kept = {key: comparable(item) for key, item in value.items() if not key.endswith(own)}
     kept.get("deadLetterSource", []).sort(key=str)  # by id so far
     return kept
