@@ -130,7 +130,12 @@ class Run:
         self.history.append(" ".join(f"{action} {shown}".split()))
         answers = {api: api(action, **given) for api in (self.broker, self.cluster)}
         self.history[-1] += f" -> {answers[self.broker]['message'] or 'ok'}"
-        found = differences(*map(comparable, answers.values()))
+        alone, sharded = map(comparable, answers.values())
+        # A listed difference: the source's shard does not know whether the target has room.
+        if sharded.get("outcome") == "deadLetterInTransit":
+            assert alone.get("outcome") in ("deadLettered", "waitingForRoom"), alone
+            sharded["outcome"] = alone["outcome"]
+        found = differences(alone, sharded)
         assert not found, "the answers differ:\n" + "\n".join(found)
         self.seen[action] += answers[self.broker]["code"] == 0
         self.seen["a move stops at a full queue"] += "fullQueueName" in answers[self.broker]
