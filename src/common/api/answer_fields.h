@@ -30,6 +30,13 @@ void fields(auto& visit, Extends<TransactionPolicy> auto& policy) {
     visit(2, "maxQueryCount", policy.max_queries);
 }
 
+void fields(auto& visit, Extends<FailureSummary> auto& summary) {
+    visit(1, "failedAttemptNum", summary.failed_attempts);
+    visit(2, "lastFailureTimeMs", summary.last_failure);
+    visit(3, "lastDropTimeMs", summary.last_drop);
+    visit(4, "dropsAccepted", summary.accepts_drops, Shown::if_set);
+}
+
 void name_fields(auto& visit, auto& id, auto& name) {
     visit(1, visit.within(Shown::topics) ? "topicId" : "queueId", id);
     visit(2, visit.within(Shown::topics) ? "topicName" : "queueName", name);
@@ -66,6 +73,7 @@ void fields(auto& visit, Extends<QueueView> auto& queue) {
     visit({15, Since{14}}, "sentMsgNum", queue.sent);
     visit({17, Since{15}}, "dropList", queue.drops);
     visit({18, Since{17}}, "generation", queue.generation);
+    visit({19, Since{17}}, "failureSummary", queue.failures);
     if (visit.has("undecidedMsgNum", queue.transactions.has_value()))
         visit({13, Since{8}}, "undecidedMsgNum", queue.undecided);
     visit({12, Since{6}}, "transactionPolicy", queue.transactions);
@@ -94,6 +102,7 @@ void fields(auto& visit, Extends<QueueCounts> auto& queue) {
     visit({15, Since{15}}, "paused", queue.is_paused, Shown::if_set);
     visit({16, Since{15}}, "storedBytes", queue.bytes);
     visit({14, Since{15}}, "dropList", queue.drops, Shown::if_set);
+    visit({17, Since{17}}, "failureSummary", queue.failures);
 }
 
 /// The client keeps what it needs of `queue` in the topic itself.
@@ -160,6 +169,7 @@ void subscription_fields(auto& visit, auto& queue, auto& view) {
     visit({21, Since{10}}, "deliveredMsgNum", view.delivered);
     visit({22, Since{10}}, "deadLetterMsgNum", view.dead_lettered);
     visit("dropList", view.queue.drops);
+    visit("failureSummary", view.queue.failures);
     visit.computed(view, view.attributes);  // the digests of headers and credentials
     visit({19, Since{7}}, "filterPolicy", view.policy, Shown::if_set | Shown::free_text);
     visit({20, Since{7}}, "filterBody", view.policy_of_body, Shown::if_set);
@@ -566,6 +576,8 @@ void fields(auto& visit, Extends<TrafficSample> auto& sample) {
     visit(2, "in", sample.counts.in);
     visit(3, "out", sample.counts.out);
     visit(4, "held", sample.counts.held);
+    visit({5, Since{17}}, "dropped", sample.counts.dropped, Shown::if_set);
+    visit({6, Since{17}}, "failed", sample.counts.failed, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<TrafficSeries> auto& series) {

@@ -17,7 +17,8 @@ TrafficCounts traffic_at(const std::vector<TrafficSample>& samples, std::chrono:
         return std::llround(static_cast<double>(whole) * share);
     };
     const auto step = older->counts - newer.counts;
-    return newer.counts + TrafficCounts{part(step.in), part(step.out), part(step.held)};
+    return newer.counts + TrafficCounts{part(step.in), part(step.out), part(step.held),
+                                        part(step.dropped), part(step.failed)};
 }
 
 }  // namespace

@@ -14,13 +14,18 @@ struct TrafficCounts {
     std::int64_t in = 0;    // since the queue was created
     std::int64_t out = 0;   // likewise; of a subscription, only what it has delivered
     std::int64_t held = 0;  // undeleted
+    std::int64_t dropped =
+        0;  // those of `in` that the broker dropped; a queue's `out` has them, too
+    std::int64_t failed = 0;  // attempts, as in FailureSummary
 
     friend bool operator==(const TrafficCounts&, const TrafficCounts&) = default;
     friend TrafficCounts operator+(TrafficCounts a, TrafficCounts b) {
-        return {a.in + b.in, a.out + b.out, a.held + b.held};
+        return {a.in + b.in, a.out + b.out, a.held + b.held, a.dropped + b.dropped,
+                a.failed + b.failed};
     }
     friend TrafficCounts operator-(TrafficCounts a, TrafficCounts b) {
-        return {a.in - b.in, a.out - b.out, a.held - b.held};
+        return {a.in - b.in, a.out - b.out, a.held - b.held, a.dropped - b.dropped,
+                a.failed - b.failed};
     }
 };
 

@@ -6,6 +6,13 @@
 
 namespace cmq::broker {
 
+/// The failed attempts of a queue or subscription, and when it last dropped a message.
+struct FailureSummary {
+    std::uint64_t failed_attempts = 0;  // since its creation, or since version 18 is in force
+    std::optional<Stamp> last_failure{}, last_drop{};
+    bool accepts_drops = false;  // the finding messages-dropped is accepted
+};
+
 struct QueueView {
     QueueId id;
     std::string name;
@@ -28,7 +35,8 @@ struct QueueView {
     std::vector<ShardId> unlisted_shards{};  // that did not answer, and may have more `sources`
     std::uint64_t undeleted() const { return ready + in_flight + delayed; }
     std::optional<std::uint64_t>
-        generation{};  // changes with each rewind; nothing: an older leader
+        generation{};                          // changes with each rewind; nothing: an older leader
+    std::optional<FailureSummary> failures{};  // nothing: version 18 is not in force
 };
 
 struct QueueCounts {
@@ -44,7 +52,8 @@ struct QueueCounts {
     std::uint64_t subscriptions = 0;  // of a topic
     DropCounts drops{};
     bool is_paused = false;
-    std::optional<std::uint64_t> bytes{};  // as in Usage; nothing: the leader is older
+    std::optional<std::uint64_t> bytes{};      // as in Usage; nothing: the leader is older
+    std::optional<FailureSummary> failures{};  // as in QueueView
 };
 
 struct ScheduleView {

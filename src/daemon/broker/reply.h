@@ -98,6 +98,7 @@ struct SubscriptionList {
         std::string address;
         std::optional<SubscriptionCounts> counts{};  // nothing: from a leader of an older release
         std::optional<SubscriptionRoute> route{};    // likewise
+        std::optional<FailureSummary> failures{};    // as in QueueView
     };
     std::vector<Item> subscriptions;
 };
@@ -126,6 +127,7 @@ struct Peeked {
         ConsumerId holder_id = 0;                      // if it is in flight
         std::shared_ptr<const ConsumerView> holder{};  // the engine fills it in; null: unknown
         std::uint32_t salt = 0;                        // as in Delivery
+        std::string last_error{};                      // as Held::reason
     };
     std::vector<Item> items;
     std::optional<std::uint64_t> next;       // ask again from here; nothing: that was all

@@ -22,6 +22,7 @@ void fields(auto& visit, Extends<SubscriptionList::Item> auto& item) {
     subscription_item_fields(visit, item);
     visit({6, Since{14}}, item.route);
     visit.flatten("filterTag", item.route);
+    visit({7, Since{17}}, "failureSummary", item.failures);
 }
 
 void fields(auto& visit, Extends<TopicView> auto& topic) {
@@ -58,6 +59,7 @@ void fields(auto& visit, Extends<Peeked::Item> auto& item) {
     visit({12, Since{15}}, item.holder_id);
     visit({14, Since{15}}, item.salt);
     peeked_fields(visit, item);
+    visit({15, Since{17}}, "lastError", item.last_error, Shown::if_set | Shown::any_bytes);
 }
 
 void fields(auto& visit, Extends<Peeked> auto& page) {

@@ -421,7 +421,7 @@ std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
             continue;
         }
         note_run(*first);
-        if (!attributes.dead_letters.empty()) first->reason = "timeout";
+        if (has_outcomes || !attributes.dead_letters.empty()) first->reason = "timeout";
         const auto outcome = come_back(*first, first->until, {}, true);
         note_lease_end(first->handle, lease_ends::timeout, outcome);
         if (outcome.outcome != outcomes::dead_lettered) continue;
@@ -917,7 +917,7 @@ Outcome Model::on(ModelQueue& queue, const ChangeVisibility& change, Stamp now) 
     };
     if (change.timeout != 0) return answer(until, {outcomes::extended});
     queue.note_run(*message, change.report, index_);
-    if (!queue.attributes.dead_letters.empty())
+    if (queue.has_outcomes || !queue.attributes.dead_letters.empty())
         message->reason = change.reason.empty() ? "released" : change.reason;
     const auto outcome =
         change.dead_letter ? LeaseOutcome{outcomes::dead_lettered, 0, queue.attributes.dead_letters}

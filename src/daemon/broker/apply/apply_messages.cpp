@@ -154,6 +154,7 @@ void conclude_by_delete(Core& core, const Context& context, Queue& queue, const 
 /// Held messages are in memory, so they keep the standard error only of a run that may be the last.
 void note_release(Core& core, const Context& context, Queue& queue, Held& held,
                   const ChangeVisibility& change) {
+    count_failed_attempt(core, queue, context.now);
     note_failure(core, queue, held, change.reason.empty() ? "released" : change.reason);
     held.has_failed = !change.reason.empty() || change.report || change.dead_letter;
     if (!change.report || !queue.attributes.results) return;

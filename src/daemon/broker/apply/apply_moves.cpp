@@ -275,11 +275,19 @@ bool is_there(Store& store, Queue& queue, const Selected& selected) {
            store.blocks.get(queue.id(), number).stored(sequence).id == selected.id;
 }
 
+void count_failed_attempt(Core& core, Queue& queue, Stamp at) {
+    if (core.format < outcome_format) return;
+    core.store.flush.touch(queue);
+    ++queue.failed_attempts;
+    queue.last_failure = std::max(queue.last_failure, at);
+}
+
 void note_failure(Core& core, Queue& queue, Held& held, std::string_view reason) {
     queue.flow.note("attempt", reason);
     if (core.format < jobs_format) return;
     note_attempt(core, queue, held, reason);
-    if (dead_letter_queue_of(core, queue).empty() && !held.reason) return;
+    if (core.format < outcome_format && dead_letter_queue_of(core, queue).empty() && !held.reason)
+        return;
     auto text = to_utf8_lossy(reason.substr(0, reason_bytes_max));
     while (text.size() > reason_bytes_max || !is_utf8(text)) text.pop_back();
     core.store.flush.touch(held);
@@ -440,6 +448,7 @@ void Core::fire_waking(Queue& queue, Stamp now, std::int64_t& budget) {
         if (!first || first->first > now) return;
         auto& held = *queue.held.find(first->second);
         if (held.phase == HeldPhase::leased) {
+            count_failed_attempt(*this, queue, first->first);
             note_failure(*this, queue, held, "timeout");
             queue.flow.note("attempt", "not deleted within the visibility timeout", 0);
             held.has_failed = false;
@@ -709,6 +718,7 @@ Outcome on(Core& core, const Context& context, const ReleaseSelected& command) {
     for (const auto sequence : sequences) {
         auto& held = *queue.held.find(sequence);
         const bool is_leased = held.phase == HeldPhase::leased;
+        if (is_leased) count_failed_attempt(core, queue, context.now);
         if (is_leased) note_failure(core, queue, held, "released");
         // Its place among the ready messages is its due time.
         if (held.is_postponed()) queue.held.delay_until(core.store.flush, held, context.now);

@@ -319,6 +319,7 @@ void fail_push(Core& core, Subscription& subscription, Held& held, const Settle&
         is_target_deleted ? is_final || is_spent(waiting, held) : is_final && target.empty();
     core.track(waiting, held.stored.id, is_dropped ? Happening::given_up : Happening::not_taken,
                subscription.address, ": ", settle.failure);
+    count_failed_attempt(core, waiting, now);
     if (is_dropped) {
         waiting.flow.note("attempt", settle.reason.empty() ? settle.failure : settle.reason);
         finish(core.store, waiting, held, Ending::final_answer, Fate::deleted);

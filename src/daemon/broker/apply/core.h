@@ -304,8 +304,11 @@ void after_removal(Core& core, Queue& queue, bool was_full);
 /// A message of a FIFO queue does not leave while earlier ones of its group are left.
 bool waits_for_group(Store& store, Queue& queue, std::uint64_t sequence);
 
-/// Keeps why `held` failed, cut to reason_bytes_max, for the case that it becomes a dead letter.
-/// Does nothing before `jobs_format`. Without a dead-letter queue, only a job's result keeps it.
+/// Counts a delivery that ended with a release, a timeout or an error of the endpoint.
+void count_failed_attempt(Core& core, Queue& queue, Stamp at);
+/// Keeps why `held` failed, cut to reason_bytes_max, for peeks and for its dead letter.
+/// Does nothing before `jobs_format`. Before `outcome_format`, and without a dead-letter queue,
+/// only a job's result keeps it.
 void note_failure(Core& core, Queue& queue, Held& held, std::string_view reason);
 /// Moves `held`, in any phase, to the dead-letter queue with the reason that was noted last.
 /// Returns false, and changes nothing, if there is no such queue or it has no room.

@@ -39,6 +39,7 @@ void summarize_counters(const Queue& queue, Encoder& out) {
             .u8(queue.jobs.is_complete ? 1 : 0)
             .varint(queue.jobs.ended_prefix);
     if (queue.jobs.control != TicketControl{}) queue.jobs.control.encode(out);
+    if (queue.failed_attempts > 0) out.varint(queue.failed_attempts);
 }
 
 }  // namespace

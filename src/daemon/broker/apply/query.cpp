@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/limits.h"
+#include "base/text.h"
 #include "broker/apply/apply_audit.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_results.h"
@@ -141,6 +142,27 @@ DropCounts drops_of(Core& core, const Queue& queue, const View& view, Stamp now)
     return ledger.drops();
 }
 
+/// Covers the same drops as `drops_of`. A ledger always has the run of its latest drop.
+std::optional<FailureSummary> failures_of(Core& core, Queue& queue, const View& view, Stamp now) {
+    if (core.format < outcome_format) return std::nullopt;
+    FailureSummary summary{queue.failed_attempts};
+    if (queue.failed_attempts > 0) summary.last_failure = queue.last_failure;
+    const auto add_drops = [&](const Queue& from, const View& present) {
+        if (present.tally.undeleted < from.tally.undeleted) summary.last_drop = now;
+        if (!from.ledger) return;
+        for (const auto& run : from.ledger->runs)
+            summary.last_drop = std::max(summary.last_drop, std::optional(run.last));
+    };
+    add_drops(queue, view);
+    if (auto* waiting = core.undecided(queue))
+        add_drops(*waiting, view_at(core.store, *waiting, now));
+    const auto* subscription = core.topics.subscription(queue.id());
+    const auto& accepted =
+        subscription ? subscription->attributes.accepted : queue.attributes.accepted;
+    summary.accepts_drops = std::ranges::count(split(accepted, ','), "messages-dropped") > 0;
+    return summary;
+}
+
 Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
            const Rights& rights) {
     if (question.limit == 0) return refuse(Reason::out_of_range, "limit");
@@ -161,6 +183,7 @@ Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
         for (const auto* ticket : tickets_of(core, queue))
             *answer.queues.back().bytes += ticket->stored_bytes();
         answer.queues.back().drops = drops_of(core, queue, view, now);
+        answer.queues.back().failures = failures_of(core, queue, view, now);
         if (const auto* topic = core.topics.find(queue.id())) {
             answer.queues.back().sent = topic->published;
             answer.queues.back().subscriptions = topic->subscriptions.size();
@@ -184,6 +207,7 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     answer.generation = milliseconds_of(queue.created) + queue.rewinds.epoch();
     answer.sent = queue.next;
     if (queue.ledger) answer.drops = drops_of(core, queue, view, now);
+    answer.failures = failures_of(core, queue, view, now);
     answer.rewindable = view.tally.done;
     answer.oldest = oldest_born(core, queue, view, now);
     for (const auto id : core.dead_letter_sources.of(queue))
@@ -373,6 +397,7 @@ void add_details(Core& core, SubscriptionList& list, Stamp now) {
                                std::move(view.failure),
                                view.queue.drops.value_or(DropCounts{}),
                                view.attributes.pause > 0};
+        item.failures = view.queue.failures;
         item.route =
             SubscriptionRoute{std::move(view.tags), std::move(view.bindings), !view.policy.empty(),
                               std::move(view.attributes.dead_letters)};
@@ -492,6 +517,7 @@ Peeked::Item look_at(const Queue& queue, const Block& block, std::uint64_t seque
     const auto held = queue.held.by_sequence().find(sequence);
     if (held == queue.held.by_sequence().end()) return item;
     item.receives = held->second.receives;
+    if (held->second.reason) item.last_error = *held->second.reason;
     if (held->second.phase == HeldPhase::returned || held->second.until <= now) return item;
     item.phase = held->second.phase == HeldPhase::leased ? Phase::in_flight : Phase::delayed;
     item.until = held->second.until;
@@ -886,10 +912,14 @@ TrafficCounts traffic_of(Core& core, const Queue& queue) {
     if (const auto* topic = core.topics.find(queue.id())) return counts(topic->published, 0, 0);
     const auto held = queue.tally.undeleted + count_under_way(core, queue);
     const auto* subscription = core.topics.subscription(queue.id());
-    if (!subscription) return counts(queue.next, queue.next - held, held);
-    const auto failed = subscription->dead_lettered + subscription->dropped +
-                        (queue.ledger ? queue.ledger->dropped() : 0);
-    return counts(held + subscription->delivered + failed, subscription->delivered, held);
+    auto dropped = subscription ? subscription->dropped : 0;
+    if (const auto& ledger = queue.ledger)  // Results never were messages of the queue.
+        dropped += ledger->dropped() -
+                   ledger->ended.at(static_cast<std::size_t>(Ending::uncollected_result));
+    if (!subscription)
+        return counts(queue.next, queue.next - held, held, dropped, queue.failed_attempts);
+    const auto in = held + subscription->delivered + subscription->dead_lettered + dropped;
+    return counts(in, subscription->delivered, held, dropped, queue.failed_attempts);
 }
 
 std::vector<State::BusyQueue> busiest(Core& core, std::size_t most, Stamp now) {

@@ -35,6 +35,10 @@ struct ToWall {
         turn(turned.born);
         origin = std::make_shared<const Origin>(std::move(turned));
     }
+    void turn(std::optional<FailureSummary>& summary) const {
+        if (summary && summary->last_failure) turn(*summary->last_failure);
+        if (summary && summary->last_drop) turn(*summary->last_drop);
+    }
     void operator()(Received& received) const {
         for (auto& one : received.deliveries) {
             turn(one.enqueued, one.next_visible, one.first_received);
@@ -42,9 +46,18 @@ struct ToWall {
         }
     }
     void operator()(VisibilityChanged& changed) const { turn(changed.next_visible); }
-    void operator()(QueueView& view) const { turn(view.created, view.modified, view.oldest); }
+    void operator()(QueueView& view) const {
+        turn(view.created, view.modified, view.oldest);
+        turn(view.failures);
+    }
     void operator()(QueuesCounted& all) const {
-        for (auto& queue : all.queues) turn(queue.created, queue.modified, queue.oldest);
+        for (auto& queue : all.queues) {
+            turn(queue.created, queue.modified, queue.oldest);
+            turn(queue.failures);
+        }
+    }
+    void operator()(SubscriptionList& all) const {
+        for (auto& item : all.subscriptions) turn(item.failures);
     }
     void operator()(OutboxList& all) const {
         for (auto& outbox : all.outboxes) turn(outbox.oldest);

@@ -65,7 +65,7 @@ public:
     std::uint32_t earlier = 0;            // of them, before the last rewind
     std::optional<Stamp> first_received;  // since the last rewind
     Stored stored;
-    /// Why it failed last; only in a queue that has a dead-letter queue. Since version 12.
+    /// Why it failed last. Since version 12; before version 18 only with a dead-letter queue.
     std::unique_ptr<const std::string> reason;
     /// The end of that run's standard error, if the run may be its last. Since version 16.
     std::unique_ptr<const std::string> errors;

@@ -62,8 +62,10 @@ void Queue::make_groups() {
 std::string Queue::encoded() const {
     std::string bytes;
     Encoder out(bytes);
+    const bool has_failures = failed_attempts > 0 || last_failure != Stamp{};
     const auto version =
         std::max(version_of(attributes), jobs.control != TicketControl{} ? outcome_format
+                                         : has_failures                  ? outcome_format
                                          : jobs.needs_successor_format() ? successor_format
                                          : ledger                        ? ledger_format
                                          : limit_needs_repair            ? digest_format
@@ -94,6 +96,8 @@ std::string Queue::encoded() const {
     if (version >= successor_format)
         out.text(jobs.owner).u8(jobs.is_complete ? 1 : 0).varint(jobs.ended_prefix);
     if (version >= outcome_format) jobs.control.encode(out);
+    if (version >= outcome_format)
+        out.varint(failed_attempts).zigzag(milliseconds_of(last_failure));
     return bytes;
 }
 
@@ -148,6 +152,10 @@ bool Queue::decode(std::string_view bytes) {
         jobs.ended_prefix = in.varint();
     }
     if (version >= outcome_format.value) FieldReader{in}.get(jobs.control);
+    if (version >= outcome_format.value) {
+        failed_attempts = in.varint();
+        last_failure = stamp_of(in.zigzag());
+    }
     make_groups();
     return can_read_row(version, std::max(outcome_format, queue_table.newest())) && in.done();
 }

@@ -150,7 +150,9 @@ public:
     Rewinds rewinds;
     Swept swept;
     Due due;
-    Throttle throttle{};  // since ledger_format
+    Throttle throttle{};                // since ledger_format
+    std::uint64_t failed_attempts = 0;  // since outcome_format; see count_failed_attempt
+    Stamp last_failure;
 
     // Not in the row.
     QueueRole role = QueueRole::queue;

@@ -29,6 +29,7 @@
 //         the number of a delivered job; the incidents of a held clock
 //     17  outcomes of leases; healthy workers; halted tickets; dead letters that a retry leaves
 //         the keys of following backups
+//         failed attempts and the latest drop of a queue; the last error of a message
 //
 // An older leader must be able to read a call. So a member that only shards use ends the call, and
 // is left out unless it is set.
