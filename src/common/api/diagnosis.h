@@ -66,6 +66,23 @@ struct OldestAttempt {
     std::chrono::seconds age{0};  // without pauses and the first retry delay
 };
 
+/// The messages that consumers, an endpoint or a target queue have taken in about ten minutes.
+struct Throughput {
+    std::uint64_t taken = 0;                     // 0: the deliveries have stalled
+    std::uint64_t arrived = 0;                   // meanwhile
+    std::chrono::seconds span{0};                // of both counts
+    std::chrono::seconds age{0};                 // of the oldest message that was taken
+    std::optional<std::chrono::seconds> last{};  // so long ago; nothing: no success is known
+};
+
+/// The oldest messages of a queue, which are dropped unless they are taken in time.
+struct ExpiryStep {
+    std::chrono::seconds in{0};   // by then all of them have expired
+    std::uint64_t messages = 0;   // includes those of earlier steps
+    std::uint64_t reachable = 0;  // as many as a timed pause, the rate and delays let out by then
+    bool is_near = false;         // They are in the last quarter of their retention.
+};
+
 /// Describes whatever holds messages or passes them on.
 // NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): short-lived, and grouped by meaning
 struct QueueFacts {
@@ -95,6 +112,13 @@ struct QueueFacts {
     bool waits_by_design = false;  // for the end of a timed pause, or for its rate
     OldestAttempt attempt{};
     std::optional<std::chrono::seconds> consumer_seen{};  // so long ago; nothing: none is listed
+    // Since version 18:
+    Throughput throughput{};
+    std::vector<ExpiryStep> expiry{};                   // the earliest first; at most a day ahead
+    std::chrono::seconds oldest{0};                     // the age of the first message in `expiry`
+    std::optional<std::chrono::seconds> failing_for{};  // of an endpoint that has worked before
+    std::optional<std::uint64_t> body_bytes{};          // of a schedule's message
+    bool delay_fits = false;                            // It is shorter than the retention.
 };
 
 struct ShardFacts {

@@ -70,6 +70,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"backup-blocked", "suggestion", true},
     {"backup-gone", "suggestion", true},
     {"backup-behind", "suggestion", true},
+    {"messages-expire", "suggestion", true},
     {"requests-refused", "suggestion", true},
     {"no-progress", "suggestion", true},
     {"settings-differ", "suggestion", true},

@@ -48,7 +48,7 @@ struct ListedFields {
 
 STORED(OfQueue, "queue/queue.h",
        "tally chunks held groups handles totals role woken clearing_bytes is_foreign keeps_expired "
-       "arrivals first_recorded_lease flow published",
+       "arrivals departures ready_from first_recorded_lease flow published",
        &Queue::space, &Queue::name, &Queue::attributes, &Queue::created, &Queue::modified,
        &Queue::ended, &Queue::in_order, &Queue::limit_needs_repair, &Queue::ledger, &Queue::young,
        &Queue::next, &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors,

@@ -289,6 +289,7 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
             core.track(queue, held->stored.id, Happening::deleted);
             if (queue.attributes.results)
                 conclude_by_delete(core, context, queue, *held, command.report);
+            queue.departures.add(held->stored.born, queue.next, context.now);
             finish(core.store, queue, *held, Ending::deleted, Fate::deleted);
             count_delivered(core, queue);
         }

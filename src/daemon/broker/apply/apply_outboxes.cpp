@@ -498,7 +498,9 @@ private:
         if (is_published) take_permits(core_, *feeder_.queue, 1);
         if (!is_published && feeder_.subscription && !is_first_legacy())
             core_.topics.count_dead_letter(*feeder_.subscription);
-        finish(core_.store, outbox_, take_first(), Ending::moved);
+        auto& held = take_first();
+        outbox_.departures.add(held.stored.born, outbox_.next, core_.clock);
+        finish(core_.store, outbox_, held, Ending::moved);
     }
 
     /// See hold_outboxes_to. The first answer of the new target ends that.
@@ -668,6 +670,20 @@ std::string_view destination_of(const Queue& queue) {
 }
 
 std::string_view obstacle_of(const Queue& outbox) { return outbox_label(outbox, obstacle_label); }
+
+/// Follows Confirming::run.
+std::int64_t retention_of_outbox(Core& core, Queue& outbox) {
+    const auto feeder = feeder_of(core, outbox);
+    const auto first = first_undeleted(core.store, outbox);
+    if (!feeder.queue || !first) return forever;
+    const auto obstacle = obstacle_of(outbox);
+    const bool is_missing = obstacle == target_is_missing;
+    const bool drops =
+        feeder.subscribes(ends_of(outbox).target)
+            ? feeder.dead_letter_queue().empty() && (is_missing || obstacle == target_is_full)
+            : is_missing && is_dead_letter_in(outbox, origin_at(core, outbox, *first).get());
+    return drops ? feeder.queue->attributes.retention : forever;
+}
 
 std::vector<Queue*> outboxes_of(Core& core, const Queue& source) {
     return outboxes_from(core, source.space, source.name, source.role);

@@ -46,6 +46,8 @@ inline bool is_outbox(const Queue& queue) { return queue.role == QueueRole::outb
 std::string_view destination_of(const Queue& queue);
 /// Returns why an outbox is stopped, for people; empty: it is not.
 std::string_view obstacle_of(const Queue& outbox);
+/// Returns the seconds after which the messages of an outbox are dropped, if its obstacle stays.
+std::int64_t retention_of_outbox(Core& core, Queue& outbox);
 
 /// Returns the outboxes whose messages count as those of `source`, oldest first.
 std::vector<Queue*> outboxes_of(Core& core, const Queue& source);

@@ -698,6 +698,7 @@ void deliver_waiting(Core& core, Queue& waiting, Held& held, Queue& target) {
     if (!its.trace)  // else the track of `target` says it
         core.track(waiting, held.stored.id, Happening::moved, "to ", destination_of(target));
     const Stored moved{held.stored.body, held.stored.id, core.clock};
+    waiting.departures.add(held.stored.born, waiting.next, core.clock);
     core.move(waiting, held, target, core.clock);
     count_forwarded(core, waiting, target);
     if (!has_rules || its.delay == 0 || !may_hold(core.store, target.tally.delayed, 1)) return;

@@ -526,6 +526,7 @@ Outcome on(Core& core, const Context& context, const Settle& settle) {
     for (const auto handle : settle.delivered)
         if (auto* held = find_leased(waiting, handle, context.now)) {
             core.track(waiting, held->stored.id, Happening::taken, "by ", address);
+            waiting.departures.add(held->stored.born, waiting.next, context.now);
             finish(core.store, waiting, *held, Ending::deleted, Fate::deleted);
             count_delivered(core, waiting);
         }

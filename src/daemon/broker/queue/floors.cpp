@@ -140,6 +140,9 @@ void recheck_floors(Store& store, Queue& queue, Stamp now) {
 }
 
 std::uint64_t rewind_to(Store& store, Queue& queue, std::uint64_t from) {
+    const auto waiting = first_undeleted(store, queue);
+    const auto since = waiting ? born_from(store, queue, *waiting) : std::nullopt;
+    queue.ready_from = std::max(queue.ready_from, since.value_or(store.applied_at));
     std::uint64_t revived = 0;
     for_each_part(store, queue, from, queue.next, [&](Chunk& chunk, const Tally part) {
         queue.recount(chunk, {.done = part.done}, {.undeleted = part.done});

@@ -1,6 +1,7 @@
 #include "broker/queue/queue.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "base/result.h"
 #include "broker/tenant_fields.h"
@@ -8,6 +9,7 @@
 namespace cmq::broker {
 namespace {
 constexpr FormatVersion with_first_dedup{2};
+constexpr std::chrono::minutes departure_window{5}, departure_gap_max{60};
 }  // namespace
 
 auto members(MaybeConst<TicketControl> auto& v) {
@@ -16,6 +18,24 @@ auto members(MaybeConst<TicketControl> auto& v) {
 }
 
 void TicketControl::encode(Encoder& out) const { FieldWriter{out}.put(*this); }
+
+void Departures::add(Stamp born, std::uint64_t next, Stamp now) {
+    if (now - latest.start >= departure_window) {
+        // A single departure does not tell yet how slow the consumer is.
+        const bool is_new_run = taken() > 1 ? has_stalled(now) : now - last > departure_gap_max;
+        earlier = is_new_run ? Window{now, next} : latest;
+        latest = {now, next};
+    }
+    ++latest.taken;
+    latest.age_max = std::max(latest.age_max, now - born);
+    last = now;
+}
+
+bool Departures::has_stalled(Stamp now) const {
+    if (taken() == 0) return true;
+    const auto gap = (last - earlier.start) / static_cast<std::int64_t>(taken());
+    return now - last > std::clamp<Stamp::duration>(3 * gap, departure_window, departure_gap_max);
+}
 
 void Queue::set_name(Namespace in, std::string_view text) {
     space = in;

@@ -47,6 +47,23 @@ struct Arrivals {
     }
 };
 
+/// Counts the messages that consumers, an endpoint or a target queue take, for `cmq doctor`.
+struct Departures {
+    struct Window {
+        Stamp start{};
+        std::uint64_t next = 0;  // Queue::next at the start
+        std::uint64_t taken = 0;
+        Stamp::duration age_max{};
+    };
+    Window earlier{}, latest{};  // The first departure after five minutes begins a new one.
+    Stamp last{};
+
+    void add(Stamp born, std::uint64_t next, Stamp now);
+    std::uint64_t taken() const { return earlier.taken + latest.taken; }
+    /// Whether the next departure is overdue, judging by the gaps between the counted ones.
+    bool has_stalled(Stamp now) const;
+};
+
 /// When there is something to do, beside the leases and delays that end.
 struct Due {
     Stamp sweep;              // not before this
@@ -162,6 +179,8 @@ public:
     bool is_foreign = false;           // then nothing is due; see apply/apply_shards.h
     bool keeps_expired = false;        // until they are dead letters; see note_expiry_rule
     Arrivals arrivals;                 // since this state was loaded; replicas may differ
+    Departures departures;             // likewise
+    Stamp ready_from{};                // likewise; no message has waited longer, despite rewinds
     Tally tally;                       // sum over chunks; changed by recount
     FlowCounts flow;                   // replicas may differ
     /// For FlowCounts::filtered of subscriptions. A topic counts all its messages, and a

@@ -116,6 +116,12 @@ auto members(is<broker::TargetsProbed> auto& r) {
 }
 auto members(is<broker::CollectFacts> auto& q) { return std::tie(q.from); }
 auto members(is<broker::RecentDrop> auto& r) { return std::tie(r.reason, r.messages, r.ago); }
+auto members(is<broker::Throughput> auto& r) {
+    return std::tie(r.taken, r.arrived, r.span, r.age, r.last);
+}
+auto members(is<broker::ExpiryStep> auto& r) {
+    return std::tie(r.in, r.messages, r.reachable, r.is_near);
+}
 auto members(is<broker::QueueFacts> auto& r) {
     return std::tie(r.id, r.space, r.type, r.name, r.target, r.dead_letters, r.failure, r.push,
                     r.subscriptions, r.messages, r.ready, r.in_flight, r.parked, r.bytes,
@@ -139,6 +145,9 @@ auto members(is<broker::TrackLine> auto& r) { return std::tie(r.index, r.number,
 auto ledger_members(is<broker::ShardState> auto& r) { return std::tie(r.usage); }
 
 // And those since `outcome_answers`.
+auto lease_members(is<broker::QueueFacts> auto& r) {
+    return std::tie(r.throughput, r.expiry, r.oldest, r.failing_for, r.body_bytes, r.delay_fits);
+}
 auto lease_members(is<broker::Deleted> auto& r) { return std::tie(r.outcomes); }
 auto lease_members(is<broker::VisibilityChanged> auto& r) { return std::tie(r.lease); }
 auto lease_members(is<broker::ReportWanted> auto& r) { return std::tie(r.is_redriven); }
