@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <span>
 #include <unordered_set>
 
 #include "api/webhook.h"
@@ -16,6 +17,7 @@
 #include "cli/text.h"
 #include "cli/webhook.h"
 #include "client/answer.h"
+#include "cmd/plan/seed_history.h"
 #include "config/yaml.h"
 #include "flow/observing.h"
 #include "net/addresses.h"
@@ -240,10 +242,12 @@ public:
     /// A queue is made before, and deleted after, whatever sends messages to it.
     Result<Steps> steps() {
         CMQ_TRY(check_names());
-        for (const auto& queue : wanted_.queues) CMQ_TRY(add(queue));
+        for (const auto& queue : wanted_.queues)
+            CMQ_TRY(add_sparing(queue, queue_steps_[queue.name]));
         CMQ_TRY(order_queues());
         for (const auto& topic : wanted_.topics) CMQ_TRY(add(topic));
-        for (const auto& subscription : wanted_.subscriptions) CMQ_TRY(add(subscription));
+        for (const auto& subscription : wanted_.subscriptions)
+            CMQ_TRY(add_sparing(subscription, then_));
         CMQ_TRY(add_schedules());
         if (others_ == Others::go) CMQ_TRY(remove_topics());
         if (others_ == Others::go) CMQ_TRY(remove_queues());
@@ -380,9 +384,36 @@ private:
         return sends ? add_messages(queue, *after, steps) : Status();
     }
 
+    /// Adds the entry to `steps`. Of a seed, omits the unedited settings that would drop something.
+    template <class Wish>
+    Status add_sparing(const Wish& wish, Steps& steps) {
+        const auto first = steps.size();
+        CMQ_TRY(add(wish));
+        const auto* history = context_.options.history;
+        if (!history || steps[first].loss.undeleted == 0) return {};
+        const auto whole = steps[first];
+        std::shared_ptr<const Wish> rest;
+        const auto plan_without = [&](const Words& keys) -> Result<std::uint64_t> {
+            steps.resize(first);
+            rest = std::make_shared<const Wish>(CMQ_TRY(wish.without(keys)));
+            CMQ_TRY(add(*rest));
+            return steps[first].loss.undeleted;
+        };
+        const auto entry = seed_entry(wanted_, wish);
+        const auto unedited = history->unedited(client_, entry, whole.differences);
+        const auto keys = CMQ_TRY(keys_to_skip(entry, unedited, plan_without));
+        CMQ_TRY(plan_without(keys));
+        for (auto& step : std::span(steps).subspan(first))  // They point into `rest`.
+            if (step.run) step.run = [rest, run = step.run](auto& client) { return run(client); };
+        if (!keys.empty())
+            steps.push_back(skipped_step("setting " + joined(keys, ", ") + " of " + whole.kind,
+                                         whole.name, "it " + whole.loss.certain));
+        return {};
+    }
+
     Status add_loss(Step& step, const auto& changes) const {
         if (step.action == Action::change)
-            step.loss = CMQ_TRY(LossCheck::forecast(client_, loss_query(step.name, changes)));
+            step.loss = CMQ_TRY(forecast_loss(client_, step.name, changes));
         return {};
     }
 
@@ -650,7 +681,7 @@ private:
         then_.push_back({action, "subscription", wish.full_name(), std::move(all), run});
         then_.back().omitted = omitted;
         then_.back().hidden = hidden;
-        CMQ_TRY(add_loss(then_.back(), options->attributes));
+        CMQ_TRY(add_loss(then_.back(), *options));
         then_.back().adds.subscriptions = is_new ? 1 : 0;
         if (!is_new) require_to_alter(then_.back(), wish.topic, before);
         if (is_new || clears_tags || changes_link(*options))
@@ -752,7 +783,7 @@ private:
                 "queue", queue.name, queue.undeleted(),
                 [name = queue.name](client::Client& client) { return client.delete_queue(name); });
             last_.back().undecided = queue.undecided;
-            last_.back().loss = lost_results(queue.name, queue.attributes);
+            last_.back().loss.certain = lost_results(queue.name, queue.attributes);
             require(last_.back(), broker::Verb::manage, queue.name);
         }
         return {};

@@ -11,6 +11,7 @@
 
 #include "broker/permission.h"
 #include "cli/attributes.h"
+#include "cli/loss.h"
 #include "client/client.h"
 #include "cmd/plan/defaults.h"
 
@@ -32,7 +33,7 @@ struct Step {
     std::filesystem::path new_secret{};  // where it saves one, relative to --save-secrets
     std::string conflict{};              // why the file's entry is skipped
     bool has_unchecked_secret = false;
-    std::string loss{};                             // with `change`: see LossCheck::forecast
+    LossForecast loss{};
     std::shared_ptr<broker::KeyChanged> revoked{};  // the answer to `run`, if that revokes a key
 };
 using Steps = std::vector<Step>;
@@ -41,15 +42,18 @@ enum class Others { stay, go };  // what the file does not name
 
 enum class Occasion {
     apply,
-    seed,   // skips every conflict that a command on keys or namespaces has caused
+    seed,   // skips every conflict that a command has caused
     reset,  // creates deleted keys again
 };
+
+class SeedHistory;
 
 struct PlanOptions {
     Others others = Others::stay;
     Omitted omitted = Omitted::keep;
     std::filesystem::path secrets{};  // the directory for those of new keys
     Occasion occasion = Occasion::apply;
+    const SeedHistory* history = nullptr;  // of a seed
 };
 
 /// What all parts of a plan go by.

@@ -17,6 +17,7 @@
 #include "cmd/commands.h"
 #include "cmd/plan/export.h"
 #include "cmd/plan/plan.h"
+#include "cmd/plan/seed_history.h"
 #include "cmd/resources/outbox_notice.h"
 #include "config/files.h"
 
@@ -45,13 +46,15 @@ std::string described(const Step& step, Color color) {
             (fits ? change : before + '\n' + std::string(begin.size() - 3, ' ') + "-> " + after) +
             '\n';
     }
-    return step.loss.empty() ? text
-                             : text + "    " + tinted(Tint::red, "! " + step.loss, color) + '\n';
+    for (const auto& loss : {step.loss.certain, step.loss.possible})
+        if (!loss.empty()) text += "    " + tinted(Tint::red, "! " + printable(loss), color) + '\n';
+    return text;
 }
 
 /// "changed orders: retention 4d -> 1d"
 std::string done(const Step& step) {
-    const bool shows_kind = step.kind == "namespace" || step.kind == "key" || step.kind == "secret";
+    const bool shows_kind = step.kind == "namespace" || step.kind == "key" ||
+                            step.kind == "secret" || step.kind.starts_with("setting ");
     const auto name = shows_kind ? step.kind + ' ' + step.name : step.name;
     switch (step.action) {
         case Step::Action::create:
@@ -91,10 +94,10 @@ Status check_losses(const Plan& plan, const LossCheck& check, std::ostream& err)
         for (const auto& step : part.steps) {
             CMQ_TRY(check.report(step.name, step.loss, err));
             if (check.refuses && !step.loses.empty())
-                return check.report(step.name, "would delete " + step.loses, err);
+                return check.report(step.name, {"would delete " + step.loses}, err);
             if (check.refuses && step.undecided > 0)
                 return check.report(
-                    step.name, "would delete " + counted(step.undecided, "undecided transaction"),
+                    step.name, {"would delete " + counted(step.undecided, "undecided transaction")},
                     err);
         }
     return {};
@@ -359,13 +362,20 @@ private:
 
 }  // namespace
 
-Result<Words> apply_file(Context& context, const Description& wanted, Occasion occasion) {
+Result<Words> apply_file(Context& context, const Description& wanted, Occasion occasion,
+                         const fs::path& data) {
     const auto omitted = occasion == Occasion::reset ? Omitted::reset : Omitted::keep;
-    const PlanOptions options{.omitted = omitted, .occasion = occasion};
+    std::optional<SeedHistory> history;
+    if (occasion == Occasion::seed) history.emplace(data);
+    const PlanOptions options{
+        .omitted = omitted, .occasion = occasion, .history = history ? &*history : nullptr};
     const auto plan = CMQ_TRY(make_plan(context, wanted, options));
     CMQ_TRY(check_can_run(plan, options, context.err));
     CMQ_TRY(check_losses(plan, {}, context.err));
     CMQ_TRY(carry_out(context, plan));
+    // A full disk must not keep the broker from starting.
+    if (const auto recorded = history ? history->record(wanted) : Status(); !recorded)
+        context.err << "cmq: warning: " << printable(recorded.error().message) << '\n';
     return conflicts_in(plan);
 }
 

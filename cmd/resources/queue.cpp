@@ -10,6 +10,7 @@
 #include "cli/attributes.h"
 #include "cli/cli.h"
 #include "cli/errors.h"
+#include "cli/loss.h"
 #include "cli/message_printer.h"
 #include "cli/output.h"
 #include "cli/print.h"
@@ -143,7 +144,7 @@ struct QueueSet final : Command {
         if (changes.query_interval || changes.max_queries)
             if (const auto present = client.queue(queue))
                 CMQ_TRY(check_transactions(present->attributes, changes));
-        CMQ_TRY(loss.run(client, loss_query(queue, changes), context.err));
+        CMQ_TRY(loss.run(client, queue, changes, context.err));
         const auto changed = client.set_queue(queue, changes);
         if (!changed) return explained(client, "change", queue, attributes, changed.error());
         print(context.out, "changed " + queue, queue_record(queue), form);

@@ -3,6 +3,7 @@
 #include "api/webhook.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
+#include "cli/loss.h"
 #include "cli/print.h"
 #include "cli/webhook.h"
 #include "cmd/commands.h"
@@ -151,7 +152,7 @@ struct SubscriptionSet final : SubscriptionCommand {
         if (keep_old_secret)
             options.secret = CMQ_TRY(
                 explain(client, "change", full_name(), secret_to_send(client, options.secret)));
-        CMQ_TRY(loss.run(client, loss_query(full_name(), options.attributes), context.err));
+        CMQ_TRY(loss.run(client, full_name(), options, context.err));
         if (wants_all)
             CMQ_TRY(
                 explain(client, "change", full_name(), client.topics().clear_tags(topic, name)));
@@ -305,7 +306,7 @@ struct Pausing final : SubscriptionCommand {
         }
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        if (pauses) CMQ_TRY(loss.run(client, {.queue = queue, .pause = seconds()}, context.err));
+        if (pauses) CMQ_TRY(check_loss(client, context.err));
         CMQ_TRY(explain(client, pauses ? "pause" : "resume", queue, change(client)));
         print(context.out,
               (pauses ? "paused " : "resumed ") + queue +
@@ -320,6 +321,13 @@ private:
     Record record() const {
         if (is_queue) return {{{{"queue", "QUEUE"}, queue}}};
         return subscription_record(topic, name);
+    }
+
+    Status check_loss(client::Client& client, std::ostream& err) const {
+        if (!broker::subscription_in(queue))
+            return loss.run(client, queue, broker::AttributeChanges{.pause = seconds()}, err);
+        return loss.run(client, queue, client::SubscribeOptions{.attributes = {.pause = seconds()}},
+                        err);
     }
 
     Status change(client::Client& client) const {

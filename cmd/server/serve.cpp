@@ -507,7 +507,7 @@ struct Serve final : Command {
         const auto wanted = CMQ_TRY(read_seed(seed, seed_variables, context.err));
         if (!seed.empty()) {
             auto client = client_of(context, served.access);
-            log_conflicts(CMQ_TRY(apply_file(client, wanted, Occasion::seed)));
+            log_conflicts(CMQ_TRY(apply_file(client, wanted, Occasion::seed, served.data)));
         }
         CMQ_TRY(announce(context, served));
         const auto added = seed_here(queues, seed, seed_variables);
@@ -855,7 +855,7 @@ struct Serve final : Command {
                                     const Description& wanted, const node::Options& options,
                                     const node::Node& node) {
         auto client = client_of(context, access);
-        auto applied = apply_file(client, wanted, Occasion::seed);
+        auto applied = apply_file(client, wanted, Occasion::seed, options.data);
         if (applied || options.keys.empty() ||
             (applied.error().code != Code::unauthenticated &&
              applied.error().code != Code::forbidden))
@@ -867,7 +867,7 @@ struct Serve final : Command {
                      {"namespace", std::to_string(options.keys.front().space.value)}});
         const auto first = CMQ_TRY(client.connect()).tenants().key_history(access.secret_id);
         if (!first || first->is_from_file) return applied;
-        return apply_file(client, wanted, Occasion::seed);
+        return apply_file(client, wanted, Occasion::seed, options.data);
     }
 
     /// Turns a refusal that only a command can have caused, and no plan foresees, into a conflict.

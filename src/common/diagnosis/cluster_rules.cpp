@@ -216,7 +216,8 @@ void check_health(Report& report, const NodeView& node, const broker::NodeHealth
              "rm " + shell_word(health.cluster_record) + "   # there, to accept the new cluster"});
     for (const auto& conflict : health.seed_conflicts)
         add({"seed-not-in-force", conflict, "the seed of " + name + " is out of date",
-             "cmq key list   # correct the seed; the next start reads it"});
+             std::string(conflict.starts_with("setting ") ? "cmq apply --export" : "cmq key list") +
+                 "   # correct the seed; the next start reads it"});
     if (health.lacks_files)
         add({"open-files", name + " may open too few files",
              "it cannot take as many clients as it was told to",

@@ -212,21 +212,6 @@ std::int64_t new_rewind(std::int64_t retention);
 broker::AttributeChanges fitted(broker::AttributeChanges changes,
                                 const broker::Attributes& present);
 
-broker::PeekLoss loss_query(const std::string& name, const broker::AttributeChanges& changes);
-broker::PeekLoss loss_query(const std::string& name, const broker::SubscriptionChanges& changes);
-
-/// Tells what a change of settings, or a pause, would drop.
-struct LossCheck {
-    bool refuses = false;
-
-    void describe(Arguments& arguments);
-    /// Returns a phrase such as "would drop 2 of 5 messages", or an empty one if nothing is lost.
-    static Result<std::string> forecast(client::Client& client, const broker::PeekLoss& change);
-    /// Warns of a forecast for `name`. errors  exists: it `refuses` instead.
-    Status report(const std::string& name, const std::string& loss, std::ostream& err) const;
-    Status run(client::Client& client, const broker::PeekLoss& change, std::ostream& err) const;
-};
-
 /// The error of a refused create or set. Names the options in place of the API's parameters.
 tl::unexpected<Error> explained(client::Client& client, std::string_view attempt,
                                 const std::string& queue, const QueueAttributes& given,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 
 #include "api/cluster.h"
 #include "base/text.h"
@@ -57,6 +58,28 @@ Pairs amazon_settings(const SubscriptionWish& subscription) {
 std::string option_of_key(std::string key) {
     std::ranges::replace(key, '_', '-');
     return "--" + key;
+}
+
+/// Gives `wish` the value that a file has under `key`.
+Status assign_key(auto& wish, Arguments& arguments, const std::string& key, Words values) {
+    const auto name = option_of_key(key);
+    for (auto& value : values) {
+        if constexpr (requires { wish.written; }) wish.written.emplace_back(key, value);
+        value = name + '=' + as_option(arguments, name, value);
+    }
+    CMQ_TRY(parse(arguments, values));
+    return {};
+}
+
+template <class Wish>
+Result<Wish> assigned_except(Wish wish, const Pairs& written, const Words& omitted) {
+    Arguments arguments;
+    wish.describe(arguments);
+    std::map<std::string, Words> lists;
+    for (const auto& [key, value] : written)
+        if (std::ranges::count(omitted, key) == 0) lists[key].push_back(value);
+    for (const auto& [key, values] : lists) CMQ_TRY(assign_key(wish, arguments, key, values));
+    return wish;
 }
 
 class DescriptionReader {
@@ -127,6 +150,7 @@ private:
         };
         CMQ_TRY(assign_options(space, "namespace create", map, take_other));
         space.resources = static_cast<Resources&&>(inner.all_);
+        space.resources.space = key.name;
         return {};
     }
 
@@ -197,7 +221,6 @@ private:
         for (const auto& argument : arguments.all()) known.push_back(key_of(argument.name));
         const auto assign = [&](const Yaml::Key& key, const Yaml& value) -> Status {
             if (CMQ_TRY(take_other(key, value))) return {};
-            const auto name = option_of_key(key.name);
             if (std::ranges::find(known, key.name) == known.end()) {
                 const auto meant = nearest(key.name, known);
                 return all_.wrong(
@@ -206,15 +229,14 @@ private:
             }
             auto words = CMQ_TRY(texts_of(key, value));
             if (words.empty()) return all_.wrong(value.place, key.name + " needs a value");
-            for (auto& word : words) word = name + '=' + as_option(arguments, name, word);
-            if (const auto parsed = parse(arguments, words); !parsed)
+            if (const auto parsed = assign_key(wish, arguments, key.name, words); !parsed)
                 return all_.wrong(value.place, parsed.error());
             return {};
         };
         CMQ_TRY(each(map, assign));
         if (!has_amazon_rules_) return {};
         for (const auto& [key, value] : amazon_settings(wish))
-            if (!map.find(key)) CMQ_TRY(parse(arguments, Words{option_of_key(key) + '=' + value}));
+            if (!map.find(key)) CMQ_TRY(assign_key(wish, arguments, key, {value}));
         return {};
     }
 
@@ -248,6 +270,14 @@ void QueueWish::describe(Arguments& arguments) {
     describe_choice(arguments, "--fifo", fifo);
     describe_choice(arguments, "--priorities", priorities);
     describe_choice(arguments, "--fair", fair);
+}
+
+Result<QueueWish> QueueWish::without(const Words& keys) const {
+    return assigned_except(QueueWish{name, place, {}, {}, messages}, written, keys);
+}
+
+Result<SubscriptionWish> SubscriptionWish::without(const Words& keys) const {
+    return assigned_except(SubscriptionWish{topic, name, place}, written, keys);
 }
 
 void TopicWish::describe(Arguments& arguments) {
