@@ -32,6 +32,7 @@ void fields(auto& visit, Extends<TransactionPolicy> auto& policy) {
 
 void fields(auto& visit, Extends<FailureSummary> auto& summary) {
     visit(1, "failedAttemptNum", summary.failed_attempts);
+    visit(5, "countedFromTimeMs", summary.counted_from);
     visit(2, "lastFailureTimeMs", summary.last_failure);
     visit(3, "lastDropTimeMs", summary.last_drop);
     visit(4, "dropsAccepted", summary.accepts_drops, Shown::if_set);

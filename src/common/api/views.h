@@ -8,7 +8,8 @@ namespace cmq::broker {
 
 /// The failed attempts of a queue or subscription, and when it last dropped a message.
 struct FailureSummary {
-    std::uint64_t failed_attempts = 0;  // since its creation, or since version 18 is in force
+    std::uint64_t failed_attempts = 0;
+    std::optional<Stamp> counted_from{};  // nothing: from its creation
     std::optional<Stamp> last_failure{}, last_drop{};
     bool accepts_drops = false;  // the finding messages-dropped is accepted
 };

@@ -99,8 +99,13 @@ void raise_format(Core& core, FormatVersion to) {
         core.store.unsalted_ids = core.next_message - 1;
     if (core.format < tenant_format && to >= tenant_format) begin_tenants(core);
     if (core.format < ledger_format && to >= successor_format) mark_legacy_messages(core);
+    const bool begins_failures = core.format < outcome_format && to >= outcome_format;
     core.format = std::max(core.format, to);
     for (auto& [id, queue] : core.queues) {
+        if (begins_failures) {
+            core.store.flush.touch(queue);
+            queue.failures_from = core.clock;
+        }
         if (core.format >= ledger_format && !queue.ledger) {
             core.store.flush.touch(queue);
             queue.ledger = Ledger{.entered = queue.tally.undeleted};

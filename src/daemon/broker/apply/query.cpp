@@ -146,6 +146,7 @@ DropCounts drops_of(Core& core, const Queue& queue, const View& view, Stamp now)
 std::optional<FailureSummary> failures_of(Core& core, Queue& queue, const View& view, Stamp now) {
     if (core.format < outcome_format) return std::nullopt;
     FailureSummary summary{queue.failed_attempts};
+    if (queue.failures_from != Stamp{}) summary.counted_from = queue.failures_from;
     if (queue.failed_attempts > 0) summary.last_failure = queue.last_failure;
     const auto add_drops = [&](const Queue& from, const View& present) {
         if (present.tally.undeleted < from.tally.undeleted) summary.last_drop = now;

@@ -36,8 +36,9 @@ struct ToWall {
         origin = std::make_shared<const Origin>(std::move(turned));
     }
     void turn(std::optional<FailureSummary>& summary) const {
-        if (summary && summary->last_failure) turn(*summary->last_failure);
-        if (summary && summary->last_drop) turn(*summary->last_drop);
+        if (!summary) return;
+        for (auto* stamp : {&summary->counted_from, &summary->last_failure, &summary->last_drop})
+            if (*stamp) turn(**stamp);
     }
     void operator()(Received& received) const {
         for (auto& one : received.deliveries) {

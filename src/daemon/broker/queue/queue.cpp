@@ -82,7 +82,8 @@ void Queue::make_groups() {
 std::string Queue::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    const bool has_failures = failed_attempts > 0 || last_failure != Stamp{};
+    const bool has_failures =
+        failed_attempts > 0 || last_failure != Stamp{} || failures_from != Stamp{};
     const auto version =
         std::max(version_of(attributes), jobs.control != TicketControl{} ? outcome_format
                                          : has_failures                  ? outcome_format
@@ -117,7 +118,9 @@ std::string Queue::encoded() const {
         out.text(jobs.owner).u8(jobs.is_complete ? 1 : 0).varint(jobs.ended_prefix);
     if (version >= outcome_format) jobs.control.encode(out);
     if (version >= outcome_format)
-        out.varint(failed_attempts).zigzag(milliseconds_of(last_failure));
+        out.varint(failed_attempts)
+            .zigzag(milliseconds_of(last_failure))
+            .zigzag(milliseconds_of(failures_from));
     return bytes;
 }
 
@@ -175,6 +178,7 @@ bool Queue::decode(std::string_view bytes) {
     if (version >= outcome_format.value) {
         failed_attempts = in.varint();
         last_failure = stamp_of(in.zigzag());
+        failures_from = stamp_of(in.zigzag());
     }
     make_groups();
     return can_read_row(version, std::max(outcome_format, queue_table.newest())) && in.done();

@@ -170,6 +170,7 @@ public:
     Throttle throttle{};                // since ledger_format
     std::uint64_t failed_attempts = 0;  // since outcome_format; see count_failed_attempt
     Stamp last_failure;
+    Stamp failures_from;  // when that format came into force, if the queue is older; otherwise 0
 
     // Not in the row.
     QueueRole role = QueueRole::queue;
