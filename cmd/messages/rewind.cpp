@@ -28,7 +28,8 @@ Result<Stamp> parse_moment(const std::string& text, std::ostream& err) {
 Record rewind_record(const std::string& queue, const client::RewindPeeked& peeked) {
     return {{{{"queue", "QUEUE"}, queue},
              {{"to", "TO"}, peeked.to},
-             {{"messages", "MESSAGES"}, peeked.count}}};
+             {{"messages", "MESSAGES"}, peeked.count},
+             {{"complete_since", "COMPLETE SINCE"}, or_none(peeked.complete_since)}}};
 }
 
 struct Rewind final : Command {
@@ -42,7 +43,9 @@ struct Rewind final : Command {
             "Deleted messages that were sent at or after the given time become ready again, oldest "
             "first. A message id stands for the time at which that message was sent. A queue keeps "
             "a deleted message for its --rewind period, which counts from the send. A message that "
-            "waited longer than that cannot be restored once it is deleted.");
+            "waited longer than that cannot be restored once it is deleted. If the queue "
+            "has not kept everything since the given time, as after --rewind was raised, the "
+            "command warns and restores what is left.");
         arguments.queue(queue);
         arguments
             .option("--to", to,
@@ -85,6 +88,11 @@ struct Rewind final : Command {
         }
         if (!done) return explain_refusal(client, done.error());
         print(context.out, sentence(*done), rewind_record(queue, *done), form);
+        if (done->complete_since > done->to)
+            context.err << "cmq: warning: the history of " << in_quotes(queue)
+                        << " is complete only since " << to_rfc3339(*done->complete_since)
+                        << ". Earlier messages may be missing: since they were sent, the queue had "
+                           "a shorter rewind period or retention, or was purged or repaired\n";
         if (done->count == 0)
             context.err << "cmq: " << in_quotes(queue)
                         << " has no deleted messages that were sent since then" << reach(client)

@@ -7,7 +7,7 @@ import { options } from "./options.mjs";
 import { eventually } from "./waiting.mjs";
 
 const axeSource = readFileSync(load.resolve("axe-core/axe.min.js"), "utf8");
-const signingParams = /^(SecretId|Signature|SignatureMethod|SignedAddress|Timestamp|Nonce)$/;
+const signingParams = /^(RequestClient|SecretId|Signature|SignatureMethod|SignedAddress|Timestamp|Nonce)$/;
 
 // What the browser logs while the broker is down, and for plain HTTP under another name.
 const expectedErrors = /^Failed to load resource: net::|^The Cross-Origin-Opener-Policy .* ignored/;

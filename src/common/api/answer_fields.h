@@ -315,6 +315,7 @@ void fields(auto& visit, Extends<Moved> auto& moved) {
 void fields(auto& visit, Extends<RewindPeeked> auto& peeked) {
     visit(1, "startConsumeTime", peeked.to);
     visit(2, "rewindMsgNum", peeked.count);
+    visit({3, Since{17}}, "completeSinceTime", peeked.complete_since);
 }
 
 void fields(auto& visit, Extends<LossPeeked> auto& loss) {

@@ -180,6 +180,8 @@ struct NodeHealth {
     std::string missing_files{};  // begins with files_missing_note; empty: none is known to be
     /// How long ago the last check for them began. Nothing if the node runs 0.4.0 or older.
     std::optional<std::chrono::milliseconds> files_checked_ago{};
+    /// By key, whose id is the `name` (server/key_refusals.h).
+    std::vector<RecentRefusal> refused_keys{}, wrong_signatures{};
     // Only of a node of `cmq backup --follow`:
     std::string backup_state{};                             // "copying", "paused" or "following"
     std::optional<std::chrono::milliseconds> backup_lag{};  // nothing: it has no complete copy

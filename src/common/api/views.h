@@ -131,6 +131,8 @@ struct Moved {
 struct RewindPeeked {
     Stamp to;                 // the time for RewindQueue
     std::uint64_t count = 0;  // deleted messages that it would bring back
+    /// Some messages that were sent before this time may be gone. Nothing: it is not known.
+    std::optional<Stamp> complete_since{};
 };
 
 // The encoders compute these from the answer of the state.

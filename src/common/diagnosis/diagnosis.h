@@ -81,6 +81,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"no-spare", "suggestion"},
     {"replicas-unset", "suggestion"},
     {"keys-too-wide", "suggestion"},
+    {"wrong-signatures", "suggestion"},  // Anyone can cause it, so it must not ask for attention.
 });
 
 /// The kind under which `cmq doctor` and the metric show Diagnosis::unchecked.

@@ -235,14 +235,37 @@ void check_refusal(Report& report, const RecentRefusal& refusal) {
     }
 }
 
-/// Returns the refusals of all nodes, summed by name and reason, the most frequent first.
-Refusals summed_refusals(const broker::ClusterView& cluster) {
+/// Reports the refusals of one key to those who may list its namespace's keys.
+void check_key(Report& report, const RecentRefusal& refusal) {
+    const broker::Namespace space{refusal.space};
+    const auto& asked = report.facts.asked;
+    const bool is_admin = space == asked.space && asked.rights.role >= broker::Role::admin;
+    if (refusal.count == 0 || (!is_admin && !asked.is_for_operator())) return;
+    const auto key = "key " + refusal.name;
+    const auto list = report.command("key list", {.space = space});
+    Finding finding{"requests-refused",
+                    key + " was refused " + amount(refusal.count, "time") + " in the last hour (" +
+                        refusal.code + ')',
+                    "the last was " + rounded_time(refusal.ago) + " ago: " + refusal.detail,
+                    list + "   # then correct the key, or its client"};
+    if (refusal.code.empty()) {
+        finding.kind = "wrong-signatures";
+        finding.what = amount(refusal.count, "request") + " in the last hour named " + key +
+                       " with a wrong signature";
+        finding.remedy = list + "   # if the client is yours, give it the right secret";
+    }
+    finding.namespace_name = report.namespace_name(space);
+    report.add(about("key", refusal.name, std::move(finding)));
+}
+
+/// Returns one list of all nodes, summed by name and reason, the most frequent first.
+Refusals summed_refusals(const broker::ClusterView& cluster, Refusals broker::NodeHealth::*list) {
     std::map<std::tuple<std::uint64_t, std::string, Reason, std::string, bool, bool, bool>,
              RecentRefusal>
         sums;
     for (const auto& node : cluster.nodes) {
         if (!node.health) continue;
-        for (const auto& one : node.health->refusals) {
+        for (const auto& one : (*node.health).*list) {
             auto& sum = sums[{one.space, lower(one.name), one.reason, one.code, one.is_quota,
                               one.is_topic, one.is_receive}];
             const auto count = sum.count + one.count;
@@ -276,11 +299,15 @@ void check_rewind(Report& report, const std::vector<const QueueFacts*>& queues,
 }
 
 void check_limits(Report& report) {
-    const auto refusals = summed_refusals(report.facts.cluster);
+    using Health = broker::NodeHealth;
+    const auto refusals = summed_refusals(report.facts.cluster, &Health::refusals);
     for (const auto& [id, shard] : report.facts.shards)
         for (const auto& view : shard.namespaces) check_quotas(report, id, view, refusals);
     for (const auto& refusal : refusals)
         if (!is_dismissed(report.facts, refusal)) check_refusal(report, refusal);
+    for (const auto list : {&Health::refused_keys, &Health::wrong_signatures})
+        for (const auto& refusal : summed_refusals(report.facts.cluster, list))
+            if (!is_dismissed(report.facts, refusal)) check_key(report, refusal);
 }
 
 }  // namespace cmq::diagnosis

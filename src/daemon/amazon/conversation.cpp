@@ -135,6 +135,16 @@ std::string origin_of(const Request& request) {
     return origin;
 }
 
+Code class_of(const Failure& failure) {
+    using namespace errors;
+    const auto is_among = [&failure](const auto&... kinds) { return (failure.is(kinds) || ...); };
+    if (is_among(no_queue, no_topic, no_resource, handle, unknown_action)) return Code::not_found;
+    if (is_among(name_taken, purged_recently, deleted_recently)) return Code::exists;
+    if (is_among(forbidden, not_authorized)) return Code::forbidden;
+    if (is_among(over_limit, throttled)) return Code::throttled;
+    return failure.may_pass() ? Code::unavailable : Code::invalid;
+}
+
 }  // namespace
 
 bool is_amazon(const Request& request) {
@@ -256,10 +266,9 @@ struct Conversation::Parts {
         Turn turn;
         const bool answers = !step || step->result;
         if (answers && !std::exchange(has_answered, true)) {
-            if (!step) failure = step.error().message;
+            if (!step) failure = step.error();
             if (!step && !has_command && step.error().kind->is_senders_fault())
                 talk.own_refusal = step.error();
-            is_forbidden = !step && step.error().is(errors::forbidden);
             turn.response =
                 step ? encode(talk.dialect, action->name, *step->result, id(), step->more)
                      : encode(talk.dialect, step.error(), id());
@@ -285,9 +294,8 @@ struct Conversation::Parts {
     const Action* action = nullptr;
     std::function<Next(const Answers&)> then;
     bool has_answered = false, has_command = false;
-    bool is_forbidden = false;
     bool peeks_in_json = false;
-    std::string failure;
+    Failure failure;    // without a kind: there is none
     auth::Key claimed;  // only if the signature was refused
 };
 
@@ -321,6 +329,15 @@ Response Conversation::refusal(const protocol::WireError& error) const {
     return encode(parts_->talk.dialect, failure, parts_->id());
 }
 
+std::optional<Conversation::Failed> Conversation::failed() const {
+    const auto& failure = parts_->failure;
+    if (!failure.kind) return std::nullopt;
+    const bool is_signed =
+        !failure.is(errors::wrong_signature) && !failure.is(errors::incomplete_signature);
+    return Failed{client() ? client() : parts_->claimed, is_signed, class_of(failure),
+                  code_of(*failure.kind, parts_->talk.dialect)};
+}
+
 std::optional<broker::RecentRefusal> Conversation::own_refusal() const {
     const auto& talk = parts_->talk;
     if (!talk.own_refusal || !parts_->action) return std::nullopt;
@@ -343,7 +360,7 @@ std::string_view Conversation::claimed_key() const {
     return parts_->claimed ? std::string_view(parts_->claimed->id) : key();
 }
 std::string_view Conversation::action() const { return parts_->action ? parts_->action->like : ""; }
-std::string_view Conversation::failure() const { return parts_->failure; }
-bool Conversation::is_forbidden() const { return parts_->is_forbidden; }
+std::string_view Conversation::failure() const { return parts_->failure.message; }
+bool Conversation::is_forbidden() const { return parts_->failure.is(errors::forbidden); }
 
 }  // namespace cmq::amazon

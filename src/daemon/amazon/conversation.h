@@ -28,6 +28,7 @@
 
 #include "auth/verify.h"
 #include "base/header_fields.h"
+#include "base/result.h"
 #include "broker/command.h"
 #include "broker/reply.h"
 #include "wire/error_codes.h"
@@ -115,6 +116,13 @@ public:
     std::string_view failure()
         const;                  // why the request was refused, for the log; empty: it was not
     bool is_forbidden() const;  // that was because its key lacks a right
+    struct Failed {
+        auth::Key key;   // as for `claimed_key`
+        bool is_signed;  // with the secret of that key
+        Code kind;
+        std::string_view code;
+    };
+    std::optional<Failed> failed() const;  // more about `failure`
     /// Describes why the request, or an entry of its batch, was refused without a command.
     std::optional<broker::RecentRefusal> own_refusal() const;
 

@@ -26,6 +26,29 @@ void write_refusal(Encoder& out, const broker::RecentRefusal& one) {
     out.u8(one.is_topic ? 1 : 0).text(one.name).varint(one.size);
 }
 
+std::vector<broker::RecentRefusal> read_refusals(Decoder& in) {
+    std::vector<broker::RecentRefusal> all;
+    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left) {
+        auto& one = all.emplace_back(read_refusal(in));
+        one.is_receive = in.u8() != 0;
+        one.code = in.text();
+        one.detail = in.text();
+        one.count = in.varint();
+        one.total = in.varint();
+        one.ago = std::chrono::seconds{in.zigzag()};
+    }
+    return all;
+}
+
+void write_refusals(Encoder& out, const std::vector<broker::RecentRefusal>& all) {
+    out.varint(all.size());
+    for (const auto& one : all) {
+        write_refusal(out, one);
+        out.u8(one.is_receive ? 1 : 0).text(one.code).text(one.detail);
+        out.varint(one.count).varint(one.total).zigzag(one.ago.count());
+    }
+}
+
 std::optional<broker::NodeHealth> health_in(std::string_view answer) {
     Decoder in(answer);
     broker::NodeHealth health;
@@ -46,16 +69,7 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
         const std::string key(in.text());
         health.settings[key] = in.text();
     }
-    if (!in.done()) health.refusals.clear();  // The complete list follows.
-    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left) {
-        auto& one = health.refusals.emplace_back(read_refusal(in));
-        one.is_receive = in.u8() != 0;
-        one.code = in.text();
-        one.detail = in.text();
-        one.count = in.varint();
-        one.total = in.varint();
-        one.ago = std::chrono::seconds{in.zigzag()};
-    }
+    if (!in.done()) health.refusals = read_refusals(in);  // This list is complete.
     for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left) {
         auto& one = health.refused_deletes.emplace_back(read_refusal(in));
         one.is_delete = true;
@@ -73,6 +87,8 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
     }
     if (!in.done()) health.backup_state = in.text();
     if (!in.done() && in.u8() != 0) health.backup_lag = std::chrono::milliseconds{in.zigzag()};
+    health.refused_keys = read_refusals(in);
+    health.wrong_signatures = read_refusals(in);
     return in.ok() ? std::optional(health) : std::nullopt;
 }
 
@@ -125,12 +141,7 @@ std::string health_answer(const broker::NodeHealth& own) {
     for (const auto& conflict : own.seed_conflicts) out.text(conflict);
     out.varint(own.settings.size());
     for (const auto& [key, value] : own.settings) out.text(key).text(value);
-    out.varint(own.refusals.size());
-    for (const auto& one : own.refusals) {
-        write_refusal(out, one);
-        out.u8(one.is_receive ? 1 : 0).text(one.code).text(one.detail);
-        out.varint(one.count).varint(one.total).zigzag(one.ago.count());
-    }
+    write_refusals(out, own.refusals);
     out.varint(own.refused_deletes.size());
     for (const auto& one : own.refused_deletes) {
         write_refusal(out, one);
@@ -143,6 +154,8 @@ std::string health_answer(const broker::NodeHealth& own) {
         .zigzag(own.files_checked_ago.value_or(std::chrono::milliseconds::max()).count());
     out.text(own.backup_state).u8(own.backup_lag ? 1 : 0);
     if (own.backup_lag) out.zigzag(own.backup_lag->count());
+    write_refusals(out, own.refused_keys);
+    write_refusals(out, own.wrong_signatures);
     return answer;
 }
 

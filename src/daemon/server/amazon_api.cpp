@@ -47,6 +47,7 @@ private:
     void carry_out(amazon::Turn&& turn);
     void ask(amazon::Turn& turn);  // takes its calls
     void respond(amazon::Response&& response);
+    void note_refusal(const amazon::Conversation& refused);
 
     AmazonApi& api_;
     Service& service_;
@@ -91,10 +92,17 @@ void AmazonApi::Visit::begin(net::Request&& request) {
         label_ = broker::make_label(broker::program_in_agent(request.header("User-Agent")));
     remote_ = std::move(request.remote);
     memory_ = std::move(request.memory);
-    if (!conversation_.failure().empty() && !conversation_.is_forbidden())
+    if (!conversation_.failure().empty() && !conversation_.is_forbidden()) {
         log::warn("refused", {{"key", conversation_.claimed_key()},
                               {"remote", remote_},
                               {"detail", conversation_.failure()}});
+        if (conversation_.claimed_key().empty()) {  // The key may have been deleted.
+            amazon::Conversation again(random_for_request());
+            again.begin(amazon_request_of(request), *api_.keyring_.former(), api_.options_,
+                        service_.clock.wall());
+            note_refusal(again);
+        }
+    }
     const auto fault =
         turn.response ? std::nullopt
                       : service_.faults.next({refusal, delay, lost_answer}, conversation_.action());
@@ -167,6 +175,30 @@ void AmazonApi::resume_soon(std::shared_ptr<Visit> visit) {
     });
 }
 
+void AmazonApi::Visit::note_refusal(const amazon::Conversation& refused) {
+    using enum RefusedRequest::Access;
+    const auto failed = refused.failed();
+    if (!failed) return;
+    if (refused.is_forbidden())
+        service_.note_forbidden(remote_, refused.key(), refused.action(), refused.failure());
+    RefusedRequest request{failed->key,
+                           admitted,
+                           refused.action(),
+                           remote_,
+                           failed->kind,
+                           std::string(failed->code),
+                           std::string(refused.failure())};
+    if (!refused.client()) request.access = failed->is_signed ? locked_out : unproven;
+    // Amazon's codes do not tell a change of leader from a full disk, nor a conflict from a
+    // mistake.
+    for (const auto& answer : answers_)
+        if (!answer.outcome &&
+            (failed->kind == Code::unavailable ||
+             refused.failure() == protocol::wire_error(answer.outcome.error()).text))
+            request.kind = kind_of_refusal(protocol::wire_error(answer.outcome.error()));
+    service_.note_refusal(std::move(request));
+}
+
 void AmazonApi::Visit::respond(amazon::Response&& response) {
     const auto answer = *std::exchange(answer_, {});
     memory_.reset();
@@ -174,8 +206,7 @@ void AmazonApi::Visit::respond(amazon::Response&& response) {
     action.empty() ? service_.figures.count_refused()
                    : service_.figures.count(action, response.status == 200,
                                             service_.clock.steady() - asked_at_);
-    if (conversation_.is_forbidden())
-        service_.note_forbidden(remote_, conversation_.key(), action, conversation_.failure());
+    if (response.status != 200) note_refusal(conversation_);
     if (auto refusal = conversation_.own_refusal())
         service_.router.refusals.add(action, *std::move(refusal), service_.clock.steady());
     if (loses_answer_) return answer.cut();

@@ -52,6 +52,13 @@ public:
         service.refuse(*this, error, request->space, name.value_or(""));
     }
 
+    bool is_from_toolkit() const override {
+        std::optional<std::string_view> program;
+        if (asked_.parameters) program = protocol::Fields(*asked_.parameters).find("RequestClient");
+        if (!program && session && session->label) program = session->label->program;
+        return program == "cmq" || program == "cmq-console";
+    }
+
     void release_request() override {
         asked_.parameters.reset();
         texts_.clear();
@@ -100,8 +107,10 @@ private:
                                              std::chrono::seconds timestamp_window) {
         const auto caller = authenticated(parsed.claim, keys, timestamp_window);
         if (!caller) {
-            request->denial = caller.error();
-            if (keys) request->claimed = keys->share(parsed.claim.secret_id);
+            request->deny(caller.error(), parsed.claim.secret_id, api_.keyring_,
+                          [&](const auto& former) {
+                              return authenticated(parsed.claim, &former, timestamp_window);
+                          });
             return tl::unexpected(protocol::wire_error(caller.error()));
         }
         request->client = caller->key;

@@ -431,6 +431,8 @@ void Exchange::answered(broker::Answer&& answer) {
             service.note_forbidden(call()->remote, call()->key, action, detail);
         }
     }
+    if (!answer.outcome && !is_receive())
+        service.note_refusal(*this, protocol::wire_error(answer.outcome.error()));
     if (request && request->answers) return request->answers->add(*this, answer);
     if (loses_answer) return cut();
     auto leases = leases_in(answer);
@@ -500,7 +502,7 @@ void Service::begin(const Shared& exchange, protocol::Call&& call) {
     const auto fault = faults.next({refusal, delay, lost_answer}, exchange->action);
     if (!fault) return submit(exchange, std::move(call));
     if (fault->kind == refusal) note_fault(std::get_if<broker::Command>(&call.what), fault->error);
-    if (fault->kind == refusal) return refuse(*exchange, fault->error);
+    if (fault->kind == refusal) return send_refusal(*exchange, fault->error);
     exchange->loses_answer = fault->kind == lost_answer;
     if (fault->kind != delay) return submit(exchange, std::move(call));
     options_.later(fault->delay,
@@ -759,7 +761,41 @@ void Service::refuse(Exchange& exchange, const protocol::WireError& error, broke
     refuse(exchange, error);
 }
 
+void Service::note_refusal(const Exchange& exchange, const protocol::WireError& error) {
+    using auth::Denial;
+    using enum RefusedRequest::Access;
+    const auto& request = *exchange.request;
+    RefusedRequest refused{.key = request.client,
+                           .action = exchange.action,
+                           .remote = request.remote,
+                           .kind = kind_of_refusal(error),
+                           .code = std::to_string(error.module),
+                           .text = error.text,
+                           .is_from_toolkit = exchange.is_from_toolkit()};
+    if (!refused.key && exchange.session) refused.key = exchange.session->key;
+    if (const auto denial = request.denial) {
+        refused.key = request.claimed;
+        refused.access =
+            denial == Denial::disabled || denial == Denial::stale ? locked_out : unproven;
+        refused.text = reason_of(*denial);
+    }
+    note_refusal(std::move(refused));
+}
+
+void Service::note_refusal(RefusedRequest request) {
+    using enum RefusedRequest::Access;
+    if (request.key && request.access == admitted && request.kind != Code::empty &&
+        router.objection_to(request.key, broker::Demand{broker::any_key}))
+        request.access = locked_out;
+    key_refusals.add(request, clock.steady());
+}
+
 void Service::refuse(Exchange& exchange, const protocol::WireError& error) {
+    note_refusal(exchange, error);
+    send_refusal(exchange, error);
+}
+
+void Service::send_refusal(Exchange& exchange, const protocol::WireError& error) {
     exchange.finish(false);
     log_refusal(exchange, error);
     auto refusal = exchange.refusal(error);

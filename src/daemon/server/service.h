@@ -24,6 +24,7 @@
 #include "protocol/http_actions.h"
 #include "server/api_figures.h"
 #include "server/faults.h"
+#include "server/key_refusals.h"
 #include "server/resets.h"
 
 namespace cmq::server {
@@ -64,6 +65,18 @@ struct Incoming : net::Request {
     std::shared_ptr<AnswerPair> answers{};         // of a delete that also receives
     std::optional<cluster::Call> call{};           // which the exchange borrows
     std::optional<broker::Answer> answer{};        // until the response is made
+
+    /// Sets `denial` and `claimed`. If the key was deleted, `verify` checks the signature against
+    /// the former keys.
+    void deny(auth::Denial why, std::string_view id, const cluster::Keyring& keyring,
+              const auto& verify) {
+        denial = why;
+        claimed = keyring.table()->share(id);
+        if (claimed) return;
+        const auto former = keyring.former();
+        claimed = former->share(id);
+        if (claimed) denial = verify(*former).error();
+    }
 };
 
 /// One request, until its answer is written. An API derives from it.
@@ -80,6 +93,7 @@ public:
     virtual void send(Callback<net::Response()>&& make, Callback<void(bool)>&& written) = 0;
     virtual void on_client_gone(Callback<void()>&& gone) = 0;
     virtual void cut() = 0;  // ends the connection instead of an answer
+    virtual bool is_from_toolkit() const { return false; }  // as in RefusedRequest
 
     void answered(broker::Answer&& answer) override;
     void release_request() override { request.reset(); }
@@ -152,6 +166,10 @@ public:
     /// for the diagnosis. The router counts what it refuses.
     void refuse(Exchange& exchange, const protocol::WireError& error, broker::Namespace space,
                 std::string_view name);
+    /// Every API passes each request that it answers with an error to one of these, except for
+    /// injected faults.
+    void note_refusal(const Exchange& exchange, const protocol::WireError& error);
+    void note_refusal(RefusedRequest request);
     /// Counts an injected fault for DescribeFlow, if `command` is a delete.
     void note_fault(const broker::Command* command, const protocol::WireError& error);
     /// Counts and logs a call that was refused because its key lacks a right.
@@ -170,6 +188,7 @@ public:
     ApiFigures& figures;
     Faults faults;
     Resets resets;
+    KeyRefusals key_refusals;
 
 private:
     std::optional<protocol::WireError> objection_to(const protocol::Call& call) const;
@@ -179,6 +198,7 @@ private:
     void delete_and_receive(const Shared& deletion, std::uint32_t count, broker::WorkerId worker);
     void describe_with_refusals(const Shared& exchange);
     bool submit_about_shards(const Shared& exchange, const protocol::Call& call);
+    void send_refusal(Exchange& exchange, const protocol::WireError& error);
     void log_refusal(const Exchange& exchange, const protocol::WireError& error) const;
 
     const ServiceOptions options_;

@@ -119,11 +119,12 @@ void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {
     const auto who = tcp::read_introduction(exchange->packet);
     if (!who) return service_.refuse(*exchange, who.error());
     if (tcp::is_for_other_cluster(*who, cluster_)) return service_.refuse(*exchange, other_cluster);
-    const auto caller =
-        auth::verify(who->secret_id, who->client, who->signature, *keyring_.table());
+    const auto verify = [&who](const auth::Credentials& keys) {
+        return auth::verify(who->secret_id, who->client, who->signature, keys);
+    };
+    const auto caller = verify(*keyring_.table());
     if (!caller) {
-        exchange->request->denial = caller.error();
-        exchange->request->claimed = keyring_.table()->share(who->secret_id);
+        exchange->request->deny(caller.error(), who->secret_id, keyring_, verify);
         return service_.refuse(*exchange, protocol::wire_error(caller.error()));
     }
     exchange->is_admitted = true;

@@ -52,8 +52,9 @@ STORED(OfQueue, "queue/queue.h",
        &Queue::space, &Queue::name, &Queue::attributes, &Queue::created, &Queue::modified,
        &Queue::ended, &Queue::in_order, &Queue::limit_needs_repair, &Queue::ledger, &Queue::young,
        &Queue::next, &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors,
-       &Queue::floor_born, &Queue::rewinds, &Queue::swept, &Queue::due, &Queue::throttle,
-       &Queue::failed_attempts, &Queue::last_failure, &Queue::failures_from, &Queue::jobs);
+       &Queue::floor_born, &Queue::complete_since, &Queue::rewinds, &Queue::swept, &Queue::due,
+       &Queue::throttle, &Queue::failed_attempts, &Queue::last_failure, &Queue::failures_from,
+       &Queue::jobs);
 STORED(OfRewinds, "queue/rewind.h", "", &Rewinds::epoch_, &Rewinds::pairs_);
 STORED(OfChunk, "queue/chunk.h", "", &Chunk::tally, &Chunk::born, &Chunk::bytes, &Chunk::present_);
 STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::epoch, &Block::done, &Block::gone,
@@ -263,6 +264,7 @@ TEST_SUITE("unit/broker") {
                 if (!queue.ledger) queue.jobs = {};
                 if (!queue.ledger) queue.failed_attempts = 0;
                 if (!queue.ledger) queue.last_failure = queue.failures_from = {};
+                if (!queue.ledger) queue.complete_since.reset();
                 if (!queue.ledger && version_of(queue.attributes) >= ledger_format)
                     queue.ledger.emplace();
             },

@@ -199,6 +199,7 @@ Outcome on(Core& core, const Context& context, const CreateQueue& command) {
     queue.make_groups();
     steer(core, queue, AttributeChanges{.pause = command.attributes.pause});
     queue.created = context.now;
+    if (core.format >= outcome_format) queue.complete_since = Stamp{};
     queue.modified = context.now;
     core.adapt_undecided(queue, command.attributes);
     core.feed(queue);
@@ -226,6 +227,8 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     if (!attributes->results) end_tickets(core, queue);
     if (attributes->retention < queue.attributes.retention) recheck_tickets(core, queue);
     const bool keeps_more = attributes->rewind > queue.attributes.rewind;
+    const bool notes_history = keeps_more && core.format >= outcome_format;
+    if (notes_history) queue.complete_since = history_after_raise(core.store, queue, context.now);
     steer(core, queue, command.attributes);
     core.set_attributes(queue, *attributes);
     queue.modified = context.now;
@@ -243,6 +246,8 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
         const auto budget = core.format < budget_format ? 65'536 : core.due_at_once();
         sweep(core.store, queue, context.now, budget);
         lower_rewind_floor(core.store, queue, context.now);
+        // Until then the floor stays, and what is deleted below it is not kept.
+        if (notes_history && needs_sweep(queue)) queue.complete_since = context.now;
     }
     if (queue.groups) {
         core.fire_due(queue, context.now);

@@ -731,17 +731,20 @@ Outcome on(Core& core, Namespace space, Stamp now, const PeekRewind& question) {
     auto& queue = **found;
     if (queue.attributes.rewind == 0) return refuse(Reason::cannot_rewind);
     const auto floors = view_at(core.store, queue, now).floors;
+    const auto earliest =
+        core.store.time.born_by(now, std::chrono::seconds{queue.attributes.rewind});
+    auto since = complete_history_since(queue, earliest);
     if (question.to == decltype(question.to){PeekRewind::oldest})
-        return RewindPeeked{
-            core.store.time.born_by(now, std::chrono::seconds{queue.attributes.rewind}),
-            count_in(core.store, queue, floors.rewind, queue.next).done};
+        return RewindPeeked{earliest, count_in(core.store, queue, floors.rewind, queue.next).done,
+                            since};
     const auto* id = std::get_if<MessageId>(&question.to);
     const auto to = id ? born_of(core, queue, floors, *id)
                        : core.store.time.at_wall(std::get<Stamp>(question.to));
     if (!to) return refuse(Reason::message_missing, "startMessageId");
     const auto from = rewind_start(core, queue, floors, *to, now);
     if (!from) return tl::unexpected(from.error());
-    return RewindPeeked{*to, count_in(core.store, queue, *from, queue.next).done};
+    if (since == earliest) since = std::min(earliest, *to);  // `to` may be up to 1 s too early.
+    return RewindPeeked{*to, count_in(core.store, queue, *from, queue.next).done, since};
 }
 
 /// Returns the first sequence of `queue` that is less than `age` seconds old at `time`.

@@ -81,7 +81,10 @@ struct ToWall {
     }
     void operator()(Watched& watched) const { (*this)(watched.page); }
     /// Not shifted: clients pass it on to RewindQueue.
-    void operator()(RewindPeeked& peeked) const { peeked.to = time.wall(peeked.to); }
+    void operator()(RewindPeeked& peeked) const {
+        peeked.to = time.wall(peeked.to);
+        if (peeked.complete_since) peeked.complete_since = time.wall(*peeked.complete_since);
+    }
     template <class Timeless>
     void operator()(Timeless&) const {}
 };

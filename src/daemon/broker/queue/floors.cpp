@@ -107,6 +107,21 @@ void lower_rewind_floor(Store& store, Queue& queue, Stamp now) {
     queue.due.rewind = due_after(store, queue, target, queue.attributes.rewind);
 }
 
+std::optional<Stamp> history_after_raise(Store& store, Queue& queue, Stamp now) {
+    const auto from = queue.floors.retention;
+    const auto to =
+        queue.attributes.rewind > 0 ? view_at(store, queue, now).floors.rewind : queue.next;
+    if (count_in(store, queue, from, to).undeleted == to - from) return queue.complete_since;
+    return std::max(rewind_cut(store, queue, now), queue.complete_since.value_or(queue.modified));
+}
+
+/// Every gap that an older queue has not recorded lies before the last change of its settings.
+std::optional<Stamp> complete_history_since(const Queue& queue, Stamp earliest) {
+    const auto since = std::max(earliest, queue.floor_born);
+    if (queue.complete_since) return std::max(since, *queue.complete_since);
+    return queue.modified <= since ? std::optional(since) : std::nullopt;
+}
+
 std::optional<std::uint64_t> first_expired(Store& store, Queue& queue, Stamp now) {
     const auto first = first_undeleted(store, queue);
     if (first && born_from(store, queue, *first) <= retention_cut(store, queue, now)) return first;

@@ -19,6 +19,11 @@ void raise_rewind_floor(Store& store, Queue& queue, std::uint64_t target);
 /// now on are kept. Does nothing until everything below the floor is swept, or dropped messages
 /// would return.
 void lower_rewind_floor(Store& store, Queue& queue, Stamp now);
+/// Returns Queue::complete_since as it will be if the rewind period is raised at `now`.
+std::optional<Stamp> history_after_raise(Store& store, Queue& queue, Stamp now);
+/// Returns the time of birth after which no message was lost to the rewind period, the retention, a
+/// purge or a repair; `earliest` if that is later. Nothing: it is not known.
+std::optional<Stamp> complete_history_since(const Queue& queue, Stamp earliest);
 
 /// Returns the oldest undeleted message, if its retention is over.
 std::optional<std::uint64_t> first_expired(Store& store, Queue& queue, Stamp now);

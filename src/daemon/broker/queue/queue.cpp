@@ -85,14 +85,14 @@ std::string Queue::encoded() const {
     const bool has_failures =
         failed_attempts > 0 || last_failure != Stamp{} || failures_from != Stamp{};
     const auto version =
-        std::max(version_of(attributes), jobs.control != TicketControl{} ? outcome_format
-                                         : has_failures                  ? outcome_format
-                                         : jobs.needs_successor_format() ? successor_format
-                                         : ledger                        ? ledger_format
-                                         : limit_needs_repair            ? digest_format
-                                         : is_new()                      ? topic_format
-                                         : dedup.first > 0               ? with_first_dedup
-                                                                         : oldest_format);
+        std::max(version_of(attributes), jobs.control != TicketControl{}  ? outcome_format
+                                         : has_failures || complete_since ? outcome_format
+                                         : jobs.needs_successor_format()  ? successor_format
+                                         : ledger                         ? ledger_format
+                                         : limit_needs_repair             ? digest_format
+                                         : is_new()                       ? topic_format
+                                         : dedup.first > 0                ? with_first_dedup
+                                                                          : oldest_format);
     out.u8(byte_of(version)).varint(space.value).text(name);
     encode_fixed(attributes, oldest_format, oldest_format, out);
     out.zigzag(milliseconds_of(created)).zigzag(milliseconds_of(modified)).u8(ended ? 1 : 0);
@@ -121,6 +121,7 @@ std::string Queue::encoded() const {
         out.varint(failed_attempts)
             .zigzag(milliseconds_of(last_failure))
             .zigzag(milliseconds_of(failures_from));
+    if (version >= outcome_format) FieldWriter{out}.put(complete_since);
     return bytes;
 }
 
@@ -180,6 +181,7 @@ bool Queue::decode(std::string_view bytes) {
         last_failure = stamp_of(in.zigzag());
         failures_from = stamp_of(in.zigzag());
     }
+    if (version >= outcome_format.value) FieldReader{in}.get(complete_since);
     make_groups();
     return can_read_row(version, std::max(outcome_format, queue_table.newest())) && in.done();
 }

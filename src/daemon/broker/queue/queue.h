@@ -164,6 +164,9 @@ public:
     std::uint64_t cursor = 0;
     Floors floors;
     Stamp floor_born;  // no message below the floor was born later
+    /// No message that was born later was lost to a shorter rewind period or to a repair.
+    /// Nothing: the queue is older than outcome_format. See complete_history_since.
+    std::optional<Stamp> complete_since;
     Rewinds rewinds;
     Swept swept;
     Due due;

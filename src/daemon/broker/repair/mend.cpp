@@ -799,6 +799,15 @@ private:
         ledger.restored += present - std::min(expected, present);
     }
 
+    /// `chunks` have the counts after the repair.
+    static bool has_lost_some(const Found& found, const std::map<std::uint64_t, Chunk>& chunks) {
+        Tally before, after;
+        for (const auto& [number, chunk] : found.chunks) before += chunk.tally;
+        for (const auto& [number, chunk] : chunks) after += chunk.tally;
+        if (found.queue.ledger) before.undeleted = found.queue.ledger->balance();
+        return after.undeleted + after.done < before.undeleted + before.done;
+    }
+
     void write(Found& found, Stripes& stripes) {
         auto& queue = found.queue;
         if (queue.attributes.fifo || is_ranked(queue.attributes)) chain(found);
@@ -811,6 +820,9 @@ private:
             }
             rows_.put(Row{Table::block, block.key, block.encoded()});
         }
+        // What a repair gives up leaves no trace of when it was sent.
+        if (core_.format >= outcome_format && has_lost_some(found, chunks))
+            queue.complete_since = core_.clock;
         if (queue.ledger || core_.format >= ledger_format)
             balance_ledger(queue, chunks, core_.clock);
         skip_lost(queue.next_lease, evidence_);

@@ -10,6 +10,27 @@ std::shared_ptr<const auth::Credentials> Keyring::table() const {
     return table_;
 }
 
+std::shared_ptr<const auth::Credentials> Keyring::former() const {
+    const std::lock_guard lock(mutex_);
+    return former_;
+}
+
+void Keyring::remember(const auth::Known& removed) {
+    constexpr std::size_t former_keys_max = 1'000;
+    const auto key = std::make_shared<auth::Known>(static_cast<const auth::KeyFacts&>(removed));
+    key->enabled = false;
+    key->is_outdated = true;
+    const std::lock_guard lock(mutex_);
+    auto former = *former_;
+    if (!former.find(key->id)) former_ids_.push_back(key->id);
+    former.put(key);
+    if (former_ids_.size() > former_keys_max) {
+        former.erase(former_ids_.front());
+        former_ids_.pop_front();
+    }
+    former_ = std::make_shared<const auth::Credentials>(std::move(former));
+}
+
 broker::Quotas Keyring::quotas_of(broker::Namespace space) const {
     const std::lock_guard lock(mutex_);
     return table_->quotas_of(space);
@@ -23,8 +44,9 @@ void Keyring::replace(auth::Credentials table) {
         const std::lock_guard lock(mutex_);
         table_.swap(previous);
     }
-    previous->keys().compare(next->keys(), [](const auth::Key& before, const auth::Key&) {
+    previous->keys().compare(next->keys(), [this](const auth::Key& before, const auth::Key& after) {
         if (before) before->is_outdated = true;
+        if (before && !after) remember(*before);
     });
 }
 

@@ -115,9 +115,12 @@ void RefusalLog::add(std::string_view action, broker::RecentRefusal refusal, Ste
     refusal.is_topic = action.ends_with("PublishMessage");
     refusal.is_receive = action.ends_with("ReceiveMessage");
     refusal.is_delete = action.ends_with("DeleteMessage");
-    if (refusal.is_topic || refusal.is_receive || refusal.is_delete ||
-        action.ends_with("SendMessage"))
-        count(std::move(refusal), now);
+    if (refusal.is_delete || is_counted_by_name(action)) count(std::move(refusal), now);
+}
+
+bool RefusalLog::is_counted_by_name(std::string_view action) {
+    return action.ends_with("SendMessage") || action.ends_with("PublishMessage") ||
+           action.ends_with("ReceiveMessage");
 }
 
 void RefusalLog::count(broker::RecentRefusal refusal, Steady now) {

@@ -26,6 +26,9 @@ public:
              Steady now);
     /// Counts a request that an API has refused by itself, if `action` is one of these.
     void add(std::string_view action, broker::RecentRefusal refusal, Steady now);
+    /// Returns whether the two above cover `action`, and the diagnosis reports what they count.
+    static bool is_counted_by_name(std::string_view action);
+    void count(broker::RecentRefusal refusal, Steady now);
     enum class Requests : std::uint8_t { deletes, others };
     std::vector<broker::RecentRefusal> recent(Steady now, Requests which = Requests::others);
 
@@ -37,7 +40,6 @@ private:
         std::map<Steady, std::uint64_t> by_minute{};
     };
 
-    void count(broker::RecentRefusal refusal, Steady now);
     void evict(Steady now);
 
     std::mutex mutex_;

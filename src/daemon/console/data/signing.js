@@ -19,6 +19,7 @@ export async function signedForm(credentials, url, params, now) {
   const address = url.host + url.pathname;
   const form = new URLSearchParams({
     SignedAddress: address, // A proxy may rewrite both.
+    RequestClient: "cmq-console",
     SecretId: credentials.id,
     SignatureMethod: "HmacSHA256",
     Timestamp: String(Math.floor(now / 1000)),
