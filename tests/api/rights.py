@@ -81,6 +81,7 @@ def add_cmq_queues():
     cmq("ClearQueue", MANAGE, **queue)
     cmq("ClearQueue", MANAGE, queueName="@.sub")
     cmq("RewindQueue", MANAGE, startConsumeTime=now - 10, **queue)
+    cmq("PeekChange", INSPECT, change="SetQueueAttributes", msgRetentionSeconds=60, **queue)
     cmq("PeekLoss", INSPECT, msgRetentionSeconds=60, **queue)
     cmq("PeekRewind", INSPECT, startConsumeTime=now - 10, **queue)
     cmq("GetQueueAttributes", INSPECT, **queue)

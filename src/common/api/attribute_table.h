@@ -22,10 +22,12 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <vector>
 
 #include "api/format_version.h"
 #include "api/limits.h"
 #include "api/refusal.h"
+#include "api/risk.h"
 #include "base/bytes.h"
 
 namespace cmq::broker {
@@ -47,6 +49,7 @@ struct NumberRow {
     std::int64_t Values::*value;
     FormatVersion since;  // the version that introduced it
     unsigned tag;         // unique in its table; never changes and is never reused
+    Risk risk;            // what a change can lose, or why it cannot
 };
 
 /// Off by default. The members are those of NumberRow.
@@ -57,6 +60,7 @@ struct BooleanRow {
     bool Values::*value;
     FormatVersion since;
     unsigned tag;
+    Risk risk;
 };
 
 /// A secret is stored and replicated, but no answer to a client, output or export contains it. Its
@@ -73,6 +77,7 @@ struct TextRow {
     std::string Values::*value;
     FormatVersion since;
     unsigned tag;
+    Risk risk;
 
     /// Returns the boolean API parameter that empties the text; an empty parameter means "absent".
     std::string clearing_name() const { return std::string(name) + "Cleared"; }
@@ -169,6 +174,18 @@ void for_each_set(const Table& table, const Fields& fields, auto visit) {
             if (fields.*row.value != defaults.*row.value) visit(row, fields.*row.value);
         }
     });
+}
+
+/// Returns the rows that `changes` move away from `present` in a direction that can lose something.
+template <class Table>
+std::vector<RiskTaken> risks_of(const Table& table, const typename Table::Values& present,
+                                const typename Table::Changes& changes) {
+    std::vector<RiskTaken> taken;
+    for_each_set(table, changes, [&](const auto& row, const auto& value) {
+        if (const auto kinds = row.risk.kinds(present.*row.value, value); kinds != 0)
+            taken.push_back({row.name, kinds});
+    });
+    return taken;
 }
 
 /// Returns the oldest version that can express `fields`.

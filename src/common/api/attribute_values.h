@@ -99,10 +99,23 @@ struct PeekLoss {
     std::optional<std::int64_t> max_messages{}, max_bytes{};                // of a subscription
     std::optional<bool> has_dead_letters{};
 };
+/// Asks what a command would lose (broker/risks.h). Since version 18.
+struct PeekChange {
+    std::string queue{};    // or the topic or subscription that the command changes
+    std::string command{};  // encoded
+};
+struct PredictedLoss {
+    std::string kind{};       // one of `loss_names` (api/risk.h), or of a later release
+    std::uint64_t count = 0;  // 0: only messages that have yet to arrive
+    bool is_certain = false;  // It follows from the present state, without further bad luck.
+    std::string text{};       // for people; it goes on from "would drop" or "may drop"
+    std::vector<std::string> settings{};  // the API names of those that can cause it
+};
 struct LossPeeked {
     std::uint64_t stored = 0, dropped = 0;  // undeleted messages
     std::uint64_t rewindable = 0;  // deleted messages that no rewind could restore afterwards
     std::int64_t outlasted = 0;  // the retention in s, if new messages expire in the pause; else 0
+    std::vector<PredictedLoss> losses{};  // only for PeekChange
 };
 
 /// Texts that a queue keeps for its clients, by name. They mean nothing to the broker.

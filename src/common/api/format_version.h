@@ -68,6 +68,7 @@
 //         the directory has the key with which a following backup joined
 //         queues count failed attempts; every message keeps why it failed last
 //         a queue knows since when its history is complete
+//         the question PeekChange
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

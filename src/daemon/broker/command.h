@@ -846,7 +846,7 @@ using AnyQuestion =
                  FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
                  ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
                  ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
-                 PeekLoss, DescribeFlow>;
+                 PeekLoss, DescribeFlow, PeekChange>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

@@ -1,6 +1,7 @@
 // Decodes actions on queues, one function for each.
 
 #include "api/attributes.h"
+#include "broker/risks.h"
 #include "protocol/attributes.h"
 #include "protocol/decoding.h"
 
@@ -140,6 +141,21 @@ Decoded<Call> peek_loss(const Fields& fields, broker::Namespace space) {
     question.max_bytes = CMQ_TRY(within(fields, "maxMsgHeapBytes", broker::backlog_bytes));
     question.has_dead_letters = CMQ_TRY(truth(fields, "withDeadLetters"));
     return call_of(place.space, broker::Question{question});
+}
+
+Decoded<Call> peek_change(const Fields& fields, broker::Namespace space) {
+    const auto* action = find_action(CMQ_TRY(fields.required("change")));
+    if (action == nullptr || action->decode == peek_change)
+        return refuse(Row::out_of_range, "change");
+    auto call = CMQ_TRY(action->decode(fields, space));
+    auto* command = std::get_if<broker::Command>(&call.what);
+    if (command == nullptr) return refuse(Row::out_of_range, "change");
+    if (auto* set = std::get_if<broker::SetQueueAttributes>(&command->action))
+        if (CMQ_TRY(truth(fields, "deadLetterQueueNameCleared")).value_or(false))
+            set->attributes.dead_letters = "";
+    auto query = broker::peek_change(*command);
+    if (!query) return refuse(Row::out_of_range, "change");
+    return call_of(query->space, std::move(query->question));
 }
 
 Decoded<Call> query_queue_route(const Fields& fields, broker::Namespace) {

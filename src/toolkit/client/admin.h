@@ -16,6 +16,7 @@
 namespace cmq::client {
 
 class Session;
+struct SubscribeOptions;
 
 /// Every call may also return the errors that all calls of Client share.
 class Admin {
@@ -62,6 +63,13 @@ public:
     Result<broker::Activity> activity();  // of all namespaces and shards, at one moment
     Result<broker::FlowList> flow();      // errors  invalid, exists: the broker is too old
 
+    // These return what Client::set_queue, Topics::set_subscription, or the deletion of a queue or
+    // subscription would lose. errors  invalid, exists: the broker is too old; ask `peek_loss`.
+    Result<broker::LossPeeked> peek_change(std::string_view queue,
+                                           const broker::AttributeChanges& changes);
+    Result<broker::LossPeeked> peek_change(std::string_view topic, std::string_view name,
+                                           const SubscribeOptions& options);
+    Result<broker::LossPeeked> peek_deletion(std::string_view name);
     Result<broker::LossPeeked> peek_loss(const broker::PeekLoss& change);
     /// Returns the earliest possible rewind. An older broker answers for `estimate` instead.
     Result<RewindPeeked> oldest_rewind(std::string_view queue, Stamp estimate);

@@ -113,6 +113,16 @@ Status Client::set_queue(std::string_view queue, const broker::AttributeChanges&
     return check_queue_attributes_known(*session_, queue, changes);
 }
 
+Result<broker::LossPeeked> Admin::peek_change(std::string_view queue,
+                                              const broker::AttributeChanges& changes) {
+    auto others = changes;
+    if (changes.dead_letters == "") others.dead_letters.reset();
+    auto parameters = with_attributes(queue, others);
+    if (changes.dead_letters == "") add_choice(parameters, "deadLetterQueueNameCleared", true);
+    parameters.emplace_back("change", "SetQueueAttributes");
+    return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
+}
+
 Status Client::delete_queue(std::string_view queue) {
     const auto answer = CMQ_TRY(session_->call("DeleteQueue", of_queue(queue)));
     return decode_done(answer);

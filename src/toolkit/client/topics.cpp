@@ -4,6 +4,7 @@
 
 #include "api/attributes.h"
 #include "api/limits.h"
+#include "client/admin.h"
 #include "client/answer.h"
 #include "client/attributes.h"
 #include "client/calls.h"
@@ -50,6 +51,15 @@ auth::Parameters of_subscription(std::string_view topic, std::string_view name,
                                                            : "SIMPLIFIED");
     if (!options.policy.empty()) parameters.emplace_back("filterPolicy", options.policy);
     if (!options.scope.empty()) add_choice(parameters, "filterBody", options.scope == "body");
+    return parameters;
+}
+
+auth::Parameters of_update(std::string_view topic, std::string_view name,
+                           const SubscribeOptions& options) {
+    auto parameters = of_subscription(topic, name, options);
+    if (!options.to.empty() || options.removes_target) add_target(parameters, options.to);
+    if (const auto& kept = options.keep_old_secret)
+        parameters.emplace_back("keepOldSecretSeconds", std::to_string(kept->count()));
     return parameters;
 }
 
@@ -128,14 +138,25 @@ Status Topics::subscribe(std::string_view topic, std::string_view name,
 
 Status Topics::set_subscription(std::string_view topic, std::string_view name,
                                 const SubscribeOptions& options) {
-    auto parameters = of_subscription(topic, name, options);
-    if (!options.to.empty() || options.removes_target) add_target(parameters, options.to);
-    if (const auto& kept = options.keep_old_secret)
-        parameters.emplace_back("keepOldSecretSeconds", std::to_string(kept->count()));
+    const auto parameters = of_update(topic, name, options);
     const auto answer =
         CMQ_TRY(session_.call("SetSubscriptionAttributes", parameters, Repeat::once));
     CMQ_TRY(decode_done(answer));
     return check_not_ignored(session_, topic, name, options.attributes);
+}
+
+Result<broker::LossPeeked> Admin::peek_change(std::string_view topic, std::string_view name,
+                                              const SubscribeOptions& options) {
+    auto parameters = of_update(topic, name, options);
+    parameters.emplace_back("change", "SetSubscriptionAttributes");
+    return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
+}
+
+Result<broker::LossPeeked> Admin::peek_deletion(std::string_view name) {
+    const auto named = broker::subscription_in(name);
+    auto parameters = named ? of_subscription(named->topic, named->name) : of_queue(name);
+    parameters.emplace_back("change", named ? "Unsubscribe" : "DeleteQueue");
+    return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
 }
 
 Status Topics::clear_tags(std::string_view topic, std::string_view name) {

@@ -14,6 +14,7 @@
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
+#include "broker/apply/losses.h"
 #include "broker/apply/steering.h"
 #include "broker/catalog/confirmation.h"
 
@@ -747,75 +748,12 @@ Outcome on(Core& core, Namespace space, Stamp now, const PeekRewind& question) {
     return RewindPeeked{*to, count_in(core.store, queue, *from, queue.next).done, since};
 }
 
-/// Returns the first sequence of `queue` that is less than `age` seconds old at `time`.
-std::uint64_t first_younger(Core& core, Queue& queue, Stamp time, std::int64_t age) {
-    return first_born_after(core.store, queue,
-                            core.store.time.born_by(time, std::chrono::seconds{age}));
+Outcome on(Core& core, Namespace space, Stamp now, const PeekLoss& question) {
+    return predict_losses(core, space, now, question);
 }
 
-/// Returns the first sequence from which on the messages have at most `room` bytes.
-std::uint64_t first_fitting(Core& core, Queue& queue, std::uint64_t room) {
-    auto bytes = queue.stored_bytes();
-    if (bytes <= room) return 0;
-    auto chunk = queue.chunks.begin();
-    for (; bytes - chunk->second.bytes > room; ++chunk) bytes -= chunk->second.bytes;
-    for (auto number = chunk->second.next(chunk->second.base() / block_messages); number;
-         number = chunk->second.next(*number + 1)) {
-        const auto& block = core.store.blocks.get(queue.id(), *number);
-        for (auto live = block.below(queue.next) & ~block.gone; live != 0; live &= live - 1) {
-            const auto sequence = block.base() + static_cast<std::uint64_t>(std::countr_zero(live));
-            bytes -= block.bytes_of(block.bit(sequence));
-            if (bytes <= room) return sequence + 1;
-        }
-    }
-    return queue.next;
-}
-
-/// Returns Queue::keeps_expired as it would be after the change.
-bool would_keep_expired(const Queue& queue, const PeekLoss& change) {
-    const bool has_target = !queue.attributes.dead_letters.empty();
-    if (queue.keeps_expired && !has_target) return true;  // by a redrive policy of SNS
-    return change.has_dead_letters.value_or(has_target) &&
-           (queue.role != QueueRole::queue ||
-            change.max_age.value_or(queue.attributes.max_age) > 0);
-}
-
-/// Every limit drops the oldest messages, so the strictest one decides.
-Outcome on(Core& core, Namespace space, Stamp now, const PeekLoss& change) {
-    auto& queue = *CMQ_TRY(core.look_up(space, change.queue));
-    const auto view = view_at(core.store, queue, now);
-    const auto present = attributes_at(queue, now);
-    const auto* subscription = core.topics.subscription(queue.id());
-    const auto kept_for = change.retention.value_or(present.retention);
-    LossPeeked loss{view.tally.undeleted + count_under_way(core, queue)};
-    std::uint64_t first_kept = view.floors.retention, in_outboxes = 0;
-    if (kept_for != forever && !would_keep_expired(queue, change) &&
-        (change.pause || kept_for < present.retention || queue.keeps_expired)) {
-        const auto pause = change.pause.value_or(present.pause == forever ? 0 : present.pause);
-        first_kept = std::max(
-            first_kept, first_younger(core, queue, now + std::chrono::seconds{pause}, kept_for));
-        if (pause >= kept_for) loss.outlasted = kept_for;
-        for (auto* outbox : outboxes_of(core, queue))
-            if (subscription && subscription->protocol == Protocol::queue &&
-                !obstacle_of(*outbox).empty())
-                in_outboxes += count_in(core.store, *outbox, outbox->floors.retention,
-                                        first_younger(core, *outbox, now, kept_for))
-                                   .undeleted;
-    }
-    if (subscription && change.max_bytes && *change.max_bytes < subscription->attributes.max_bytes)
-        first_kept = std::max(first_kept, first_fitting(core, queue, *change.max_bytes));
-    loss.dropped = count_in(core.store, queue, view.floors.retention, first_kept).undeleted;
-    if (const auto most = change.max_messages.value_or(present.max_messages);
-        subscription && most < present.max_messages && std::cmp_less(most, view.tally.undeleted))
-        loss.dropped = std::max<std::uint64_t>(loss.dropped, view.tally.undeleted - most);
-    loss.dropped += in_outboxes;
-    if (const auto period = std::min(change.rewind.value_or(present.rewind), kept_for);
-        period < present.rewind)
-        loss.rewindable =
-            count_in(core.store, queue, view.floors.rewind,
-                     std::max(view.floors.rewind, first_younger(core, queue, now, period)))
-                .done;
-    return loss;
+Outcome on(Core& core, Namespace space, Stamp now, const PeekChange& question) {
+    return predict_losses(core, space, now, question);
 }
 
 Outcome on(Core& core, Namespace, Stamp now, const ListOutboxes&) {

@@ -54,6 +54,7 @@ auto members(is<broker::PeekLoss> auto& q) {
     return std::tie(q.queue, q.retention, q.rewind, q.pause, q.max_age, q.max_messages, q.max_bytes,
                     q.has_dead_letters);
 }
+auto members(is<broker::PeekChange> auto& q) { return std::tie(q.queue, q.command); }
 auto members(is<broker::GetTraffic> auto& q) { return std::tie(q.queue); }
 auto members(is<broker::GetTopic> auto& q) { return std::tie(q.topic); }
 auto members(is<broker::GetSubscription> auto& q) { return std::tie(q.topic, q.name); }

@@ -1,0 +1,117 @@
+// api/risk.h: how a setting or an action declares what it can lose, or why it cannot.
+//
+// A declaration says only where to look. The broker then counts what is at stake in its present
+// state (broker/apply/losses.h).
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "api/attribute_values.h"
+
+namespace cmq::broker {
+
+/// The ways to lose data, as bits. `loss_names` has the same order.
+struct Loss {
+    enum : unsigned {
+        expiry = 1U << 0,         // Messages expire at once, or before a pause ends.
+        overflow = 1U << 1,       // A subscription drops the oldest messages beyond its limits.
+        history = 1U << 2,        // No rewind can restore deleted messages.
+        tickets = 1U << 3,        // Tickets end, with their results.
+        late = 1U << 4,           // Messages expire while they wait for their turn.
+        given_up = 1U << 5,       // The last attempt of a push or job fails.
+        undeliverable = 1U << 6,  // A subscribed queue is missing, or does not take the size.
+        transactions = 1U << 7,   // Undecided transactions are dropped.
+        removal = 1U << 8,        // An action removes what it names.
+    };
+};
+inline constexpr auto loss_names =
+    std::to_array<std::string_view>({"expiry", "overflow", "history", "tickets", "late", "givenUp",
+                                     "undeliverable", "transactions", "removal"});
+/// What PeekLoss counts, and so all that a broker of format 17 can tell.
+inline constexpr unsigned counted_by_peek_loss = Loss::expiry | Loss::overflow | Loss::history;
+
+/// Whether undeleted messages or tickets that exist now are sure to go.
+inline bool drops_stored(const PredictedLoss& loss) {
+    return loss.is_certain && loss.count > 0 && loss.kind != "history";
+}
+
+/// The direction in which a setting must move for a loss. Off is lower than on.
+enum class When : std::uint8_t {
+    lowered,
+    raised,
+    tightened,  // lowered, where 0 stands for no limit
+    relaxed,    // raised, likewise
+    changed,
+    set,  // to anything but 0, even its present value
+};
+
+/// It has no default, so a row or an action without one does not compile.
+class Risk {
+public:
+    constexpr explicit Risk(unsigned losses, When when = When::changed)
+        : parts_{{{losses, when}, {}}} {}
+    /// Adds the losses of a second direction.
+    constexpr Risk also(unsigned losses, When when) const {
+        auto risk = *this;
+        risk.parts_[1] = {losses, when};
+        return risk;
+    }
+    friend constexpr Risk loses_nothing(std::string_view reason);
+
+    constexpr std::string_view reason() const { return reason_; }  // why it is harmless
+    constexpr unsigned kinds() const { return parts_[0].losses | parts_[1].losses; }
+    /// Returns the losses that a change from `before` to `after` can cause.
+    constexpr unsigned kinds(std::int64_t before, std::int64_t after) const {
+        unsigned found = 0;
+        for (const auto& [losses, when] : parts_)
+            if (moves(when, before, after)) found |= losses;
+        return found;
+    }
+    constexpr unsigned kinds(std::string_view before, std::string_view after) const {
+        return before == after ? 0 : kinds();
+    }
+
+private:
+    static constexpr bool moves(When when, std::int64_t before, std::int64_t after) {
+        const auto limit = [](std::int64_t value) { return value == 0 ? INT64_MAX : value; };
+        switch (when) {
+            case When::lowered:
+                return after < before;
+            case When::raised:
+                return after > before;
+            case When::tightened:
+                return limit(after) < limit(before);
+            case When::relaxed:
+                return limit(after) > limit(before);
+            case When::changed:
+                return after != before;
+            case When::set:
+                break;
+        }
+        return after != 0;
+    }
+
+    struct Part {
+        unsigned losses;
+        When when;
+    };
+    std::array<Part, 2> parts_;
+    std::string_view reason_{};
+};
+
+constexpr Risk loses_nothing(std::string_view reason) {
+    Risk risk(0);
+    risk.reason_ = reason;
+    return risk;
+}
+
+/// A setting that a change moves in a direction for which it declares `kinds`.
+struct RiskTaken {
+    std::string_view name;
+    unsigned kinds = 0;
+};
+
+}  // namespace cmq::broker

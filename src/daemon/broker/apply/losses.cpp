@@ -1,0 +1,614 @@
+#include "broker/apply/losses.h"
+
+#include <algorithm>
+#include <bit>
+#include <chrono>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/apply/apply_outboxes.h"
+#include "broker/apply/apply_results.h"
+#include "broker/apply/steering.h"
+#include "broker/catalog/confirmation.h"
+#include "broker/risks.h"
+
+namespace cmq::broker {
+namespace {
+
+using std::chrono::seconds;
+
+constexpr int sized_blocks_max = 1'024;  // searched for oversized messages, in each backlog
+constexpr std::int64_t rate_samples = 64;
+
+std::string how_many(std::uint64_t count, const std::string& noun) {
+    return std::to_string(count) + ' ' + noun + (count == 1 ? "" : "s");
+}
+
+std::uint64_t excess_of(std::uint64_t count, std::uint64_t over) {
+    return count - std::min(count, over);
+}
+
+/// The settings of a queue or subscription, as they are or as they would be.
+struct Rules {
+    Attributes queue{};  // `pause` is what is left of it
+    TransactionPolicy transactions{query_interval.usual, max_queries.usual};
+    SubscriptionAttributes subscription{};
+    Protocol protocol = Protocol::pull;
+    std::string address{};
+    Retry retry = Retry::exponential_decay;
+    std::string failure{};  // of the endpoint; empty after a change that may end it
+
+    bool is_pushed() const { return protocol != Protocol::pull && protocol != Protocol::queue; }
+    const std::string& dead_letters() const {
+        return protocol == Protocol::queue ? subscription.redrive_queue : queue.dead_letters;
+    }
+};
+
+/// The messages of a queue or subscription at one moment, and what given rules do to them.
+struct Stock {
+    Stock(Core& its_core, Queue& its_queue, Stamp time)
+        : core(its_core), queue(its_queue), now(time), view(view_at(core.store, queue, now)) {}
+
+    Core& core;
+    Queue& queue;
+    Stamp now;
+    View view;
+
+    std::uint64_t waiting() const { return view.tally.undeleted; }
+    std::uint64_t stored() const { return waiting() + count_under_way(core, queue); }
+    Queue* find(std::string_view name) const {
+        return core.find(space_of(queue.space, Kind::queue), name);
+    }
+    bool exists(std::string_view name) const {
+        return !name.empty() && may_exist(core, space_of(queue.space, Kind::queue), name);
+    }
+    /// A queue in another shard is taken to have room.
+    bool has_room_in(std::string_view name) const {
+        const auto* target = find(name);
+        return target ? has_room(*target, std::max<std::uint64_t>(waiting(), 1)) : exists(name);
+    }
+
+    Rules rules() const {
+        Rules its{attributes_at(queue, now)};
+        if (const auto* undecided = core.undecided(queue))
+            its.transactions = {undecided->attributes.visibility_timeout,
+                                undecided->attributes.max_receives};
+        const auto* subscription = core.topics.subscription(queue.id());
+        if (!subscription) return its;
+        its.subscription = subscription->attributes;
+        its.subscription.retention = its.queue.retention;
+        its.subscription.pause = its.queue.pause;
+        its.protocol = subscription->protocol;
+        its.address = subscription->address;
+        its.retry = subscription->retry;
+        its.failure = subscription->failure;
+        return its;
+    }
+
+    /// Returns the subscriptions of this shard that deliver into the queue.
+    std::vector<Stock> feeders() const {
+        std::vector<Stock> found;
+        for (const auto* subscription : core.topics.delivering_to(queue.name))
+            if (auto& its = core.waiting_for(*subscription);
+                !its.is_foreign && space_of(its.space, Kind::queue) == queue.space)
+                found.emplace_back(core, its, now);
+        return found;
+    }
+    /// The same, and those whose dead letters go there.
+    std::vector<Stock> sources() const {
+        auto found = feeders();
+        for (const auto id : core.dead_letter_sources.of(queue))
+            found.emplace_back(core, core.queues.at(id.value), now);
+        return found;
+    }
+    std::uint64_t undecided() const {
+        auto* its = core.undecided(queue);
+        return its ? view_at(core.store, *its, now).tally.undeleted : 0;
+    }
+
+    /// Whether messages are dropped when their retention ends; see note_expiry_rule.
+    bool can_expire(const Rules& rules) const {
+        const bool has_age = queue.role != QueueRole::queue || rules.queue.max_age > 0;
+        return rules.queue.retention != forever && !(has_age && exists(rules.dead_letters()));
+    }
+    /// Returns the first sequence that is less than `age` seconds old in `wait` seconds.
+    std::uint64_t first_younger(std::int64_t wait, std::int64_t age) const {
+        return first_born_after(core.store, queue,
+                                core.store.time.born_by(now + seconds{wait}, seconds{age}));
+    }
+    std::uint64_t count_before(std::uint64_t sequence) const {
+        const auto floor = view.floors.retention;
+        return count_in(core.store, queue, floor, std::max(floor, sequence)).undeleted;
+    }
+    std::uint64_t expiring_in(std::int64_t wait, const Rules& rules) const {
+        return can_expire(rules) ? count_before(first_younger(wait, rules.queue.retention)) : 0;
+    }
+
+    /// Returns the first sequence from which on the messages have at most `room` bytes.
+    std::uint64_t first_fitting(std::uint64_t room) const {
+        auto bytes = queue.stored_bytes();
+        if (bytes <= room) return 0;
+        auto chunk = queue.chunks.begin();
+        for (; bytes - chunk->second.bytes > room; ++chunk) bytes -= chunk->second.bytes;
+        for (auto number = chunk->second.next(chunk->second.base() / block_messages); number;
+             number = chunk->second.next(*number + 1)) {
+            const auto& block = core.store.blocks.get(queue.id(), *number);
+            for (auto live = block.below(queue.next) & ~block.gone; live != 0; live &= live - 1) {
+                const auto sequence = block.base() + static_cast<unsigned>(std::countr_zero(live));
+                bytes -= block.bytes_of(block.bit(sequence));
+                if (bytes <= room) return sequence + 1;
+            }
+        }
+        return queue.next;
+    }
+
+    /// Counts the messages that expire even if each is deleted as soon as the rate and a timed
+    /// pause allow.
+    std::uint64_t count_beyond_rate(const Rules& rules) const {
+        const auto& its = rules.queue;
+        const auto pause = its.pause == forever ? 0 : its.pause;
+        auto most = expiring_in(pause, rules);
+        if (its.rate == 0 || !can_expire(rules) || pause >= its.retention) return most;
+        const auto burst = its.burst > 0 ? its.burst : its.rate / 3'600 + 1;
+        for (std::int64_t sample = 1; sample <= rate_samples; ++sample) {
+            const auto time = (its.retention - pause) * sample / rate_samples;
+            const auto permits = static_cast<std::uint64_t>(burst + its.rate * time / 3'600);
+            most = std::max(
+                most, excess_of(expiring_in(pause + time, rules), permits + view.tally.leased));
+        }
+        return most;
+    }
+
+    /// Returns in how many seconds `count` ready messages are through if each needs a second
+    /// attempt.
+    std::int64_t longest_wait(const Rules& rules, std::uint64_t count) const {
+        const auto& its = rules.queue;
+        const bool is_forwarded = rules.protocol == Protocol::queue;
+        if (is_forwarded && !has_room_in(rules.address)) return forever;
+        if (rules.protocol != Protocol::pull && !rules.failure.empty()) return forever;
+        const auto attempts = static_cast<std::int64_t>(2 * count);
+        auto wait = its.pause + (its.rate > 0 ? attempts * 3'600 / its.rate : 0);
+        if (rules.protocol == Protocol::pull) wait += its.visibility_timeout + its.max_retry_delay;
+        if (its.max_in_flight > 0) wait += attempts * its.visibility_timeout / its.max_in_flight;
+        return std::min(wait, forever);
+    }
+    /// Counts the messages that expire within that wait, which begins after their lease or delay.
+    std::uint64_t count_at_risk(const Rules& rules, std::uint64_t arrivals) const {
+        if (!can_expire(rules)) return 0;
+        const auto wait = longest_wait(rules, waiting() + arrivals);
+        const auto kept_for = rules.queue.retention;
+        const auto safe_from = std::max(view.floors.retention, first_younger(wait, kept_for));
+        const auto& held = queue.held.by_sequence();
+        const auto late = std::count_if(held.lower_bound(safe_from), held.end(), [&](auto& entry) {
+            return entry.second.phase != HeldPhase::returned &&
+                   expires_by(core, entry.second, kept_for, entry.second.until + seconds{wait});
+        });
+        return count_before(safe_from) + static_cast<std::uint64_t>(late) +
+               (wait + rules.queue.delay >= kept_for ? arrivals : 0);
+    }
+
+    /// Counts the waiting messages that the subscribed queue refuses and no redrive queue takes.
+    /// `target` is null if it is missing or in another shard.
+    std::uint64_t count_undeliverable(const Rules& rules, const Attributes* target) const {
+        if (rules.protocol != Protocol::queue || has_room_in(rules.dead_letters())) return 0;
+        if (!target) {
+            const bool gives_up = rules.subscription.sns_rules && !rules.dead_letters().empty();
+            return gives_up && !exists(rules.address) ? waiting() : 0;
+        }
+        std::uint64_t count = 0;
+        auto number = next_block(queue, view.floors.retention / block_messages);
+        for (auto left = sized_blocks_max; number && left > 0; --left) {
+            const auto& block = core.store.blocks.get(queue.id(), *number);
+            const auto masks = block.masks(queue.rewinds, view.floors);
+            auto live = block.below(queue.next) & ~(masks.done | masks.gone);
+            for (; live != 0; live &= live - 1) {
+                const auto sequence = block.base() + static_cast<unsigned>(std::countr_zero(live));
+                const auto publisher = block.admission(sequence).publisher;
+                const auto most = publisher == Admission::Publisher::sns
+                                      ? sqs_message_bytes_max(*target)
+                                      : target->max_message_bytes;
+                if (publisher != Admission::Publisher::none &&
+                    std::cmp_greater(block.body_bytes(sequence), most))
+                    ++count;
+            }
+            number = next_block(queue, *number + 1);
+        }
+        return count;
+    }
+    /// Whether a subscription drops what is published, as its queue is missing.
+    bool drops_arrivals(const Rules& rules) const {
+        return rules.protocol == Protocol::queue && !exists(rules.address) &&
+               (rules.subscription.sns_rules || !rules.dead_letters().empty()) &&
+               !has_room_in(rules.dead_letters());
+    }
+};
+
+/// Writes a duration as the options take it: 1h30m.
+std::string duration_in_units(std::int64_t left) {
+    std::string text;
+    for (const auto& [worth, unit] : {std::pair{86'400, 'd'}, {3'600, 'h'}, {60, 'm'}, {1, 's'}}) {
+        if (left >= worth) text += std::to_string(left / worth) + unit;
+        left %= worth;
+    }
+    return text;
+}
+
+/// Whether pushes are dropped at once, because the endpoint's last answer is final for `rules`.
+bool gets_final_answers(const Stock& stock, const Rules& rules) {
+    const auto& failure = rules.failure;
+    return rules.subscription.final_4xx && !stock.exists(rules.dead_letters()) &&
+           rules.queue.pause != forever && failure.starts_with("answered with HTTP status 4") &&
+           !failure.ends_with("407") && !failure.ends_with("408") && !failure.ends_with("429");
+}
+
+/// Returns `present` with `changes`. A change that would be refused is taken as it is written,
+/// because a client may make it in several requests.
+template <class Table>
+typename Table::Values overlaid(const Table& table, typename Table::Values present,
+                                const typename Table::Changes& changes) {
+    if (auto valid = changed(present, changes)) return *std::move(valid);
+    for_each_set(table, changes, [&](const auto& row, const auto& value) {
+        if constexpr (requires { row.range; })
+            present.*row.value = std::clamp<std::int64_t>(value, 0, row.range.most);
+        else
+            present.*row.value = value;
+    });
+    return present;
+}
+
+/// Collects the losses of one command.
+class LossJudge {
+public:
+    explicit LossJudge(const Stock& stock)
+        : stock_(stock), before_(stock.rules()), after_(before_), answer_{stock.stored()} {}
+
+    LossPeeked judge(const PeekLoss& change) {
+        auto& its = after_.queue;
+        its.retention = change.retention.value_or(its.retention);
+        its.rewind = change.rewind.value_or(its.rewind);
+        its.pause = change.pause.value_or(its.pause);
+        its.max_messages = change.max_messages.value_or(its.max_messages);
+        after_.subscription.max_bytes = change.max_bytes.value_or(after_.subscription.max_bytes);
+        names_pause_ = change.pause.has_value();
+        const bool has_target = !its.dead_letters.empty();
+        const bool has_age =
+            stock_.queue.role != QueueRole::queue || change.max_age.value_or(its.max_age) > 0;
+        const bool keeps_expired = (stock_.queue.keeps_expired && !has_target) ||
+                                   (change.has_dead_letters.value_or(has_target) && has_age);
+        if (its.retention != forever && !keeps_expired) count_expiry();
+        count_overflow();
+        count_history();
+        return answer_;
+    }
+
+    LossPeeked judge(const SetQueueAttributes& command) {
+        const auto& changes = command.attributes;
+        after_.queue = overlaid(queue_table, before_.queue, changes);
+        auto& [interval, queries] = after_.transactions;
+        interval = changes.query_interval.value_or(interval);
+        queries = changes.max_queries.value_or(queries);
+        names_pause_ = changes.pause.has_value();
+        risks_ = risks_of(queue_table, before_.queue, changes);
+        take(row_named(other_queue_settings, "firstQueryInterval"),
+             before_.transactions.query_interval, interval);
+        take(row_named(other_queue_settings, "maxQueryCount"), before_.transactions.max_queries,
+             queries);
+        return count_all();
+    }
+
+    LossPeeked judge(const SetSubscription& command) {
+        const auto& present = *stock_.core.topics.subscription(stock_.queue.id());
+        const auto& changes = command.attributes;
+        auto& its = after_.subscription =
+            overlaid(subscription_table, before_.subscription, changes);
+        if (command.to && command.to->protocol != Protocol{})
+            after_.protocol = command.to->protocol;
+        if (command.to) after_.address = command.to->address;
+        after_.retry = command.retry.value_or(before_.retry);
+        if (command.retry && !changes.retry_delays) its.retry_delays.clear();
+        after_.queue.retention = its.retention;
+        after_.queue.pause = its.pause;
+        after_.queue.rate = its.rate;
+        after_.queue.burst = its.burst;
+        after_.queue.max_messages = its.max_messages;
+        after_.queue.dead_letters = its.dead_letters;
+        names_pause_ = changes.pause.has_value();
+
+        constexpr const auto& others = other_subscription_settings;
+        const auto& old = before_.subscription;
+        const auto wall = stock_.core.store.time.wall(stock_.now);
+        const auto grace = std::chrono::ceil<seconds>(present.old_secret.expires - wall).count();
+        const bool moves = after_.protocol != before_.protocol || after_.address != before_.address;
+        take(row_named(others, "endpoint"), false, moves);
+        // The caller may not know the present secret, and must not learn it from the answer.
+        take(row_named(others, "secret"), false, command.secret.has_value());
+        take(row_named(others, "keepOldSecretSeconds"), grace,
+             command.keep_old_secret.value_or(grace));
+        take(row_named(others, "notifyContentFormat"), false,
+             command.content.value_or(present.content) != present.content);
+        changes_request_ = !risks_.empty() || its.headers != old.headers ||
+                           its.basic_auth != old.basic_auth || its.content_type != old.content_type;
+        if (changes_request_) after_.failure.clear();
+        take(row_named(others, "notifyStrategy"), false,
+             command.retry && (after_.retry != before_.retry || !old.retry_delays.empty()));
+        for (const auto& risk : risks_of(subscription_table, old, changes)) risks_.push_back(risk);
+        return count_all();
+    }
+
+    /// Judges a command that empties or deletes the queue.
+    LossPeeked judge_removal(std::string_view action, const Risk& risk) {
+        risks_ = {{action, risk.kinds()}};
+        answer_.dropped = answer_.stored;
+        add(Loss::removal, certain, answer_.stored, how_many(answer_.stored, "message"));
+        const auto undecided = stock_.undecided();
+        add(Loss::removal, certain, undecided, how_many(undecided, "pending transaction"));
+        after_.queue.rewind = 0;
+        after_.queue.results = false;
+        count_history();
+        count_tickets();
+        std::uint64_t sources = 0;
+        for (const auto& source : stock_.sources()) sources += source.waiting();
+        add(Loss::late, possible, sources,
+            "up to " + how_many(sources, "message") + " bound for it");
+        return answer_;
+    }
+
+private:
+    enum Certainty { possible, certain };
+
+    void take(const OtherSetting& setting, const auto& before, const auto& after) {
+        if (const auto kinds = setting.risk.kinds(before, after); kinds != 0)
+            risks_.push_back({setting.name, kinds});
+    }
+    void announce(unsigned kind, Certainty certainty, std::uint64_t count, std::string text) {
+        PredictedLoss loss{
+            std::string(loss_names.at(static_cast<unsigned>(std::countr_zero(kind)))), count,
+            certainty == certain, std::move(text)};
+        for (const auto& risk : risks_)
+            if ((risk.kinds & kind) != 0) loss.settings.emplace_back(risk.name);
+        if (!loss.settings.empty()) answer_.losses.push_back(std::move(loss));
+    }
+    void add(unsigned kind, Certainty certainty, std::uint64_t count, std::string text) {
+        if (count > 0) announce(kind, certainty, count, std::move(text));
+    }
+    std::string share(std::uint64_t count) const {
+        return std::to_string(count) + " of " + how_many(answer_.stored, "message");
+    }
+    std::string up_to_all() const { return "up to " + how_many(stock_.waiting(), "message"); }
+
+    LossPeeked count_all() {
+        if (stock_.can_expire(after_)) count_expiry();
+        count_overflow();
+        count_history();
+        count_tickets();
+        if (answer_.outlasted > 0)
+            announce(Loss::expiry, certain, 0,
+                     std::string("new messages, ") +
+                         (after_.queue.pause == forever ? "if" : "because") +
+                         " the pause outlasts their retention of " +
+                         duration_in_units(answer_.outlasted));
+        count_late();
+        count_transactions();
+        if (stock_.queue.role == QueueRole::queue) {
+            count_failing_jobs();
+            count_oversized();
+        } else {
+            count_failing_pushes();
+            count_undeliverable();
+        }
+        return answer_;
+    }
+
+    /// An open-ended pause counts only for the command that begins it.
+    void count_expiry() {
+        const auto kept_for = after_.queue.retention;
+        if (!names_pause_ && kept_for >= before_.queue.retention && !stock_.queue.keeps_expired)
+            return;
+        const auto pause = after_.queue.pause == forever && !names_pause_ ? 0 : after_.queue.pause;
+        if (pause >= kept_for) answer_.outlasted = kept_for;
+        expired_ = stock_.count_before(stock_.first_younger(pause, kept_for));
+        answer_.dropped = expired_;
+        for (auto* outbox : outboxes_of(stock_.core, stock_.queue))
+            if (const Stock stopped(stock_.core, *outbox, stock_.now);
+                before_.protocol == Protocol::queue && !obstacle_of(*outbox).empty())
+                answer_.dropped += stopped.count_before(stopped.first_younger(0, kept_for));
+        add(Loss::expiry, certain, answer_.dropped, share(answer_.dropped));
+    }
+
+    /// Every limit drops the oldest messages, so the strictest one decides.
+    void count_overflow() {
+        const auto* subscription = stock_.core.topics.subscription(stock_.queue.id());
+        if (!subscription) return;
+        const auto* topic = stock_.core.find(subscription->topic());
+        const auto next_bytes = topic ? sqs_message_bytes_max(topic->attributes) : 0;
+        std::uint64_t count = 0;
+        bool is_reached = false;
+        if (const auto most = after_.subscription.max_bytes;
+            most < before_.subscription.max_bytes) {
+            count = stock_.count_before(stock_.first_fitting(static_cast<std::uint64_t>(most)));
+            is_reached = std::cmp_greater(stock_.queue.stored_bytes(), most - next_bytes);
+        }
+        if (const auto most = after_.queue.max_messages; most < before_.queue.max_messages) {
+            count = std::max(count, excess_of(stock_.waiting(), static_cast<std::uint64_t>(most)));
+            is_reached |= std::cmp_equal(stock_.waiting(), most);
+        }
+        const auto more = excess_of(count, expired_);
+        add(Loss::overflow, certain, more,
+            answer_.dropped == 0 ? share(more) : std::to_string(more) + " more beyond its limits");
+        answer_.dropped += more;
+        if (answer_.dropped == 0 && is_reached)
+            add(Loss::overflow, possible, stock_.waiting(),
+                "the oldest of " + how_many(stock_.waiting(), "message") + " at the next publish");
+    }
+
+    void count_history() {
+        const auto period = std::min(after_.queue.rewind, after_.queue.retention);
+        if (period >= before_.queue.rewind) return;
+        const auto floor = stock_.view.floors.rewind;
+        const auto kept_from = std::max(floor, stock_.first_younger(0, period));
+        const auto count = count_in(stock_.core.store, stock_.queue, floor, kept_from).done;
+        answer_.rewindable = count;
+        add(Loss::history, certain, count,
+            how_many(count, "deleted message") + " that a rewind could restore");
+    }
+
+    /// Under a shorter retention the count is an upper bound, as a ticket's last change renews it.
+    void count_tickets() {
+        if (!before_.queue.results) return;
+        const auto tickets = tickets_of(stock_.core, stock_.queue);
+        if (!after_.queue.results)
+            return add(Loss::tickets, certain, tickets.size(),
+                       "the results of " + how_many(tickets.size(), "ticket"));
+        if (after_.queue.retention >= before_.queue.retention) return;
+        std::uint64_t count = 0;
+        for (const auto* ticket : tickets)
+            if (!is_ticket(std::string_view(ticket->name).substr(stock_.queue.name.size() + 1)) &&
+                ticket->created + seconds{after_.queue.retention} <= stock_.now)
+                ++count;
+        add(Loss::tickets, certain, count,
+            "the results of up to " + how_many(count, "named ticket"));
+    }
+
+    void count_late() {
+        const auto sure = excess_of(stock_.count_beyond_rate(after_),
+                                    std::max(stock_.count_beyond_rate(before_), expired_));
+        if (sure > 0 && after_.queue.rate > 0 && answer_.outlasted == 0)
+            return add(Loss::late, certain, sure,
+                       share(sure) + " that cannot be delivered in time");
+        if (answer_.dropped > 0 || answer_.outlasted > 0) return;
+        const auto sources = stock_.sources();
+        auto arrivals = stock_.undecided();
+        for (const auto& source : sources) arrivals += source.waiting();
+        auto count = stock_.count_at_risk(after_, arrivals);
+        if (std::cmp_greater(stock_.waiting() + arrivals, after_.queue.max_messages))
+            for (const auto& source : sources) count += source.expiring_in(forever, source.rules());
+        for (const auto& name : {after_.address, after_.dead_letters()}) {
+            auto* next = name == before_.address || name == before_.dead_letters()
+                             ? nullptr
+                             : stock_.find(name);
+            if (!next || stock_.waiting() == 0) continue;
+            const Stock there(stock_.core, *next, stock_.now);
+            count = std::max(count, std::min(stock_.waiting(),
+                                             there.count_at_risk(there.rules(), stock_.waiting())));
+        }
+        add(Loss::late, possible, count,
+            "up to " + how_many(count, "message") + " that could expire before delivery");
+    }
+
+    void count_transactions() {
+        auto* waiting = stock_.core.undecided(stock_.queue);
+        if (!waiting || !after_.queue.dead_letters.empty()) return;
+        std::uint64_t spent = 0;
+        for (const auto& [sequence, held] : waiting->held.by_sequence())
+            if (sequence >= waiting->floors.retention && held.phase != HeldPhase::leased &&
+                std::cmp_greater_equal(held.receives, after_.transactions.max_queries))
+                ++spent;
+        add(Loss::transactions, certain, spent, how_many(spent, "pending transaction"));
+        const auto others = excess_of(stock_.undecided(), spent);
+        add(Loss::transactions, possible, others,
+            "up to " + how_many(others, "transaction") + " left undecided");
+    }
+
+    void count_failing_jobs() {
+        if (after_.queue.results && after_.queue.dead_letters.empty() &&
+            !tickets_of(stock_.core, stock_.queue).empty())
+            add(Loss::given_up, possible, stock_.waiting(),
+                "up to " + how_many(stock_.waiting(), "job") + " after the last attempt");
+    }
+
+    void count_failing_pushes() {
+        if (!after_.is_pushed()) return;
+        const auto &its = after_.subscription, &old = before_.subscription;
+        const auto count = stock_.waiting();
+        if (confirmation::is_missing(its.confirmation))
+            return add(Loss::given_up, possible, count,
+                       up_to_all() + " unless the endpoint confirms the subscription");
+        if (stock_.exists(its.dead_letters)) return;
+        if (gets_final_answers(stock_, after_) && !gets_final_answers(stock_, before_))
+            return add(Loss::given_up, certain, count,
+                       share(count) + ", because the endpoint " + after_.failure);
+        const bool gives_up_soon = its.final_4xx || after_.retry == Retry::backoff ||
+                                   !its.retry_delays.empty() || !its.dead_letters.empty();
+        const bool is_new = changes_request_ || its.final_4xx != old.final_4xx ||
+                            after_.retry != before_.retry || its.retry_delays != old.retry_delays ||
+                            its.max_receives != old.max_receives;
+        if (!after_.failure.empty())
+            add(Loss::given_up, possible, count, up_to_all() + " if the endpoint goes on failing");
+        else if ((gives_up_soon && is_new) || its.dead_letters != old.dead_letters)
+            add(Loss::given_up, possible, count, up_to_all() + " if the endpoint fails");
+    }
+
+    /// Counts what the subscriptions that deliver into the queue would drop.
+    void count_oversized() {
+        const auto most = after_.queue.max_message_bytes;
+        if (most >= before_.queue.max_message_bytes &&
+            sqs_message_bytes_max(after_.queue) >= sqs_message_bytes_max(before_.queue))
+            return;
+        std::uint64_t count = 0;
+        bool can_come = false;
+        for (const auto& feeder : stock_.feeders()) {
+            const auto rules = feeder.rules();
+            count += excess_of(feeder.count_undeliverable(rules, &after_.queue),
+                               feeder.count_undeliverable(rules, &before_.queue));
+            can_come |= !feeder.has_room_in(rules.dead_letters());
+        }
+        const auto limit = " larger than " + std::to_string(most) + " bytes";
+        add(Loss::undeliverable, certain, count,
+            how_many(count, "waiting message") + " of its subscriptions," + limit);
+        if (count == 0 && can_come)
+            announce(Loss::undeliverable, possible, 0, "messages of its subscriptions" + limit);
+    }
+
+    void count_undeliverable() {
+        const auto refused = [this](const Rules& rules) {
+            const auto* target = stock_.find(rules.address);
+            return stock_.count_undeliverable(rules, target ? &target->attributes : nullptr);
+        };
+        const bool resumes = before_.queue.pause == forever && after_.queue.pause != forever;
+        const auto count = excess_of(refused(after_), resumes ? 0 : refused(before_));
+        const auto* why = stock_.exists(after_.address)
+                              ? ", too large for the subscribed queue"
+                              : ", because the subscribed queue is missing";
+        add(Loss::undeliverable, certain, count, share(count) + why);
+        if (stock_.drops_arrivals(after_) && !stock_.drops_arrivals(before_))
+            announce(Loss::undeliverable, certain, 0, std::string("new messages") + why);
+    }
+
+    const Stock& stock_;
+    const Rules before_;
+    Rules after_;
+    std::vector<RiskTaken> risks_;
+    bool names_pause_ = false;
+    bool changes_request_ = false;  // Pushes go elsewhere, or look different.
+    std::uint64_t expired_ = 0;     // without those in outboxes
+    LossPeeked answer_;
+};
+
+}  // namespace
+
+Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange& question) {
+    const Stock stock(core, *CMQ_TRY(core.look_up(space, question.queue)), now);
+    const auto command = decode(question.command);
+    if (!command) return refuse(Reason::out_of_range, "change");
+    LossJudge judge(stock);
+    const auto& action = command->action;
+    if (const auto* set = std::get_if<SetQueueAttributes>(&action)) return judge.judge(*set);
+    if (const auto* set = std::get_if<SetSubscription>(&action);
+        set && core.topics.subscription(stock.queue.id()))
+        return judge.judge(*set);
+    if (const auto* removal = std::get_if<DeleteQueue>(&action))
+        return judge.judge_removal("DeleteQueue", risk_of(*removal));
+    if (const auto* removal = std::get_if<ClearQueue>(&action))
+        return judge.judge_removal("ClearQueue", risk_of(*removal));
+    if (const auto* removal = std::get_if<Unsubscribe>(&action))
+        return judge.judge_removal("Unsubscribe", risk_of(*removal));
+    return refuse(Reason::out_of_range, "change");
+}
+
+Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekLoss& question) {
+    const Stock stock(core, *CMQ_TRY(core.look_up(space, question.queue)), now);
+    return LossJudge(stock).judge(question);
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,127 @@
+// broker/risks.h: what each command can lose, or why it cannot, and the same for the settings that
+// have no row in api/attributes.h. A command without a declaration does not compile.
+#pragma once
+
+#include <array>
+#include <concepts>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "api/attribute_table.h"
+#include "api/risk.h"
+#include "broker/codec.h"
+#include "broker/command.h"
+
+namespace cmq::broker {
+
+struct OtherSetting {
+    std::string_view name;  // of the HTTP API
+    Risk risk;
+};
+inline constexpr std::array other_queue_settings{
+    OtherSetting{"firstQueryInterval", Risk(Loss::transactions, When::lowered)},
+    OtherSetting{"maxQueryCount", Risk(Loss::transactions, When::lowered)},
+    OtherSetting{"labels", loses_nothing("they mean nothing to the broker")},
+};
+inline constexpr auto filter_risk = loses_nothing("it only selects among later messages");
+inline constexpr std::array other_subscription_settings{
+    OtherSetting{"endpoint",
+                 Risk(Loss::expiry | Loss::late | Loss::given_up | Loss::undeliverable)},
+    OtherSetting{"notifyStrategy", Risk(Loss::given_up)},
+    OtherSetting{"notifyContentFormat", Risk(Loss::given_up)},
+    OtherSetting{"secret", Risk(Loss::given_up)},
+    OtherSetting{"keepOldSecretSeconds", Risk(Loss::given_up, When::lowered)},
+    OtherSetting{"filterTag", filter_risk},
+    OtherSetting{"bindingKey", filter_risk},
+    OtherSetting{"filterPolicy", filter_risk},
+    OtherSetting{"filterBody", filter_risk},
+};
+// The other three are the names and the attributes. api/attributes.cpp counts those of a queue.
+static_assert(field_count<SetSubscription>() == other_subscription_settings.size() + 3,
+              "a setting does not declare what it can lose");
+
+template <class T, class... Commands>
+concept AmongCommands = (std::same_as<T, Commands> || ...);
+
+/// PeekChange counts the losses of these.
+template <class T>
+concept Judged =
+    AmongCommands<T, SetQueueAttributes, SetSubscription, DeleteQueue, ClearQueue, Unsubscribe>;
+
+constexpr Risk risk_of(const AmongCommands<SetQueueAttributes, SetSubscription> auto&) {
+    return loses_nothing("each setting has a declaration of its own");
+}
+constexpr Risk risk_of(const DeleteQueue&) {
+    return Risk(Loss::removal | Loss::history | Loss::tickets | Loss::late);
+}
+constexpr Risk risk_of(const ClearQueue& command) {
+    return Risk(Loss::removal | Loss::history | (command.resets ? Loss::tickets : 0U));
+}
+constexpr Risk risk_of(const Unsubscribe&) { return Risk(Loss::removal); }
+
+/// The request itself names the messages, bodies, results, runs or records that go.
+constexpr Risk risk_of(
+    const AmongCommands<DeleteMessages, DeleteSelected, CancelMessage, EditMessage, DeleteResults,
+                        ChangeTicket, EndTransactions, RemoveSchedule, SetAuditRetention> auto&) {
+    return Risk(Loss::removal);
+}
+/// Time passes. Only a broker in development moves its clock on request.
+constexpr Risk risk_of(const AmongCommands<MoveClock, SetTime, Tick> auto&) {
+    return Risk(Loss::expiry | Loss::history | Loss::tickets | Loss::transactions);
+}
+/// The traffic of messages, which the settings of their queue or subscription govern.
+constexpr Risk risk_of(
+    const AmongCommands<Publish, RunSchedule, Receive, ChangeVisibility, ReleaseSelected, Settle,
+                        DeliverOutbox, ConfirmOutbox> auto&) {
+    return Risk(Loss::overflow | Loss::late | Loss::given_up | Loss::undeliverable);
+}
+
+constexpr Risk risk_of(const AmongCommands<CreateQueue, CreateTopic, Subscribe, AddSchedule, Send,
+                                           Unreceive, RewindQueue> auto&) {
+    return loses_nothing("it only adds or restores");
+}
+constexpr Risk risk_of(const AmongCommands<MoveMessages, RedriveSelected> auto&) {
+    return loses_nothing("a message stays where it is unless its target takes it");
+}
+constexpr Risk risk_of(const AmongCommands<DeleteNamespace, RetireShard, DropShard> auto&) {
+    return loses_nothing("it is refused while messages can be there");
+}
+constexpr Risk risk_of(const AmongCommands<CreateNamespace, SetNamespace, CreateKey, SetKey,
+                                           RotateKey, DeleteKey, DeclareKeys> auto&) {
+    return loses_nothing("rights and quotas only decide whether a request is refused");
+}
+constexpr Risk risk_of(
+    const AmongCommands<SetScale, ChangeLayout, AdoptDirectory, BeginSplit, DecideSplit,
+                        BecomeShard, TrimShard, BeginEpoch, EndRecovery, PauseShard> auto&) {
+    return loses_nothing("a shard gives up only what another one has");
+}
+constexpr Risk risk_of(
+    const AmongCommands<FoundCluster, AddNode, SetNode, DropNode, RaiseFormat, SkipNumbers,
+                        RepairQueryLimits, RecordCall, AdvanceRotation, Reseal, NoteUsage> auto&) {
+    return loses_nothing("it touches no message");
+}
+
+/// Returns the question what `command` would lose; nothing: it is not Judged.
+inline std::optional<Query> peek_change(const Command& command) {
+    return std::visit(
+        [&]<class Asked>(const Asked& action) -> std::optional<Query> {
+            static_assert(
+                requires { risk_of(action); }, "declare what the command can lose");
+            if constexpr (Judged<Asked>) {
+                PeekChange question{std::string(action.traits().target)};
+                encode(command, question.command);
+                if constexpr (requires { action.name; })
+                    return Query{space_of(command.space, Kind::subscription),
+                                 PeekChange{question.queue + '.' + std::string(action.name),
+                                            question.command}};
+                else
+                    return Query{command.space, question};
+            } else {
+                return std::nullopt;
+            }
+        },
+        command.action);
+}
+
+}  // namespace cmq::broker
