@@ -152,19 +152,22 @@ struct AuditRetention final : Command {
                                            seconds_within(broker::audit_retention).text);
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        const auto limits = CMQ_TRY(apply(client.tenants()));
+        const auto limits = CMQ_TRY(apply(client.tenants(), context.err));
         print(context.out, audit_limits_record(limits), form);
         return {};
     }
 
 private:
-    Result<broker::AuditLimits> apply(client::Tenants tenants) const {
+    Result<broker::AuditLimits> apply(client::Tenants tenants, std::ostream& err) const {
         broker::SetAuditRetention command{{}, records_max};
         if (retention) command.retention = retention->count();
-        if (retention || records_max) return tenants.set_audit_retention(command);
-        broker::ListAudit query;
-        query.limit = 1;
-        return CMQ_TRY(tenants.audit(query)).limits;
+        const auto page = tenants.audit({.limit = 1});
+        if (!retention && !records_max) return CMQ_TRY(page).limits;
+        // After an error the change fails, too.
+        if (page && (command.retention.value_or(INT64_MAX) < page->limits.retention ||
+                     records_max.value_or(INT64_MAX) < page->limits.records_max))
+            err << "cmq: warning: this deletes the audit records beyond the new limits\n";
+        return tenants.set_audit_retention(command);
     }
 };
 

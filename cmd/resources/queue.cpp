@@ -685,6 +685,9 @@ Status QueueEmptying::ask(const Context& context, client::Client& client) const 
     auto what = counted(details.undeleted(), "message");
     if (details.undecided > 0)
         what += " and " + counted(details.undecided, "undecided transaction");
+    if (details.rewindable > 0)
+        what += " and " + counted(details.rewindable, "deleted message") +
+                " that a rewind could restore";
     std::string notice;
     if (call == &client::Client::delete_queue) {  // A purge keeps the results.
         if (details.undeleted() > 0) notice = outbox_notice(client, queue);

@@ -306,7 +306,7 @@ struct Pausing final : SubscriptionCommand {
         }
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        if (pauses) CMQ_TRY(check_loss(client, context.err));
+        CMQ_TRY(check_loss(client, context.err));
         CMQ_TRY(explain(client, pauses ? "pause" : "resume", queue, change(client)));
         print(context.out,
               (pauses ? "paused " : "resumed ") + queue +

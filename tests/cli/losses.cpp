@@ -139,6 +139,34 @@ TEST_SUITE("cli") {
         check_loss(own, {"apply", file}, "2 of 2 messages");
     }
 
+    SCENARIO("the broker judges every setting, for commands and files alike") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q", "--results", "on"}));
+        check_no_loss(own, {"queue", "set", "q", "--results", "off"});
+        good(own.cmq({"queue", "set", "q", "--results", "on"}));
+        good(own.cmq({"send", "q", "x", "--results", "--ticket", "friday", "--detach"}));
+        const auto file = (own.directory() / "off.yaml").string();
+        std::ofstream(file) << "queues: {q: {results: off}}";
+        CHECK(has(own.cmq({"apply", file, "--diff"}).out, "! would drop the results of 1 ticket"));
+        check_told(own.cmq({"apply", file, "--refuse-loss"}), 7, "the results of 1 ticket");
+        check_loss(own, {"queue", "set", "q", "--results", "off"}, "the results of 1 ticket");
+    }
+
+    SCENARIO("an older broker still refuses what it can count, and nothing else") {
+        const Broker old({}, {{"CMQ_PREVIOUS_FORMAT", "17"}}, cmq_previous_binary());
+        good(old.cmq({"queue", "create", "q", "--results", "on"}));
+        good(old.cmq({"send", "q", "x", "--results", "--ticket", "friday", "--detach"}));
+        good(old.cmq({"topic", "create", "t"}));
+        good(old.cmq({"subscribe", "t", "s"}));
+        good(old.cmq({"publish", "t", "x"}));
+        good(old.cmq({"clock", "advance", "2h"}));
+        check_no_loss(old, {"queue", "set", "q", "--retention", "3h", "--max-messages", "1"});
+        check_loss(old, {"queue", "set", "q", "--retention", "1h", "--max-messages", "1"},
+                   "1 of 1 message and the results of up to 1 named ticket");
+        check_loss(old, {"subscription", "pause", "t.s", "--for", "23h"}, "1 of 1 message");
+        CHECK(good(old.cmq({"subscription", "resume", "t.s"})).err == "");
+    }
+
     SCENARIO("a rewind reaches the oldest kept message, and says how to keep more") {
         const Broker own;
         good(own.cmq({"queue", "create", "q"}));

@@ -12,39 +12,69 @@
 namespace cmq::cmd {
 namespace {
 
-broker::PeekLoss loss_query(const std::string& name, const broker::AttributeChanges& changes) {
-    broker::PeekLoss query{name, changes.retention, changes.rewind, changes.pause, changes.max_age};
-    if (changes.dead_letters) query.has_dead_letters = !changes.dead_letters->empty();
-    return query;
+constexpr std::string_view uncounted_loss = "may drop messages, which cannot be counted";
+
+bool is_too_old_to_judge(const Error& error) {
+    return is_unknown_action(error) || is_format_too_old(error);
 }
 
-broker::PeekLoss loss_query(const std::string& name, const broker::SubscriptionChanges& changes) {
-    broker::PeekLoss query{
-        name, changes.retention, {}, changes.pause, {}, changes.max_messages, changes.max_bytes};
-    if (changes.dead_letters) query.has_dead_letters = !changes.dead_letters->empty();
-    return query;
+bool is_unanswered(const Error& error) {
+    return error.code == Code::forbidden || error.code == Code::throttled ||
+           error.code == Code::timed_out;
 }
 
-/// Returns whether the present settings alone show that `change` drops nothing.
-bool is_harmless_change(client::Client& client, const broker::PeekLoss& change) {
-    if (change.pause || change.max_messages || change.max_bytes) return false;
-    const auto queue = client.queue(change.queue);
+const char* attempt_of(const auto& changes) {
+    return !changes.pause ? "change" : changes.pause == 0 ? "resume" : "pause";
+}
+
+/// Returns the part of a change that a broker of format 17 can judge, as parameters of PeekLoss.
+Pairs counted_settings(const auto& table, const auto& changes) {
+    Pairs parameters;
+    for (const auto& row : table.numbers)
+        if (changes.*row.change && (row.risk.kinds() & broker::counted_by_peek_loss) != 0)
+            parameters.emplace_back(row.name, std::to_string(*(changes.*row.change)));
+    if (changes.dead_letters)
+        parameters.emplace_back("withDeadLetters",
+                                changes.dead_letters->empty() ? "false" : "true");
+    return parameters;
+}
+
+/// Returns whether the present settings alone show that `changes` drop nothing.
+bool is_harmless_change(const auto& table, const auto& present, auto changes) {
+    // Expired messages are kept for as long as they have a way to a dead-letter queue.
+    if (changes.dead_letters != "") changes.dead_letters.reset();
+    if constexpr (requires { changes.max_age; })
+        if (changes.max_age != 0) changes.max_age.reset();
+    unsigned kinds = 0;
+    for (const auto& taken : broker::risks_of(table, present, changes)) kinds |= taken.kinds;
+    for (const auto& row : table.numbers)  // Even a higher limit may be below the backlog.
+        if (changes.*row.change) kinds |= row.risk.kinds() & broker::Loss::overflow;
+    return (kinds & broker::counted_by_peek_loss) == 0;
+}
+
+bool is_harmless_change(client::Client& client, const std::string& name,
+                        const broker::AttributeChanges& changes) {
+    const auto queue = client.queue(name);
+    return queue && is_harmless_change(broker::queue_table, queue->attributes, changes);
+}
+
+bool is_harmless_change(client::Client& client, const std::string& name,
+                        const broker::SubscriptionChanges& changes) {
+    const auto queue = client.queue(name);
     if (!queue) return false;
-    const auto& present = queue->attributes;
-    return change.retention.value_or(present.retention) >= present.retention &&
-           change.rewind.value_or(present.rewind) >= present.rewind &&
-           (present.dead_letters.empty() ||
-            (change.max_age != 0 && change.has_dead_letters.value_or(true)));
+    const broker::SubscriptionAttributes present{.dead_letters = queue->attributes.dead_letters,
+                                                 .retention = queue->attributes.retention};
+    return is_harmless_change(broker::subscription_table, present, changes);
 }
 
 /// Describes the named tickets that a shorter retention would end. The count is an upper bound: a
 /// ticket's retention counts from its last change, and the list has only its age.
-std::string expiring_tickets(client::Client& client, const broker::PeekLoss& change) {
-    if (!change.retention || broker::subscription_in(change.queue)) return {};
-    const auto retention = *change.retention;
-    const auto queue = client.queue(change.queue);
+std::string expiring_tickets(client::Client& client, const std::string& name,
+                             std::optional<std::int64_t> retention) {
+    if (!retention || broker::subscription_in(name)) return {};
+    const auto queue = client.queue(name);
     if (queue && retention >= queue->attributes.retention) return {};
-    const auto tickets = client::Ticket::list(client, change.queue);
+    const auto tickets = client::Ticket::list(client, name);
     if (!tickets)
         return queue && !queue->attributes.results
                    ? ""
@@ -55,24 +85,24 @@ std::string expiring_tickets(client::Client& client, const broker::PeekLoss& cha
     return count == 0 ? "" : "the results of up to " + counted(count, "named ticket");
 }
 
-Result<LossForecast> older_forecast(client::Client& client, const broker::PeekLoss& change) {
-    if (!change.retention && !change.rewind && !change.pause && !change.max_messages &&
-        !change.max_bytes && change.max_age != 0 && change.has_dead_letters.value_or(true))
-        return LossForecast{};
-    const auto loss = client.admin().peek_loss(change);
+/// The forecast of a broker that cannot judge a whole change.
+Result<LossForecast> older_forecast(client::Client& client, const std::string& name,
+                                    const auto& table, const auto& changes) {
+    const auto settings = counted_settings(table, changes);
+    if (settings.empty() || changes.pause == 0) return LossForecast{};
+    const auto loss = client.admin().peek_loss(name, settings);
     if (!loss) {
         const auto& error = loss.error();
-        const std::string unknown = "may drop messages, which cannot be counted";
-        if (is_unknown_action(error) || is_format_too_old(error))
-            return is_harmless_change(client, change)
-                       ? LossForecast{}
-                       : LossForecast{unknown + " until all nodes are upgraded", {}, 1};
-        if (error.code == Code::forbidden || error.code == Code::throttled ||
-            error.code == Code::timed_out)
-            return LossForecast{unknown + ": " + error.message, {}, 1};
+        const std::string unknown(uncounted_loss);
+        if (is_too_old_to_judge(error) || is_unanswered(error)) {
+            const bool is_old = is_too_old_to_judge(error);
+            if (is_old && is_harmless_change(client, name, changes)) return LossForecast{};
+            return LossForecast{
+                unknown + (is_old ? " until all nodes are upgraded" : ": " + error.message), {}, 1};
+        }
         // The change itself fails for the same reason, with a better explanation.
         if (error.code == Code::not_found || error.code == Code::invalid) return LossForecast{};
-        return explained(client, change.pause ? "pause" : "change", change.queue, error);
+        return explained(client, attempt_of(changes), name, error);
     }
     Words parts;
     auto undeleted = loss->dropped;
@@ -81,28 +111,62 @@ Result<LossForecast> older_forecast(client::Client& client, const broker::PeekLo
     if (loss->rewindable > 0)
         parts.push_back(counted(loss->rewindable, "deleted message") +
                         " that a rewind could restore");
-    if (auto tickets = expiring_tickets(client, change); !tickets.empty()) {
+    if (auto tickets = expiring_tickets(client, name, changes.retention); !tickets.empty()) {
         parts.push_back(std::move(tickets));
         ++undeleted;
     }
     if (loss->outlasted > 0)
         parts.push_back(std::string("new messages, ") +
-                        (change.pause == broker::forever ? "if" : "because") +
+                        (changes.pause == broker::forever ? "if" : "because") +
                         " the pause outlasts their retention of " +
                         config::format_duration(std::chrono::seconds{loss->outlasted}));
     return LossForecast{parts.empty() ? "" : "would drop " + joined(parts, " and "), {}, undeleted};
+}
+
+LossForecast forecast_of(const broker::LossPeeked& verdict) {
+    LossForecast forecast;
+    for (const auto& loss : verdict.losses) {
+        auto& text = loss.is_certain ? forecast.certain : forecast.possible;
+        text += (!text.empty()     ? " and "
+                 : loss.is_certain ? "would drop "
+                                   : "may drop ") +
+                loss.text;
+        if (broker::drops_stored(loss)) forecast.undeleted += loss.count;
+    }
+    return forecast;
+}
+
+Result<LossForecast> forecast_of(const Result<broker::LossPeeked>& verdict, client::Client& client,
+                                 const std::string& name, const auto& table, const auto& changes) {
+    if (verdict) return forecast_of(*verdict);
+    const auto& error = verdict.error();
+    if (is_too_old_to_judge(error)) return older_forecast(client, name, table, changes);
+    // The change itself fails for the same reason, with a better explanation.
+    if (error.code == Code::not_found || error.code == Code::invalid) return LossForecast{};
+    if (!is_unanswered(error)) return explained(client, attempt_of(changes), name, error);
+    unsigned kinds = 0;
+    broker::for_each_set(table, changes,
+                         [&kinds](const auto& row, const auto&) { kinds |= row.risk.kinds(); });
+    // A key that may not ask may not make the change either.
+    if (error.code == Code::forbidden) kinds &= broker::counted_by_peek_loss;
+    if (kinds == 0 || changes.pause == 0) return LossForecast{};
+    return LossForecast{std::string(uncounted_loss) + ": " + error.message, {}, 1};
 }
 
 }  // namespace
 
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
                                    const broker::AttributeChanges& changes) {
-    return older_forecast(client, loss_query(name, changes));
+    return forecast_of(client.admin().peek_change(name, changes), client, name, broker::queue_table,
+                       changes);
 }
 
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
                                    const client::SubscribeOptions& changes) {
-    return older_forecast(client, loss_query(name, changes.attributes));
+    const auto parts = broker::subscription_in(name);
+    if (!parts) return LossForecast{};  // The change fails, too.
+    return forecast_of(client.admin().peek_change(parts->topic, parts->name, changes), client, name,
+                       broker::subscription_table, changes.attributes);
 }
 
 void LossCheck::describe(Arguments& arguments) {

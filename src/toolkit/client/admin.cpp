@@ -108,16 +108,8 @@ Result<broker::OutboxList> Admin::outboxes() {
     return decode_outboxes(CMQ_TRY(session_.call("ListOutboxes", {}, Session::Repeat::elsewhere)));
 }
 
-Result<broker::LossPeeked> Admin::peek_loss(const broker::PeekLoss& change) {
-    auto parameters = of_queue(change.queue);
-    for (const auto& [name, value] : {std::pair{"msgRetentionSeconds", change.retention},
-                                      {"rewindSeconds", change.rewind},
-                                      {"pauseSeconds", change.pause},
-                                      {"maxTimeToLive", change.max_age},
-                                      {"maxMsgHeapNum", change.max_messages},
-                                      {"maxMsgHeapBytes", change.max_bytes}})
-        if (value) parameters.emplace_back(name, std::to_string(*value));
-    add_choice(parameters, "withDeadLetters", change.has_dead_letters);
+Result<broker::LossPeeked> Admin::peek_loss(std::string_view queue, auth::Parameters parameters) {
+    parameters.emplace_back("queueName", queue);
     return decode_loss(CMQ_TRY(session_.preview("PeekLoss", parameters)));
 }
 

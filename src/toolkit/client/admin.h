@@ -70,7 +70,8 @@ public:
     Result<broker::LossPeeked> peek_change(std::string_view topic, std::string_view name,
                                            const SubscribeOptions& options);
     Result<broker::LossPeeked> peek_deletion(std::string_view name);
-    Result<broker::LossPeeked> peek_loss(const broker::PeekLoss& change);
+    Result<broker::LossPeeked> peek_loss(
+        std::string_view queue, std::vector<std::pair<std::string, std::string>> parameters);
     /// Returns the earliest possible rewind. An older broker answers for `estimate` instead.
     Result<RewindPeeked> oldest_rewind(std::string_view queue, Stamp estimate);
     Result<broker::ConsumerList> consumers(std::string_view queue);

@@ -103,20 +103,16 @@ async function expiringTickets(api, queueName, retention, signal) {
 }
 
 /**
- * Says what new attributes of a queue or subscription would drop; returns "" if nothing.
- * @param {Context} context
+ * Like `lossWarning`, for a cluster in which some node runs an earlier release.
+ * @param {Context["api"]} api
  * @param {string} queueName
  * @param {Params} changes
  * @param {AbortSignal} signal
  */
-export async function lossWarning({ api }, queueName, changes, signal) {
-  const limits = Object.entries(changes).filter(([name]) =>
-    /^(msgRetention|rewind|pause|maxMsgHeap|maxTimeToLive)/.test(name),
-  );
-  if ("deadLetterQueueName" in changes)
-    limits.push(["withDeadLetters", Boolean(changes.deadLetterQueueName)]);
-  if (limits.length === 0) return "";
-  const params = { queueName, ...Object.fromEntries(limits) };
+async function olderLossWarning(api, queueName, changes, signal) {
+  const withDeadLetters =
+    "deadLetterQueueName" in changes ? Boolean(changes.deadLetterQueueName) : undefined;
+  const params = { ...changes, queueName, withDeadLetters };
   const loss = await api.readIfOffered("PeekLoss", params, signal);
   if (!loss) return "This may drop messages, which cannot be counted until all nodes are upgraded.";
   const { msgNum, droppedMsgNum, rewindMsgNum, outlastedSeconds } = loss;
@@ -133,9 +129,40 @@ export async function lossWarning({ api }, queueName, changes, signal) {
   return parts.length > 0 ? `This would drop ${parts.join(" and ")}.` : "";
 }
 
+/**
+ * Asks the broker what a change of a queue or subscription would drop; returns "" if nothing.
+ * @param {Context} context
+ * @param {string} queueName
+ * @param {Params} changes
+ * @param {AbortSignal} signal
+ */
+export async function lossWarning({ api }, queueName, changes, signal) {
+  if (Object.keys(changes).length === 0) return "";
+  const request = splitSubscription(queueName)
+    ? { change: "SetSubscriptionAttributes", ...subscriptionParams(queueName) }
+    : { change: "SetQueueAttributes", queueName, anyRange: true };
+  const unlinks = "deadLetterQueueName" in changes && !changes.deadLetterQueueName;
+  const params = { ...request, ...changes, deadLetterQueueNameCleared: unlinks || undefined };
+  /** @type {{lossList: {certain: boolean, text: string}[]} | undefined} */
+  const verdict = await api.readIfOffered("PeekChange", params, signal);
+  if (!verdict)
+    return changes.pauseSeconds === 0 ? "" : olderLossWarning(api, queueName, changes, signal);
+  const sentence = (/** @type {string} */ verb, /** @type {boolean} */ certain) => {
+    const texts = verdict.lossList.flatMap((loss) => (loss.certain === certain ? loss.text : []));
+    return texts.length > 0 ? `This ${verb} drop ${texts.join(" and ")}. ` : "";
+  };
+  return (sentence("would", true) + sentence("may", false)).trim();
+}
+
 /** @param {Context} context @param {QueueDetails} queue */
 export function editQueue(context, queue) {
   const { queueName } = queue;
+  const changesIn = (/** @type {Values} */ values) => {
+    const changed = settings.changedIn(settings.queueSettings, queue, values);
+    const link = [settings.deadLetterQueue, ...settings.deadLetterLimits];
+    const unlinks = changed.includes(link[0]) && !values[link[0].option];
+    return { unlinks, others: changed.filter((setting) => !(unlinks && link.includes(setting))) };
+  };
   openAction(context, {
     title: `Edit ${queueName}`,
     confirm: "Save",
@@ -143,15 +170,13 @@ export function editQueue(context, queue) {
     fields: settings.fieldsOf(settings.queueSettings, queue),
     command: (values) => editCommand(queue, values),
     warning(values, signal) {
-      const changed = settings.changedIn(settings.queueSettings, queue, values);
-      return lossWarning(context, queueName, settings.paramsOf(changed, values), signal);
+      const { unlinks, others } = changesIn(values);
+      const all = unlinks ? [...others, settings.deadLetterQueue] : others;
+      return lossWarning(context, queueName, settings.paramsOf(all, values), signal);
     },
     async run(values) {
-      const changed = settings.changedIn(settings.queueSettings, queue, values);
-      if (changed.length === 0) return "Nothing was changed.";
-      const link = [settings.deadLetterQueue, ...settings.deadLetterLimits];
-      const unlinks = changed.includes(link[0]) && !values[link[0].option];
-      const others = unlinks ? changed.filter((setting) => !link.includes(setting)) : changed;
+      const { unlinks, others } = changesIn(values);
+      if (!unlinks && others.length === 0) return "Nothing was changed.";
       const params = { queueName, anyRange: true, ...settings.paramsOf(others, values) };
       if (others.length > 0) await context.api.change("SetQueueAttributes", params);
       if (unlinks) await context.api.change("UnbindDeadLetter", { queueName });
@@ -197,6 +222,7 @@ export function resume(context, name) {
     confirm: "Resume",
     text: "Its messages are delivered again.",
     command: () => command("queue resume", [name]),
+    warning: (_, signal) => lossWarning(context, name, { pauseSeconds: 0 }, signal),
     async run() {
       await setPause(context, name, 0);
       return `Resumed ${name}.`;

@@ -1,0 +1,123 @@
+// A seed at start-up undoes what commands have changed, but drops nothing unless it was edited.
+#include <doctest/doctest.h>
+
+#include <string>
+
+#include "tests/support/remedy.h"
+#include "tests/support/text.h"
+
+using namespace cmq::support;
+
+namespace {
+
+/// A development broker that applies seed.yaml at each start.
+struct RestartedBroker {
+    TemporaryDirectory home;
+    OnCall person{{{{"HOME", home.path()}}, home.path()}};
+
+    explicit RestartedBroker(const std::string& text) {
+        seed(text);
+        restart();
+    }
+    RestartedBroker(const RestartedBroker&) = delete;
+    RestartedBroker& operator=(const RestartedBroker&) = delete;
+    ~RestartedBroker() { stop(); }
+
+    void seed(const std::string& text) const { home.write("seed.yaml", text); }
+    void stop() const { person.shell("cmq stop --data data"); }
+    void restart() const {
+        stop();
+        out("cmq serve --dev --background --port 0 --data data --seed seed.yaml");
+    }
+    std::string out(const std::string& script) const { return good(person.shell(script)).out; }
+    std::string shown(const std::string& queue, const std::string& pattern) const {
+        return out("cmq queue show " + queue + " -o 'template=" + pattern + "'");
+    }
+    std::string skipped() const { return person.finding("seed-not-in-force", "what"); }
+
+    /// Leaves 50 messages in q that only the operator's retention keeps.
+    void save_backlog() const {
+        out("seq 50 | cmq send q --lines; cmq queue set q --retention forever; "
+            "cmq clock advance 2d");
+    }
+};
+
+const std::string saved_backlog =
+    R"(setting retention of queue "q" is skipped: it would drop 50 of 50 messages)";
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("a restart skips only the setting of the seed that would drop a saved backlog") {
+        const RestartedBroker own("queues: {q: {retention: 1d, visibility_timeout: 1m}}");
+        own.save_backlog();
+        own.out("cmq queue set q --visibility-timeout 5m");
+        // Another spelling is no edit, and neither is an edit of another setting.
+        for (const auto* text :
+             {"queues: {q: {retention: 1d, visibility_timeout: 1m}}",
+              "queues: {q: {retention: 24h, visibility_timeout: 1m, delay: 1s}}"}) {
+            own.seed(text);
+            own.restart();
+            CHECK(own.shown("q", "{ready} {visibility_timeout}") == "50 60\n");
+            CHECK(own.skipped() == saved_backlog);
+        }
+        CHECK(has(own.out("cat data/*.log"), "seed_entry_skipped"));
+        CHECK(has(own.out(own.person.finding("seed-not-in-force")), "retention: forever"));
+
+        own.out("cmq queue purge q --yes");
+        own.restart();
+        CHECK(own.shown("q", "{retention}") == "86400\n");
+        CHECK(own.skipped() == "");
+    }
+
+    SCENARIO("an edited seed, apply and reset do what the file says") {
+        const RestartedBroker own("queues: {q: {retention: 1d}}");
+        own.save_backlog();
+        own.seed("queues: {q: {retention: 12h}}");
+        own.restart();
+        CHECK(own.shown("q", "{ready} {retention}") == "0 43200\n");
+        CHECK(own.skipped() == "");
+        for (const auto* command : {"cmq apply seed.yaml", "cmq reset"}) {
+            own.save_backlog();
+            own.out(command);
+            CHECK(own.shown("q", "{ready} {retention}") == "0 43200\n");
+        }
+    }
+
+    SCENARIO("a seed is not taken for edited if the edit was applied, or the record is lost") {
+        const RestartedBroker own("queues: {q: {retention: 1d}}");
+        own.seed("queues: {q: {retention: 12h}}");
+        own.out("cmq apply seed.yaml");
+        own.save_backlog();
+        own.restart();
+        CHECK(own.skipped() == saved_backlog);
+        // A node of an earlier release, or a new one, has no record.
+        for (const auto* mishap : {"rm data/seed.applied", "sed -i '2s/$/0/' data/seed.applied"}) {
+            own.out(mishap);
+            own.restart();
+            CHECK(own.skipped() == saved_backlog);
+        }
+        CHECK(own.shown("q", "{ready}") == "50\n");
+    }
+
+    SCENARIO("a seed spares tickets, and backlogs that two of its settings would drop") {
+        const RestartedBroker own(R"(
+            namespaces:
+              default:
+                queues: {jobs: {results: off}, done: {rewind: 0s}}
+                topics: {t: {subscriptions: {s: {retention: 1h, max_messages: 100, rate: 9/s}}}})");
+        own.out(R"(
+            cmq queue set jobs --results on; cmq send jobs x --results --ticket friday --detach
+            cmq queue set done --rewind 1d; cmq send done x; cmq receive done
+            cmq subscription set t.s --retention 1d --max-messages 200 --rate 5/s
+            seq 150 | cmq publish t --lines; cmq clock advance 2h)");
+        own.restart();
+        CHECK(has(own.out("cmq results jobs"), "friday"));
+        CHECK(own.shown("done", "{rewind}") == "0\n");  // Deleted messages do not count.
+        CHECK(own.out("cmq subscription show t.s -o 'template={waiting} {max_messages} {rate}'") ==
+              "150 200 32400\n");
+        const auto report = own.person.shell("cmq doctor -o 'template={what}'").out;
+        CHECK_MESSAGE(has(report, "setting results of queue \"default/jobs\" is skipped"), report);
+        CHECK_MESSAGE(has(report, "setting max_messages, retention of subscription"), report);
+    }
+}
