@@ -4,6 +4,7 @@
 #include <string>
 
 #include "tests/support/remedy.h"
+#include "tests/support/temporary.h"
 #include "tests/support/text.h"
 
 using namespace cmq::support;
