@@ -28,6 +28,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
+/// Names the cluster that is copied, for the case that the copies lose their own record of it.
+constexpr auto followed_cluster_name = "cluster";
 constexpr std::chrono::milliseconds follow_poll_interval{100};
 constexpr std::chrono::seconds follow_report_interval{1};
 constexpr std::chrono::seconds follow_request_timeout{15};
@@ -194,6 +196,8 @@ private:
     Status resume() {
         shards_.try_emplace(broker::first_shard);
         say("the copy contains the cluster secrets, so whoever can read it controls the broker");
+        cluster_ =
+            CMQ_TRY(node::read_if_there(*files_, directory_ / followed_cluster_name)).value_or("");
         if (!CMQ_TRY(files_->exists(directory_ / manifest_name))) return {};
         const auto noted = CMQ_TRY(node::read_whole(*files_, directory_ / following_name));
         // read_manifest would refuse a copy that has lost its files, which is only to be made
@@ -494,18 +498,21 @@ private:
         std::string text;
         for (const auto& [id, shard] : shards_)
             if (shard.is_listed) text += shard_folder(id) + '\n';
+        CMQ_TRY(node::write_whole(*files_, directory_ / followed_cluster_name, cluster_));
         CMQ_TRY(files_->sync_directory(directory_));
         CMQ_TRY(node::write_whole(*files_, directory_ / manifest_name, text));
         return files_->sync_directory(directory_);
     }
 
-    /// Makes the directory, the lock and the manifest again if they were deleted.
+    /// Makes the directory, the lock and the records again if they were deleted.
     Status keep_own_files() {
         if (!CMQ_TRY(files_->exists(directory_ / "lock"))) {
             CMQ_TRY(files_->make_directory(directory_));
             lock_ = CMQ_TRY(cluster::DirectoryLock::take(*files_, directory_, ::getpid()));
         }
-        return CMQ_TRY(files_->exists(directory_ / manifest_name)) ? Status{} : write_list();
+        const bool has_records = CMQ_TRY(files_->exists(directory_ / manifest_name)) &&
+                                 CMQ_TRY(files_->exists(directory_ / followed_cluster_name));
+        return has_records ? Status{} : write_list();
     }
 
     Stamp current_as_of() const {

@@ -205,6 +205,8 @@ TEST_SUITE("cluster") {
         broker.stop();
         check_follow_refusal(Broker().cmq({"backup", "--follow", copy}), "of another cluster");
         good(site.restore());
+        REQUIRE(fs::remove(fs::path(copy) / "shard-1" / "node.db"));
+        check_follow_refusal(Broker().cmq({"backup", "--follow", copy}), "of another cluster");
     }
 
     SCENARIO("a following backup takes part in a rotation, and holds up none while it is away") {
