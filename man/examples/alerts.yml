@@ -84,6 +84,15 @@ groups:
         expr: sum by (namespace, job) (cmq_findings{finding="messages-dropped"}) > 0
         annotations:
           summary: Messages were dropped in the last hour. See cmq doctor.
+      - alert: CmqNoProgress
+        expr: sum by (namespace, job) (cmq_findings{finding="no-progress"}) > 0
+        for: 15m
+        annotations:
+          summary: A message has been in flight, retried or undecided for too long. See cmq doctor.
+      - alert: CmqRequestsRefused
+        expr: sum by (namespace, job) (cmq_findings{finding="requests-refused"}) > 0
+        annotations:
+          summary: Requests were refused in the last hour, so a client may be locked out. See cmq doctor.
       - alert: CmqClockOff
         expr: abs(cmq_clock_error_seconds) > 1
         for: 5m

@@ -398,6 +398,11 @@ def check_refusals(keys):
     return count
 
 
+def count_diagnosed():
+    found = [one for one in operator.must("Diagnose")["findingList"] if one["finding"] == "requests-refused"]
+    return sum(int(re.search(r"refused (\d+) ", one["what"])[1]) for one in found)
+
+
 def check_allowed(keys, admin):
     for row in rows:
         print(row.api, row.action, flush=True)
@@ -449,8 +454,10 @@ def main():
     ours, theirs = objects_of(admin), objects_of(rival)
     time.sleep(0.15)  # until /metrics is made anew
     commands = metric("cmq_commands_total")
+    diagnosed = count_diagnosed()
     refused = check_refusals(keys)
     assert not failures, "\n".join(failures)
+    assert count_diagnosed() - diagnosed == refused, ("each refusal counts once", count_diagnosed(), refused)
     assert objects_of(admin) == ours, ("a refused call changed something", ours, objects_of(admin))
     assert metric_reaches("cmq_requests_forbidden_total", refused) == refused
     # Only the broker's own timers may have written to the log.

@@ -8,6 +8,7 @@
 #include "api/errors.h"
 #include "cluster/route/refusal_log.h"
 #include "diagnosis/diagnosis.h"
+#include "server/key_refusals.h"
 #include "tests/api/run_python.h"
 #include "tests/chaos/nodes.h"
 #include "tests/support/remedy.h"
@@ -25,7 +26,7 @@ const char* exemption_of(api::ErrorId id) {
     if (id == Reason::not_leader || id == Reason::unknown_outcome)
         return "clients retry during a change of leader, and a lasting outage is shard-down";
     if (id == Row::bad_signature || id == Row::malformed_id || id == Row::key_disabled)
-        return "without a valid key, a request belongs to no namespace";
+        return "without a valid signature and key, a request counts by its key";
     if (id == Row::method || id == Row::unknown_action || id == Row::empty_action)
         return "the request is not known to be a send";
     return nullptr;
@@ -84,6 +85,62 @@ TEST_SUITE("cli") {
         good(support::run_python(own, "tests/api/refusals.py", {"0"}));
     }
 
+    SCENARIO("refusals: a key that is locked out is reported, whichever API it uses") {
+        const support::Broker own;
+        good(support::run_python(own, "tests/api/refused_keys.py", {"0"}));
+    }
+
+    SCENARIO("refusals: each error counts by key, unless it tells what exists or soon passes") {
+        const auto key = std::make_shared<const auth::Known>(auth::KeyFacts{.id = "AKIDapp"});
+        for (const auto& row : api::error_table()) {
+            INFO(std::string(row.text));
+            const auto kind = server::kind_of_refusal({row.code, row.number, {}});
+            server::KeyRefusals refusals;
+            refusals.add({.key = key, .action = "CreateQueue", .kind = kind, .code = "1"}, {});
+            broker::NodeHealth health;
+            refusals.report_to(health, {});
+            const auto id = row.id;
+            const bool is_answer = row.status == Code::not_found || row.status == Code::exists ||
+                                   row.status == Code::empty || id == Row::unknown_action;
+            const bool passes = id == Reason::not_leader || id == Reason::unknown_outcome ||
+                                id == Reason::removal_waits || id == Reason::watch_gap;
+            CHECK(health.refused_keys.empty() == (is_answer || passes));
+        }
+    }
+
+    SCENARIO("refusals: wrong signatures are bounded, and displace no other counter") {
+        using Access = server::RefusedRequest::Access;
+        server::KeyRefusals refusals;
+        for (int id = 0; id < 600; ++id)
+            refusals.add(
+                {.key = std::make_shared<const auth::Known>(auth::KeyFacts{std::to_string(id)}),
+                 .access = id == 0 ? Access::locked_out : Access::unproven},
+                Steady{id * 1s});
+        broker::NodeHealth health;
+        refusals.report_to(health, Steady{10min});
+        CHECK(health.refused_keys.size() == 1);
+        CHECK(health.wrong_signatures.size() == broker::recent_refusals_max);
+    }
+
+    SCENARIO("refusals: commands with narrow keys raise nothing, nor do wrong signatures") {
+        const support::Broker own;
+        const OnCall person{own.options()};
+        good(person.shell(R"sh(
+cmq queue create q --results on; cmq topic create t; cmq subscribe t s
+as() { (export $(cmq key create --allow "$1"); eval "$2"); }
+as send:q 'cmq send q 1; seq 3 | cmq send q --lines; cmq send q 5 --results --detach; cmq doctor'
+as send:t 'cmq publish t 1'
+as receive:q 'cmq receive q; cmq receive q --drain -- true; cmq receive q --wait 0s || [ $? = 4 ]'
+as receive:t 'cmq receive t.s'
+as inspect:q 'cmq queue show q; cmq queue list; cmq rewind q --to 1m --dry-run; cmq doctor --strict'
+as manage:new 'cmq queue create new; cmq queue create new; cmq queue set new --rewind 0s'
+cmq queue show absent || cmq queue create absent)sh"));
+        CHECK(person.finding("requests-refused", "why") == "");
+        good(person.shell("! CMQ_SECRET_KEY=wrong cmq send q 1; cmq doctor --strict"));
+        CHECK(has(person.finding("wrong-signatures", "what"), "with a wrong signature"));
+        person.follow("wrong-signatures");
+    }
+
     SCENARIO("refusals: a remedy looks in the right namespace, and a deleted one has no findings") {
         const support::Broker own;
         const OnCall person{own.options()};
@@ -109,6 +166,20 @@ TEST_SUITE("cli") {
             "cmq subscription set t.s --accept requests-refused; cmq doctor --strict"));
         good(person.shell("! seq 999 | cmq publish t --tag a"));
         CHECK(person.shell("cmq doctor --strict").status == 1);
+    }
+
+    SCENARIO("refusals: the counts of a key are summed over all nodes") {
+        const chaos::Nodes nodes(chaos::steady_places(3));
+        const OnCall person{{.environment = nodes.environment()}};
+        std::string script = "export $(cmq key create --allow send:q)\n";
+        for (unsigned node = 0; node < 3; ++node)
+            script += "! cmq queue create q --endpoint " + nodes.url(node, "https") + '\n';
+        good(person.shell(script));
+        CHECK(has(person.finding("requests-refused", "what"), "refused 3 times in the last hour"));
+        CHECK(has(person.finding("requests-refused", "why"), "lacks the right manage:q"));
+        CHECK(person.shell("cmq doctor").status == 0);
+        CHECK(person.shell("cmq doctor --strict").status == 1);
+        person.follow("requests-refused");
     }
 
     SCENARIO("refusals: the counts of all nodes outlast a free slot") {

@@ -134,6 +134,16 @@ const queueCases = [
     effect: [peek("tape"), ""],
   },
   {
+    name: "rewind to before a purge",
+    given: "cmq send tape 5; cmq receive tape",
+    at: "/queues/tape",
+    press: "Rewind",
+    fill: { "Rewind to": "50m" },
+    says: "The history is complete only since",
+    confirm: "Rewind",
+    effect: [peek("tape"), "5"],
+  },
+  {
     name: "delete a queue",
     at: "/queues/tape",
     press: "Delete queue",

@@ -450,7 +450,8 @@ def targets_of(release):
 
 class Alerts(unittest.TestCase):
     FOLLOWER = {"up": 1, "cmq_nodes": 3, "cmq_leader": 0, "cmq_copies_in_sync": 0, "cmq_shard": 1,
-                'cmq_findings finding="no-spare",severity="suggestion"': 1}
+                'cmq_findings finding="no-spare",severity="suggestion"': 1,
+                'cmq_findings finding="wrong-signatures",severity="suggestion"': 1}
     LEADER = {**FOLLOWER, "cmq_leader": 1, "cmq_copies_in_sync": 3, "cmq_spares": 0}
     # An alert, and the samples of the leader that cause it.
     AT_THE_LEADER = [
@@ -470,6 +471,8 @@ class Alerts(unittest.TestCase):
         ("CmqQueueNotServed", {'cmq_findings finding="consumers-behind"': 1}),
         ("CmqDeadLetters", {'cmq_findings finding="dead-letters"': 1}),
         ("CmqMessagesDropped", {'cmq_findings finding="messages-dropped"': 1}),
+        ("CmqNoProgress", {'cmq_findings finding="no-progress",severity="suggestion"': 1}),
+        ("CmqRequestsRefused", {'cmq_findings finding="requests-refused",severity="suggestion"': 1}),
         ("CmqCertificateEnds", {'cmq_findings finding="certificate-ends"': 1}),
         ("CmqCaEnds", {'cmq_certificate_expires_seconds certificate="ca"': 89 * 86400}),
         ("CmqFinding", {'cmq_findings finding="queue-full"': 1}),

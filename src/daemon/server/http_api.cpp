@@ -53,10 +53,12 @@ public:
     }
 
     bool is_from_toolkit() const override {
-        std::optional<std::string_view> program;
-        if (asked_.parameters) program = protocol::Fields(*asked_.parameters).find("RequestClient");
-        if (!program && session && session->label) program = session->label->program;
-        return program == "cmq" || program == "cmq-console";
+        const auto is_ours = [](std::string_view program) {
+            return broker::program_in_agent(program) == "cmq" || program == "cmq-console";
+        };
+        if (session) return session->label && is_ours(session->label->program);
+        return asked_.parameters &&
+               is_ours(protocol::Fields(*asked_.parameters).find("RequestClient").value_or(""));
     }
 
     void release_request() override {

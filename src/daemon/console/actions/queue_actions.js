@@ -348,6 +348,12 @@ export function rewindQueue(context, queue) {
       throw [10680, 10681].includes(error.number) ? new Error(explain(error) + reach()) : error;
     });
   };
+  /** @param {{startConsumeTime: number, completeSinceTime?: number}} peeked */
+  const gapIn = ({ startConsumeTime, completeSinceTime = 0 }) =>
+    completeSinceTime > startConsumeTime
+      ? ` The history is complete only since ${time(completeSinceTime)}; earlier messages may ` +
+        "be missing."
+      : "";
   openAction(context, {
     title: `Rewind ${queueName}`,
     confirm: "Rewind",
@@ -366,22 +372,25 @@ export function rewindQueue(context, queue) {
     ],
     command: ({ to }) => command("rewind", [queueName], { "--to": portableTime(to) || "TIME" }),
     async preview({ to }, signal) {
-      const { rewindMsgNum, startConsumeTime } = await peek(to, signal);
+      const peeked = await peek(to, signal);
+      const { rewindMsgNum, startConsumeTime } = peeked;
       return [
         h("strong", counted(rewindMsgNum, "message")),
         ` would come back, sent since ${time(startConsumeTime)}.`,
+        h("span.warning", gapIn(peeked)),
         rewindMsgNum === 0 && reach(),
       ];
     },
     async run({ to }, { signal }) {
-      const { rewindMsgNum, startConsumeTime } = await peek(to, signal);
+      const peeked = await peek(to, signal);
+      const { rewindMsgNum, startConsumeTime } = peeked;
       const rewind = (marginMs = 0) =>
         api.change("RewindQueue", { queueName, startConsumeTime: startConsumeTime + marginMs });
       await rewind().catch((error) => {
         if (to !== "oldest" || error.number !== 10680) throw error;
         return rewind(1000); // The earliest time has moved on.
       });
-      return `Rewound ${queueName}: ${counted(rewindMsgNum, "message")} came back.`;
+      return `Rewound ${queueName}: ${counted(rewindMsgNum, "message")} came back.${gapIn(peeked)}`;
     },
   });
 }
