@@ -98,13 +98,16 @@ class Key:
     def amazon(self, service, body, headers):
         now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
         scope = f"{now[:8]}/eu-west-1/{service}/aws4_request"
-        request = f"POST\n/\n\nhost:{self.host}\nx-amz-date:{now}\n\nhost;x-amz-date\n{sha256(body)}"
+        signed = {"host": self.host, "x-amz-date": now}
+        signed.update((name.lower(), value) for name, value in headers.items() if name == "X-Amz-Target")
+        lines, names = "".join(f"{name}:{value}\n" for name, value in signed.items()), ";".join(signed)
+        request = f"POST\n/\n\n{lines}\n{names}\n{sha256(body)}"
         signature = chained_mac("AWS4" + self.secret, *scope.split("/"),
                                 f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{sha256(request)}")
         return self.post("/", body, {
             **headers, "X-Amz-Date": now,
             "Authorization": f"AWS4-HMAC-SHA256 Credential={self.id}/{scope}, "
-                             f"SignedHeaders=host;x-amz-date, Signature={signature}"})
+                             f"SignedHeaders={names}, Signature={signature}"})
 
     def sqs(self, action, **given):
         status, text = self.amazon("sqs", json.dumps(given),

@@ -94,6 +94,11 @@ TEST_SUITE("api") {
         CHECK(outcome.out.find("ok    a FIFO group stays blocked") != std::string::npos);
     }
 
+    SCENARIO("refusals: a key that is locked out is reported, whichever API it uses") {
+        run_configured("tests/api/refused_keys.py", {"AKIDown", "secret", "0"},
+                       "  - {id: AKIDown, secret_key: secret}\n", "tcp_port: 0\n");
+    }
+
     SCENARIO("a disabled key, another customer's, a rate and a private endpoint are refused") {
         run_configured("tests/api/limits.py", {"AKIDown", "secret"},
                        "  - {id: AKIDown, secret_key: secret}\n"

@@ -45,7 +45,8 @@ TEST_SUITE("cli") {
         CHECK(has(done.out, "5 messages came back"));
         CHECK(has(done.err, "complete only since " + since));
         play(own, "cmq clock advance 4h");
-        CHECK(look(own, "oldest", false)["complete_since"] > since);
+        const auto later = look(own, "oldest", false);
+        CHECK(later["complete_since"] == later["to"]);
     }
 
     SCENARIO("partial rewind: it warns if and only if a message is missing") {

@@ -85,11 +85,6 @@ TEST_SUITE("cli") {
         good(support::run_python(own, "tests/api/refusals.py", {"0"}));
     }
 
-    SCENARIO("refusals: a key that is locked out is reported, whichever API it uses") {
-        const support::Broker own;
-        good(support::run_python(own, "tests/api/refused_keys.py", {"0"}));
-    }
-
     SCENARIO("refusals: each error counts by key, unless it tells what exists or soon passes") {
         const auto key = std::make_shared<const auth::Known>(auth::KeyFacts{.id = "AKIDapp"});
         for (const auto& row : api::error_table()) {
@@ -127,8 +122,8 @@ TEST_SUITE("cli") {
         const OnCall person{own.options()};
         good(person.shell(R"sh(
 cmq queue create q --results on; cmq topic create t; cmq subscribe t s
-as() { (export $(cmq key create --allow "$1"); eval "$2"); }
-as send:q 'cmq send q 1; seq 3 | cmq send q --lines; cmq send q 5 --results --detach; cmq doctor'
+as() { (export $(cmq key create --allow "$1"); unset CMQ_SECRET_KEY_FILE; eval "$2"); }
+as send:q 'cmq send q 1; seq 3 | cmq send q --lines; cmq send q 5 --results --ticket t --detach; cmq doctor'
 as send:t 'cmq publish t 1'
 as receive:q 'cmq receive q; cmq receive q --drain -- true; cmq receive q --wait 0s || [ $? = 4 ]'
 as receive:t 'cmq receive t.s'

@@ -216,10 +216,20 @@ void Node::Parts::on_own(const server::OwnCall& call, const engine::Continuation
         return make_token(*wish, done);
     if (std::holds_alternative<broker::DescribeCluster>(call)) return chores.sharding->survey(done);
     if (std::holds_alternative<broker::SurveyCluster>(call)) return survey_cluster(done);
+    // A broker without a peer port lists no nodes, but the diagnosis needs its health.
+    const auto survey = [this](const engine::Continuation& surveyed) {
+        survey_cluster([this, surveyed](broker::Answer answer) {
+            auto* view = answer.outcome ? &std::get<broker::ClusterView>(*answer.outcome) : nullptr;
+            if (view && view->nodes.empty()) {
+                view->nodes.emplace_back().endpoint = "the broker";
+                view->nodes.back().health = health();
+            }
+            surveyed(std::move(answer));
+        });
+    };
     if (const auto* asked = std::get_if<broker::Diagnose>(&call))
-        return examine({&clock, router.get(), loops.get(), chores.directory(),
-                        std::bind_front(&Parts::survey_cluster, this)},
-                       *asked, done);
+        return examine({&clock, router.get(), loops.get(), chores.directory(), survey}, *asked,
+                       done);
     if (const auto* wish = std::get_if<broker::RotateSecrets>(&call))
         return chores.rotation->ask(*wish, done);
     router->ask(std::make_shared<cluster::OwnErrand>(
