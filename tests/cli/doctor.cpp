@@ -39,6 +39,8 @@ Found doctor(const ProcessOptions& options, Words words = {}) {
     Found found{outcome.status};
     const auto answer = Json::parse(outcome.out);
     for (const auto& finding : answer["findings"]) found.findings[finding["finding"]] = finding;
+    // A case that tries a wrong secret leaves this for an hour. It must not change the status.
+    found.findings.erase("wrong-signatures");
     CHECK(found.status == (found.findings.empty() ? 0 : 1));
     return found;
 }
