@@ -9,6 +9,7 @@ import * as actions from "./actions.mjs";
 import * as findings from "./findings.mjs";
 import * as keyboard from "./keyboard.mjs";
 import * as keys from "./keys.mjs";
+import * as losses from "./losses.mjs";
 import * as markup from "./markup.mjs";
 import { options } from "./options.mjs";
 import * as origins from "./origins.mjs";
@@ -82,6 +83,7 @@ const files = {
   actions,
   repairs,
   findings,
+  losses,
   keyboard,
   markup,
   keys,

@@ -71,6 +71,45 @@ TEST_SUITE("unit/broker") {
         CHECK(failures(broker) == std::vector<std::string>{"2 exit status 2", "0 max age"});
     }
 
+    TEST_CASE("selected: from version 18, each failed attempt is counted and keeps its reason") {
+        Broker broker;
+        REQUIRE(broker.apply(RaiseFormat{successor_format, {}}));
+        REQUIRE(broker.create({.visibility_timeout = 30}));
+        const auto id = std::get<Sent>(*broker.send()).first;
+        const auto last_error = [&broker] {
+            const auto page = broker.state->ask({broker.space, Peek{"q", {}}}, broker.now);
+            return std::get<Peeked>(*page).items.at(0).last_error;
+        };
+        REQUIRE(fail_next(broker, "too early"));
+        CHECK(!broker.view().failures);
+        CHECK(last_error().empty());
+
+        const auto upgraded = broker.now += 1s;
+        REQUIRE(broker.apply(RaiseFormat{outcome_format, {}}));
+        const auto check = [&](std::uint64_t attempts, std::string_view reason) {
+            restart(broker);
+            const auto summary = broker.view().failures.value();
+            CHECK(summary.failed_attempts == attempts);
+            CHECK(summary.counted_from == upgraded);
+            CHECK(summary.last_failure == (attempts ? std::optional(broker.now) : std::nullopt));
+            CHECK(last_error() == reason);
+        };
+        check(0, "");
+        REQUIRE(fail_next(broker, "exit status 1"));
+        check(1, "exit status 1");
+        REQUIRE(broker.change(broker.take(1).at(0).handle.value, 10));  // an extension
+        check(1, "exit status 1");
+        broker.now += 10s;
+        broker.settle();
+        check(2, "timeout");
+        REQUIRE(broker.receive());
+        REQUIRE(broker.apply(ReleaseSelected{"q", look_up(broker, "q", id).found}));
+        check(3, "released");
+        REQUIRE(broker.consume(1) == 1);
+        CHECK(broker.view().failures->failed_attempts == 3);
+        CHECK(!broker.view().failures->last_drop);
+    }
+
     TEST_CASE("selected: a consumer can make a dead letter at once") {
         Broker broker;
         create_both(broker, {.max_receives = 5});

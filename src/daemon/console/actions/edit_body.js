@@ -1,11 +1,13 @@
-// The editor of a message's body, and the dialog that replaces the body in place.
+// The editor of a message's body, and the dialogs that replace the body in place.
 
 import { command, quote } from "./command.js";
 import { openAction } from "./dialog.js";
-import { bodyField, isBase64 } from "./message_actions.js";
+import { explain } from "./errors.js";
+import { bodyField, isBase64, redriveNotice } from "./message_actions.js";
 import { copyId } from "./names.js";
+import { selectionOptions, selectionParams } from "./selection_actions.js";
 
-/** @import { Field, Values } from "./dialog.js" */
+/** @import { Action, Field, Values } from "./dialog.js" */
 /** @import { Context, Message } from "./types.js" */
 
 const lineEnd = /\r\n|\r|\n/g;
@@ -59,12 +61,22 @@ export const bodyBytes = ({ msgBody, msgBodyBase64 }) =>
     ? Uint8Array.from(atob(msgBodyBase64), (byte) => byte.charCodeAt(0))
     : new TextEncoder().encode(msgBody);
 
-/** @param {Context} context @param {string} queueName @param {Message} message */
-export async function editBody(context, queueName, message) {
-  const { msgId, sequence } = message;
+/** @param {Message} message */
+async function sha256Of(message) {
   const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", bodyBytes(message)));
-  const oldBodySha256 = Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
-  openAction(context, {
+  return Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+/**
+ * @param {Context} context
+ * @param {string} queueName
+ * @param {Message} message
+ * @returns {Promise<Action>}
+ */
+async function bodyEdit(context, queueName, message) {
+  const { msgId, sequence } = message;
+  let oldBodySha256 = await sha256Of(message);
+  return {
     title: `Edit the body of ${msgId}`,
     confirm: "Save",
     text:
@@ -79,9 +91,46 @@ export async function editBody(context, queueName, message) {
     },
     async run(values) {
       const target = { queueName, msgId, sequence, oldBodySha256 };
-      const content = contentParams(editedBody(message, values));
-      await context.api.change("EditMessage", { ...target, ...content });
+      const body = editedBody(message, values);
+      await context.api.change("EditMessage", { ...target, ...contentParams(body) });
+      // The dialog may run again after a failed redrive.
+      oldBodySha256 = await sha256Of({ ...message, ...body });
       return `Edited message ${msgId}.`;
+    },
+  };
+}
+
+/** @param {Context} context @param {string} queueName @param {Message} message */
+export async function editBody(context, queueName, message) {
+  openAction(context, await bodyEdit(context, queueName, message));
+}
+
+/** @param {Context} context @param {string} queueName @param {Message} message A dead letter. */
+export async function editAndRedrive(context, queueName, message) {
+  const { msgId, originalQueueName: origin } = message;
+  const edit = await bodyEdit(context, queueName, message);
+  const redrive = async () => {
+    const params = selectionParams(queueName, [message]);
+    const moved = await context.api.change("RedriveMessagesById", params);
+    if (moved.movedMsgNum > 0) return redriveNotice(moved);
+    throw new Error(redriveNotice(moved) + (moved.skippedMsgNum ? "" : " It had already left."));
+  };
+  openAction(context, {
+    ...edit,
+    title: `Edit and redrive ${msgId}`,
+    confirm: "Save and redrive",
+    text:
+      `The message returns only to ${origin}, with its id and attributes. ` +
+      "The old body is not kept.",
+    command: (values) =>
+      `${edit.command(values)} &&\n` +
+      command("queue redrive", [queueName], selectionOptions([message])),
+    async run(values, task) {
+      const edited = await edit.run(values, task);
+      const moved = await redrive().catch((error) => {
+        throw new Error(`The new body is saved, but the redrive failed. ${explain(error)}`);
+      });
+      return [edited, " ", moved];
     },
   });
 }

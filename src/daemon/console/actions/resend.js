@@ -5,7 +5,7 @@ import { openAction } from "./dialog.js";
 import { contentParams, editedBody, editorOf } from "./edit_body.js";
 import { explain } from "./errors.js";
 import { attributePairs, attributesField } from "./message_actions.js";
-import { splitSubscription, topicOf } from "./names.js";
+import { splitSubscription } from "./names.js";
 import { messageHref } from "./router.js";
 import { mayDelete, selectionOptions, selectionParams } from "./selection_actions.js";
 import { link } from "./widgets.js";
@@ -56,6 +56,9 @@ function paramsOf(message) {
  * @param {{title: string, fields: (Field | false)[], deletes: "on" | "off"}} form
  */
 function resend(context, queue, message, { title, fields, deletes }) {
+  const origin = message.originalQueueName ?? queue;
+  const isOfSubscription = Boolean(splitSubscription(origin));
+  const alternative = message.originalQueueName ? "Edit and redrive" : "Edit body";
   const { api, rights } = context;
   /** Once it is set, another attempt only deletes. */
   let sentId = "";
@@ -64,8 +67,10 @@ function resend(context, queue, message, { title, fields, deletes }) {
     confirm: "Send",
     text:
       "The new message has a new id, and the same group, priority, tags and routing key. It goes " +
-      "to the end of the queue, without the original's delay or ticket. To correct a message in " +
-      "place, use Edit body.",
+      "to the end of the queue, without the original's delay or ticket. " +
+      (isOfSubscription
+        ? `To reach only the subscription ${origin}, use ${alternative}, which needs the right manage.`
+        : "To correct a message in place, use Edit body."),
     fields: [
       ...fields,
       mayDelete(rights, queue, message) && {
@@ -82,6 +87,13 @@ function resend(context, queue, message, { title, fields, deletes }) {
         steps.push(command("delete", [queue], selectionOptions([message])));
       return steps.join(" &&\n");
     },
+    warning: ({ verb, to }) =>
+      Promise.resolve(
+        isOfSubscription && verb === "publish" && !sentId
+          ? `This message was for ${origin}. Every matching subscription of ${to} will get it, ` +
+              "even one that has processed the original."
+          : "",
+      ),
     async run(values) {
       const [action, to] =
         values.verb === "publish"
@@ -116,11 +128,17 @@ export function editAndResend(context, queue, message) {
         name: "verb",
         label: "Send to",
         choices: { send: "A queue", publish: "A topic" },
-        value: splitSubscription(origin) ? "publish" : "send",
+        value: "send",
         hint: "A topic delivers it to every matching subscription",
         isHalf: true,
       },
-      { name: "to", label: "Name", value: topicOf(origin), required: true, isHalf: true },
+      {
+        name: "to",
+        label: "Name",
+        value: splitSubscription(origin) ? "" : origin,
+        required: true,
+        isHalf: true,
+      },
     ],
   });
 }

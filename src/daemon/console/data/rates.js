@@ -6,12 +6,14 @@
 /**
  * @typedef {object} Sample Counters as the broker reports them, or the rates derived from two.
  * @property {number} in
- * @property {number} out
+ * @property {number} out Without `dropped`.
  * @property {number} dead
+ * @property {number} dropped
+ * @property {number} failed Attempts.
  * @property {number} held Messages that are there; never a rate.
  */
 /** @typedef {Sample & {time: number, followsGap?: boolean}} Point */
-/** @typedef {Omit<Sample, "dead"> & {ageMs: number}} PastSample */
+/** @typedef {Partial<Sample> & Record<"in" | "out" | "held" | "ageMs", number>} PastSample */
 /** @typedef {"queue" | "topic" | "subscription"} Kind */
 /**
  * @typedef {object} Series
@@ -27,6 +29,12 @@ const chartMs = 60 * 60_000;
 export const gapMinMs = 15_000; // A longer time between two refreshes was not measured.
 const stepMinMs = 900; // A shorter step would turn one message into a spike.
 
+const rateNames = /** @type {const} */ (["in", "out", "dead", "dropped", "failed"]);
+const zero = { in: 0, out: 0, dead: 0, dropped: 0, failed: 0, held: 0 };
+
+/** What is dropped for these reasons never came into the queue, so its chart omits it. */
+const outsideReasons = ["undecided_transaction", "uncollected_result"];
+
 /**
  * Returns the number of undeleted messages.
  * @param {Queue} queue
@@ -35,7 +43,7 @@ export const heldBy = (queue) => queue.activeMsgNum + queue.inactiveMsgNum + que
 
 /** @param {Point | undefined} a @param {Point} b */
 const isLevel = (a, b) =>
-  a?.in === b.in && a.out === b.out && a.dead === b.dead && a.held === b.held && !b.followsGap;
+  a?.held === b.held && rateNames.every((name) => a[name] === b[name]) && !b.followsGap;
 
 /**
  * Returns the points from `start` on.
@@ -64,20 +72,22 @@ function ratesBetween(before, after) {
   // A rewind or a purge turns a counter back.
   const rateOf = (/** @type {keyof Sample} */ name) =>
     (Math.max(after[name] - before[name], 0) * 1000) / (after.time - before.time);
-  return { ...after, in: rateOf("in"), out: rateOf("out"), dead: rateOf("dead") };
+  return { ...after, ...Object.fromEntries(rateNames.map((name) => [name, rateOf(name)])) };
 }
 
 /**
  * Replaces the points of the time that the leader's samples cover.
+ * @param {Kind} kind
  * @param {Series | undefined} series
  * @param {PastSample[]} samples The newest first.
  */
-function adopt(series, samples) {
+function adopt(kind, series, samples) {
   const now = Date.now();
   const counters = samples
     .filter(({ ageMs }, at) => at === 0 || ageMs >= stepMinMs)
-    .map(({ ageMs, ...counts }) => ({ ...counts, dead: 0, time: now - ageMs }))
+    .map(({ ageMs, ...counts }) => ({ ...zero, ...counts, time: now - ageMs }))
     .reverse();
+  if (kind === "queue") for (const each of counters) each.out -= each.dropped;
   if (!series || counters.length < 2) return;
   // A rate is the mean of its step, so it is drawn level.
   const past = counters.slice(1).flatMap((after, at) => {
@@ -103,25 +113,31 @@ export class Rates {
   }
 
   /**
-   * What has entered a queue and is not there any more has left it.
+   * What has entered a queue and is not there any more was dropped, or has gone out.
    * @param {Queue} queue
    */
   addQueue(queue) {
     const [sent, held] = [queue.sentMsgNum ?? 0, heldBy(queue)];
-    const counters = { in: sent, out: sent - held, dead: 0, held };
+    const dropped = (queue.dropList ?? [])
+      .filter(({ reason }) => !outsideReasons.includes(reason))
+      .reduce((sum, { msgNum }) => sum + msgNum, 0);
+    const failed = queue.failureSummary?.failedAttemptNum ?? 0;
+    const counters = { in: sent, out: sent - held - dropped, dead: 0, dropped, failed, held };
     this.#add(`queue ${queue.queueName}`, queue.queueId, counters);
   }
 
   /** @param {Topic} topic */
   addTopic(topic) {
-    const counters = { in: topic.sentMsgNum ?? 0, out: 0, dead: 0, held: 0 };
+    const counters = { ...zero, in: topic.sentMsgNum ?? 0 };
     this.#add(`topic ${topic.topicName}`, topic.topicId, counters);
   }
 
   /** @param {Subscription} subscription */
   addSubscription(subscription) {
     const { msgCount: held, deliveredMsgNum: out, deadLetterMsgNum: dead } = subscription;
-    const counters = { in: held + out + dead + subscription.droppedMsgNum, out, dead, held };
+    const dropped = subscription.droppedMsgNum;
+    const failed = subscription.failureSummary?.failedAttemptNum ?? 0;
+    const counters = { in: held + out + dead + dropped, out, dead, dropped, failed, held };
     this.#add(
       `subscription ${subscription.subscriptionName}`,
       subscription.subscriptionId,
@@ -135,11 +151,10 @@ export class Rates {
    * @param {string[]} names
    */
   addTotal(kind, names) {
-    const sum = { time: Date.now(), in: 0, out: 0, dead: 0, held: 0 };
+    const sum = { ...zero, time: Date.now() };
     for (const name of names) {
       const series = this.#series.get(`${kind} ${name}`);
-      sum.in += series?.points.at(-1)?.in ?? 0;
-      sum.out += series?.points.at(-1)?.out ?? 0;
+      for (const of of rateNames) sum[of] += series?.points.at(-1)?.[of] ?? 0;
       sum.held += series?.counters.held ?? 0;
     }
     this.#add(`${kind} `, "", sum, (_, rates) => rates);
@@ -162,8 +177,8 @@ export class Rates {
     const past = await this.#api.readIfOffered("GetTraffic", params, signal);
     Object.assign(series, { isRecalled: true, windowMs: chartMs });
     for (const each of past?.seriesList ?? [])
-      adopt(this.#series.get(`${kind} ${each.name}`), each.sampleList);
-    adopt(series, past?.sampleList ?? []);
+      adopt(kind, this.#series.get(`${kind} ${each.name}`), each.sampleList);
+    adopt(kind, series, past?.sampleList ?? []);
   }
 
   /** @param {Kind} kind @param {string} name */

@@ -54,6 +54,7 @@ const textsOf = (message) => [
   message.msgGroup,
   message.routingKey,
   message.deadLetterReason,
+  message.lastError,
   message.originalQueueName,
   message.holder && holderText(message.holder),
   message.msgBodyBase64 && hexOf(atob(message.msgBodyBase64)),

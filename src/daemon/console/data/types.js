@@ -27,6 +27,24 @@
  */
 
 /**
+ * @typedef {object} FailureSummary
+ * @property {number} failedAttemptNum
+ * @property {number} [countedFromTimeMs]
+ * @property {number} [lastFailureTimeMs]
+ * @property {number} [lastDropTimeMs]
+ * @property {boolean} [dropsAccepted]
+ */
+
+/** @typedef {{reason: string, msgNum: number}[]} DropList */
+
+/**
+ * @typedef {object} Failures What queues and subscriptions have in common.
+ * @property {DropList} [dropList]
+ * @property {number} [droppedMsgNum] Of a subscription; includes drops without a reason.
+ * @property {FailureSummary} [failureSummary]
+ */
+
+/**
  * @typedef {object} Queue
  * @property {string} queueId
  * @property {string} queueName
@@ -37,12 +55,15 @@
  * @property {number} [sentMsgNum]
  * @property {number} [waitingReceives]
  * @property {boolean} [takesDeadLetters]
+ * @property {DropList} [dropList]
+ * @property {FailureSummary} [failureSummary]
  * @property {boolean} [paused] In lists.
  * @property {string} [deadLetterQueueName]
  */
 
 /**
  * @typedef {object} QueueExtras
+ * @property {number} createTime
  * @property {number} rewindMsgNum
  * @property {number} rewindSeconds
  * @property {number} [undecidedMsgNum]
@@ -82,6 +103,8 @@
  * @property {number} deliveredMsgNum
  * @property {number} deadLetterMsgNum
  * @property {number} droppedMsgNum
+ * @property {DropList} [dropList]
+ * @property {FailureSummary} [failureSummary]
  * @property {string} [failure]
  * @property {number} [failingSince]
  * @property {number} [nextAttemptTime]
@@ -116,6 +139,7 @@
  * @property {number} [originalDequeueCount]
  * @property {string} [deadLetterReason]
  * @property {string} [deadLetterStderr]
+ * @property {string} [lastError]
  * @property {number} [msgCopy]
  * @property {boolean} [blocked]
  * @property {Holder} [holder]

@@ -52,12 +52,12 @@ const uncheckedItem = (what) =>
 const isCalm = ({ findingList, unchecked }) =>
   unchecked.length === 0 && !findingList.some(isProblem);
 
-/** @param {Diagnosis} diagnosis */
-export function calmBadge(diagnosis) {
+/** @param {Diagnosis} diagnosis @param {boolean} hasDrops Recent ones, that is. */
+export function calmBadge(diagnosis, hasDrops) {
   const { length } = diagnosis.findingList;
   return (
     isCalm(diagnosis) && [
-      badge("Nothing needs attention", "good"),
+      hasDrops ? badge("Messages were dropped", "bad") : badge("Nothing needs attention", "good"),
       length > 0 && link(hrefWith({ attention: "all" }), counted(length, "suggestion")),
     ]
   );

@@ -138,6 +138,7 @@ export function messageDetails(message) {
       ["Blocked by", message.blocked && "an earlier message of its group"],
       [message.phase === "undecided" ? "Next query" : "Ready at", visibleTime && time(visibleTime * 1000)],
       ["Rewindable until", rewindableUntil && time(rewindableUntil * 1000)],
+      ["Last error", message.lastError],
       ["Sequence number", String(message.sequence)],
       ["Group", message.msgGroup],
       ["Priority", message.msgPriority],

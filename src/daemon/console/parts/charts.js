@@ -7,6 +7,18 @@ import { gapMinMs, since, sparklineMs } from "./rates.js";
 /** @import { Point, Sample } from "./rates.js" */
 /** @typedef {{label: string, of: keyof Sample}} Line */
 
+/** @type {Line[]} */
+const failureLines = [
+  { label: "Failed", of: "failed" },
+  { label: "Dropped", of: "dropped" },
+];
+
+/**
+ * Leaves out a line that is always at zero, where it would cover the others.
+ * @param {Point[]} points
+ */
+const failureLinesOf = (points) => failureLines.filter(({ of }) => points.some((each) => each[of]));
+
 /** @param {Point[]} points */
 const isCurrent = (points) => Date.now() - (points.at(-1)?.time ?? 0) <= gapMinMs;
 
@@ -64,8 +76,8 @@ function plot(points, lines) {
  */
 export function sparkline(points, values) {
   const recent = since(points, Date.now() - sparklineMs);
-  const lines = values.map((of) => ({ label: of, of }));
-  const isIdle = recent.every((point) => point.in + point.out === 0);
+  const lines = [...values.map((of) => ({ label: of, of })), ...failureLinesOf(recent)];
+  const isIdle = recent.every((point) => lines.every(({ of }) => point[of] === 0));
   return h("span.sparkline", { class: isIdle && "idle" }, plot(recent, lines));
 }
 
@@ -105,6 +117,7 @@ export function trafficCharts(points) {
     chart("Throughput", points, [
       { label: "In", of: "in" },
       { label: "Out", of: "out" },
+      ...failureLinesOf(points),
     ]),
     chart("Backlog", points, [{ label: "Messages", of: "held" }]),
   );

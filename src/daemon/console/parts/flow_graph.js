@@ -1,5 +1,6 @@
 // The graph of where messages can go, and the part of it that is near one name.
 
+import { recentDrop } from "./failures.js";
 import { counted, rate } from "./format.js";
 import { topicOf } from "./names.js";
 import { heldBy } from "./rates.js";
@@ -98,8 +99,13 @@ function addSchedule(graph, schedule) {
   connect({ from, to: graph.find("queue", schedule.queueName) });
 }
 
-/** @param {Inventory} inventory @param {Schedule[]} schedules @param {Rates} rates */
-export function flowGraph({ queues, topics, subscriptions }, schedules, rates) {
+/**
+ * @param {Inventory} inventory
+ * @param {Schedule[]} schedules
+ * @param {Rates} rates
+ * @param {number} now
+ */
+export function flowGraph({ queues, topics, subscriptions }, schedules, rates, now) {
   const graph = new Graph();
   for (const { topicName: name, subscriptionCount = 0 } of topics)
     graph.add({
@@ -127,6 +133,14 @@ export function flowGraph({ queues, topics, subscriptions }, schedules, rates) {
     box.note = counted(heldBy(queue), "dead letter");
     if (heldBy(queue) > 0) box.tone = "warning";
     inferRates(box, rates.latest("queue", queue.queueName)?.in);
+  }
+  for (const source of [...queues, ...subscriptions].filter((each) => recentDrop(each, now))) {
+    const box =
+      "subscriptionName" in source
+        ? graph.find("subscription", source.subscriptionName)
+        : graph.find("queue", source.queueName);
+    box.note = box.note.replace(/^(queue|subscription)\b/, "had drops");
+    box.tone = "bad";
   }
   return [...graph.boxes.values()];
 }

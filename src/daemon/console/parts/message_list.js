@@ -263,6 +263,11 @@ function propertyColumns({ queueName, priorities, fifo, fair }, messages, now) {
       cell: ({ visibleTime }) => visibleTime && moment(visibleTime * 1000, now),
     },
     { title: "Receives", class: "number wide", cell: ({ dequeueCount }) => number(dequeueCount) },
+    has("lastError") && {
+      title: "Last error",
+      class: "wide clipped",
+      cell: ({ lastError }) => lastError && h("span.problem", lastError),
+    },
     has("holder") && {
       title: "Held by",
       class: "wide clipped",

@@ -3,7 +3,7 @@
 import { messageDetails } from "./body.js";
 import { notify } from "./dialog.js";
 import { h } from "./dom.js";
-import { bodyBytes, editBody } from "./edit_body.js";
+import { bodyBytes, editAndRedrive, editBody } from "./edit_body.js";
 import { explain } from "./errors.js";
 import { editAndResend, sendElsewhere } from "./resend.js";
 import { selectionButtons } from "./selection_actions.js";
@@ -39,7 +39,11 @@ export function messagePanel(context, queue, message) {
   const mayResend = context.rights.maySome("send") && message.phase !== "undecided";
   const mayEdit =
     context.rights.may("manage", queue) && ["ready", "delayed"].includes(message.phase);
+  const mayRedrive = Boolean(message.originalQueueName) && context.rights.mayRedrive(queue);
   const onBody = message.phase !== "damaged" && [
+    mayEdit &&
+      mayRedrive &&
+      button("Edit and redrive", () => void editAndRedrive(context, queue, message)),
     mayEdit && button("Edit body", () => void editBody(context, queue, message)),
     mayResend && button("Edit and resend", () => editAndResend(context, queue, message)),
     mayResend && button("Send to another queue", () => sendElsewhere(context, queue, message)),

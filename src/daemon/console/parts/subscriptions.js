@@ -1,6 +1,7 @@
 // How subscriptions are shown, in the overview and on the page of their topic.
 
 import { h } from "./dom.js";
+import { dropBadge } from "./failures.js";
 import { queueHref } from "./router.js";
 import { badge, link, none, number, speed } from "./widgets.js";
 
@@ -54,7 +55,7 @@ export function lastError({ failure, snsConfirmation, paused, pauseSeconds }) {
  * @param {string} [topic] If all are of this topic; the table then has room for more.
  * @returns {(Column<Subscription> | false)[]}
  */
-export function subscriptionColumns({ rates }, topic) {
+export function subscriptionColumns({ api, rates }, topic) {
   const isOneTopic = topic !== undefined;
   /** @param {string} title @param {(row: Subscription) => number} of @param {string} [also] */
   const counter = (title, of, also = "wide") => ({
@@ -70,15 +71,17 @@ export function subscriptionColumns({ rates }, topic) {
       title: "Subscription",
       class: "name",
       sortBy: (row) => row.subscriptionName,
-      cell: ({ subscriptionName: name }) =>
+      cell: ({ subscriptionName: name, failureSummary }) => [
         link(queueHref(name), name.slice(isOneTopic ? topic.length + 1 : 0)),
+        dropBadge({ failureSummary }, api.now()),
+      ],
     },
     { title: "Delivers to", class: "wide clipped", cell: target },
     isOneTopic && { title: "Filter", class: "wide wraps", cell: filter },
     counter("Backlog", (row) => row.msgCount, ""),
     counter("Delivered", (row) => row.deliveredMsgNum),
     counter("Dead letters", (row) => row.deadLetterMsgNum),
-    isOneTopic && counter("Dropped", (row) => row.droppedMsgNum),
+    counter("Dropped", (row) => row.droppedMsgNum),
     {
       title: "Out",
       class: "number wide",

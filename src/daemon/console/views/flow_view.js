@@ -213,7 +213,8 @@ export function flowView(context) {
     title: "Flow",
     async load(signal) {
       const inventory = await loadInventory(context, signal);
-      boxes = flowGraph(inventory, await loadSchedules(context, signal), context.rates);
+      const schedules = await loadSchedules(context, signal);
+      boxes = flowGraph(inventory, schedules, context.rates, context.api.now());
       isPartial = inventory.isPartial;
     },
     draw: () => [

@@ -3,6 +3,7 @@
 import { attentionCard, calmBadge, diagnose, findingBadges } from "./attention.js";
 import { sparkline, trafficCharts } from "./charts.js";
 import { h } from "./dom.js";
+import { dropBadge, droppedBy, recentDropsCard } from "./failures.js";
 import { count, span } from "./format.js";
 import { listedMax, loadInventory } from "./inventory.js";
 import { contains, topicOf } from "./names.js";
@@ -64,15 +65,17 @@ function queueColumns({ api, rates }) {
       title: "Queue",
       class: "name",
       sortBy: (queue) => queue.queueName,
-      cell: ({ queueName, takesDeadLetters, paused }) => [
+      cell: ({ queueName, takesDeadLetters, paused, failureSummary }) => [
         link(queueHref(queueName), queueName),
         paused && [" ", badge("paused", "warning")],
         takesDeadLetters && [" ", h("span.wide", badge("dead letters"))],
+        dropBadge({ failureSummary }, api.now()),
       ],
     },
     counter("Ready", (queue) => queue.activeMsgNum),
     counter("In flight", (queue) => queue.inactiveMsgNum),
     counter("Delayed", (queue) => queue.delayMsgNum, "wide"),
+    counter("Dropped", droppedBy, "wide"),
     {
       title: "Oldest",
       class: "number",
@@ -219,9 +222,12 @@ export function overviewView(context) {
           button("Create topic", () => createTopic(context)),
         ],
       ];
+      const drops = inventory && recentDropsCard(inventory, context.api.now());
+      const badges = diagnosis && inventory && calmBadge(diagnosis, Boolean(drops));
       return [
-        heading({ title: "Overview", badges: diagnosis && calmBadge(diagnosis), actions }),
+        heading({ title: "Overview", badges, actions }),
         !isSearching && diagnosis && attentionCard(context, diagnosis),
+        !isSearching && drops,
         inventory?.isPartial &&
           h(
             "p.note",

@@ -4,6 +4,7 @@ import { ownFindings } from "./attention.js";
 import { trafficCharts } from "./charts.js";
 import { consumerCard, loadConsumers } from "./consumers.js";
 import { h } from "./dom.js";
+import { dropBadge, failureCard, failureStats } from "./failures.js";
 import { count, counted, span } from "./format.js";
 import { redriveAll, sendMessage } from "./message_actions.js";
 import { MessageList, messageParams } from "./message_list.js";
@@ -72,6 +73,7 @@ function counts(queue, now) {
       : ["Rewindable", none, "rewind is off"],
     ["Oldest message", heldBy(queue) > 0 ? span(now / 1000 - queue.minMsgTime) : none],
     ["Total sent", count(queue.sentMsgNum ?? 0)],
+    ...failureStats(queue),
   ]);
 }
 
@@ -143,11 +145,13 @@ export function queueView(context, queueName) {
             "span",
             traits.map((trait) => trait && [badge(trait), " "]),
             pauseBadge(queue.pauseSeconds),
+            dropBadge(queue, api.now()),
           ),
           actions: actions(context, queue),
         }),
         findings.draw(remedies(context, queue)),
         counts(queue, api.now()),
+        failureCard(queue, api.now()),
         trafficCharts(rates.points("queue", queue.queueName)),
         tickets.draw(context, queue.queueName),
         messages.draw(queue),

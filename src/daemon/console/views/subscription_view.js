@@ -4,6 +4,7 @@ import { ownFindings } from "./attention.js";
 import { trafficCharts } from "./charts.js";
 import { consumerCard, loadConsumers } from "./consumers.js";
 import { h } from "./dom.js";
+import { dropBadge, failureCard, failureStats } from "./failures.js";
 import { count, relative, span } from "./format.js";
 import { MessageList, messageParams } from "./message_list.js";
 import { pauseBadge, pauseButton, purgeQueue, resume } from "./queue_actions.js";
@@ -105,7 +106,11 @@ export function subscriptionView(context, { topic, name }) {
     draw() {
       if (!loaded) return [heading({ kind, title }), loading];
       const { subscription, backlog } = loaded;
-      const badges = pauseBadge(subscription.pauseSeconds);
+      const badges = h(
+        "span",
+        pauseBadge(subscription.pauseSeconds),
+        dropBadge(subscription, api.now()),
+      );
       const settings = describe(subscriptionSettings(subscription.protocol), subscription);
       return [
         heading({ kind, title, badges, actions: actions(context, subscription, backlog) }),
@@ -118,8 +123,9 @@ export function subscriptionView(context, { topic, name }) {
           ],
           ["Delivered", count(subscription.deliveredMsgNum)],
           ["Dead letters", count(subscription.deadLetterMsgNum)],
-          ["Dropped", count(subscription.droppedMsgNum)],
+          ...failureStats(subscription),
         ]),
+        failureCard({ ...subscription, createTime: backlog.createTime }, api.now()),
         delivery(subscription, api.now()),
         trafficCharts(rates.points("subscription", title)),
         messages.draw(backlog),

@@ -1,0 +1,109 @@
+// Shows what a queue or subscription has dropped, and how many of its deliveries have failed.
+
+import { h } from "./dom.js";
+import { count, counted, relative, time } from "./format.js";
+import { queueHref } from "./router.js";
+import { badge, card, facts, link, moment, none } from "./widgets.js";
+
+/** @import { Child } from "./dom.js" */
+/** @import { Inventory } from "./inventory.js" */
+/** @import { Failures } from "./types.js" */
+
+const recentMs = 24 * 3_600_000; // The finding messages-dropped ends after an hour.
+const listedDropsMax = 4;
+
+/** @param {Failures} source */
+const droppedWithReason = ({ dropList = [] }) =>
+  dropList.reduce((sum, { msgNum }) => sum + msgNum, 0);
+
+/** @param {Failures} source */
+export const droppedBy = (source) => source.droppedMsgNum ?? droppedWithReason(source);
+
+/**
+ * Returns the time of the last drop if that is recent, and drops are not accepted; otherwise 0.
+ * @param {Failures} source
+ * @param {number} now
+ */
+export function recentDrop({ failureSummary }, now) {
+  const { lastDropTimeMs = 0, dropsAccepted = false } = failureSummary ?? {};
+  return !dropsAccepted && now - lastDropTimeMs < recentMs ? lastDropTimeMs : 0;
+}
+
+/** @param {Failures} source @param {number} now */
+export function dropBadge(source, now) {
+  const last = recentDrop(source, now);
+  return last > 0 && [" ", badge(`last drop ${relative(last, now)}`, "bad")];
+}
+
+/** @param {Failures} source @returns {[string, Child, Child?][]} */
+export function failureStats(source) {
+  const { failureSummary: summary } = source;
+  const dropped = droppedBy(source);
+  const isProblem = dropped > 0 && !summary?.dropsAccepted;
+  const isKnown = source.dropList ?? source.droppedMsgNum;
+  return [
+    [
+      "Dropped",
+      isKnown === undefined ? none : h("span", { class: isProblem && "problem" }, count(dropped)),
+    ],
+    summary
+      ? ["Failed attempts", count(summary.failedAttemptNum), sinceUpgrade(summary)]
+      : ["Failed attempts", none, "not counted yet"],
+  ];
+}
+
+/** @param {NonNullable<Failures["failureSummary"]>} summary */
+const sinceUpgrade = ({ countedFromTimeMs: from }) =>
+  from !== undefined && `since ${time(from).slice(0, 10)}`;
+
+/** @param {Failures & {createTime: number}} source */
+function countedSince({ createTime, failureSummary: summary }) {
+  const created = `its creation, ${time(createTime * 1000)}`;
+  const from = summary?.countedFromTimeMs;
+  if (summary && from === undefined) return `Counted since ${created}`;
+  const drops = `Drops are counted since ${created}, or since the upgrade to 0.3.0 if that was later`;
+  return from === undefined ? drops : `${drops}; failed attempts since ${time(from)}`;
+}
+
+/** @param {Failures & {createTime: number}} source @param {number} now */
+export function failureCard(source, now) {
+  const { dropList = [], failureSummary: summary } = source;
+  if (droppedBy(source) === 0 && !summary?.failedAttemptNum) return false;
+  const unexplained = { reason: "not recorded", msgNum: droppedBy(source) - droppedWithReason(source) };
+  const reasons = [...dropList, unexplained]
+    .filter(({ msgNum }) => msgNum > 0)
+    .map(({ reason, msgNum }) => h("div", `${reason}: ${counted(msgNum, "message")}`));
+  const when = (/** @type {number | undefined} */ ms) => ms !== undefined && moment(ms, now);
+  return card(
+    "Drops and failures",
+    { note: countedSince(source), tools: summary?.dropsAccepted && badge("drops are accepted") },
+    facts([
+      ["Dropped because of", reasons.length > 0 && reasons],
+      ["Last drop", when(summary?.lastDropTimeMs)],
+      ["Last failed attempt", when(summary?.lastFailureTimeMs)],
+    ]),
+  );
+}
+
+/**
+ * Returns the overview's card of recent drops, the latest first, or false if there are none.
+ * @param {Inventory} inventory
+ * @param {number} now
+ */
+export function recentDropsCard({ queues, subscriptions }, now) {
+  const found = [...queues, ...subscriptions]
+    .filter((source) => recentDrop(source, now) > 0)
+    .sort((one, other) => recentDrop(other, now) - recentDrop(one, now));
+  const items = found.slice(0, listedDropsMax).map((source) => {
+    const name = "subscriptionName" in source ? source.subscriptionName : source.queueName;
+    const reasons = source.dropList?.map(({ reason }) => reason).join(", ");
+    const total = `${counted(droppedBy(source), "message")} in total (${reasons})`;
+    return h(
+      "li",
+      h("span", dropBadge(source, now)),
+      h("div", link(queueHref(name), name), " ", h("span.muted", total)),
+    );
+  });
+  const note = (items.length < found.length ? `${items.length} of ` : "") + count(found.length);
+  return found.length > 0 && card("Drops in the last 24 hours", { note }, h("ul.findings", items));
+}
