@@ -664,7 +664,7 @@ private:
             }
             if (!message.origin.empty())
                 item.origin = std::make_shared<const Origin>(
-                    Origin{message.origin, {}, message.tried, message.reason});
+                    Origin{message.origin, {}, message.tried, message.origin_reason});
             all.items.push_back(item);
         }
         return describe(all);

@@ -565,7 +565,7 @@ void ModelQueue::add_moved(const ModelMessage& message, const std::string& origi
     moved.group = message.group;
     moved.priority = message.priority;
     moved.origin = origin;
-    moved.reason = message.reason;
+    moved.origin_reason = message.reason;
     moved.tried = message.receives;
     moved.is_moved = true;
     moved.bytes = message.bytes;

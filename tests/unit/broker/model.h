@@ -36,9 +36,10 @@ struct ModelMessage {
     std::string origin{};
     bool is_moved = false;  // not found by its id any more
     std::uint8_t priority = 0;
-    std::string reason{};     // of its last failure; of a dead letter, in the queue it came from
-    std::uint32_t tried = 0;  // receives in that queue
-    bool by_sqs = false;      // its latest receive had the rules of SQS
+    std::string reason{};                          // of its last failure in this queue
+    std::string origin_reason{};                   // of a dead letter, in the queue it came from
+    std::uint32_t tried = 0;                       // receives in that queue
+    bool by_sqs = false;                           // its latest receive had the rules of SQS
     std::vector<std::uint64_t> earlier_handles{};  // that still delete it
     std::uint64_t bytes = 0;                       // that count against the quota
     using Position = std::tuple<Stamp, std::uint64_t, std::uint64_t>;  // time, sequence, lease
