@@ -7,11 +7,14 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <variant>
 
 #include "api/attribute_table.h"
+#include "api/cluster.h"
 #include "api/risk.h"
 #include "broker/codec.h"
 #include "broker/command.h"
+#include "broker/track.h"
 
 namespace cmq::broker {
 
@@ -102,21 +105,39 @@ constexpr Risk risk_of(
     return loses_nothing("it touches no message");
 }
 
+// Requests about the cluster, which are not commands.
+constexpr Risk risk_of(const RemoveShard& request) {
+    return request.is_lost ? Risk(Loss::removal)
+                           : loses_nothing("it is refused while messages can be there");
+}
+constexpr Risk risk_of(const AmongCommands<RemoveNode, TransferLead, DrainNode, PlanShard> auto&) {
+    return loses_nothing("a majority of the replicas keeps all that was acknowledged");
+}
+constexpr Risk risk_of(
+    const AmongCommands<DescribeCluster, CreateJoinToken, TestSubscription, QueryTrack,
+                        RotateSecrets, SurveyCluster, Diagnose> auto&) {
+    return loses_nothing("it touches no message");
+}
+
+template <class... Requests>
+constexpr bool declare_risks(const std::variant<Requests...>*) {
+    return (requires(const Requests& request) { risk_of(request); } && ...);
+}
+static_assert(declare_risks(static_cast<AnyAction*>(nullptr)), "declare what the command can lose");
+
 /// Returns the question what `command` would lose; nothing: it is not Judged.
 inline std::optional<Query> peek_change(const Command& command) {
     return std::visit(
         [&]<class Asked>(const Asked& action) -> std::optional<Query> {
-            static_assert(
-                requires { risk_of(action); }, "declare what the command can lose");
             if constexpr (Judged<Asked>) {
+                Namespace space = command.space;
                 PeekChange question{std::string(action.traits().target)};
                 encode(command, question.command);
-                if constexpr (requires { action.name; })
-                    return Query{space_of(command.space, Kind::subscription),
-                                 PeekChange{question.queue + '.' + std::string(action.name),
-                                            question.command}};
-                else
-                    return Query{command.space, question};
+                if constexpr (requires { action.name; }) {
+                    space = space_of(space, Kind::subscription);
+                    question.queue.append(".").append(action.name);
+                }
+                return Query{space, question};
             } else {
                 return std::nullopt;
             }

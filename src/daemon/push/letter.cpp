@@ -8,6 +8,7 @@
 #include "amazon/envelope.h"
 #include "api/errors.h"
 #include "api/limits.h"
+#include "api/push_status.h"
 #include "api/trace_context.h"
 #include "base/text.h"
 #include "broker/codec.h"
@@ -280,7 +281,7 @@ Verdict verdict_on(const broker::PushTarget& target,
     if (!response) return {failure_text(response.error().message)};
     constexpr int too_large = 413;
     if (response->status < 200 || response->status >= 300)
-        return {"answered with HTTP status " + std::to_string(response->status), false,
+        return {std::string(api::status_failure_prefix) + std::to_string(response->status), false,
                 response->status == too_large};
     if (target.protocol == broker::Protocol::stream) return verdict_on_stream(response->body);
     return {};

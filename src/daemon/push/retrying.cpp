@@ -5,6 +5,7 @@
 #include <ctime>
 
 #include "api/errors.h"
+#include "api/push_status.h"
 #include "base/text.h"
 #include "broker/catalog/retry.h"
 
@@ -25,16 +26,13 @@ std::optional<Stamp> parse_obsolete_date(const std::string& text) {
 
 bool has_final_status(const broker::PushTarget& target,
                       const Result<net::HttpClient::Response>& response) {
-    constexpr int request_timeout = 408, too_many_requests = 429;
-    constexpr int unauthorized = 401, forbidden = 403, proxy_authentication_required = 407;
+    constexpr int unauthorized = 401, forbidden = 403;
     if (!target.final_4xx || !response) return false;
     const auto status = response->status;
     // Nothing tells a proxy's own refusal from one that it relays.
     const bool may_be_from_proxy =
-        status == proxy_authentication_required ||
-        (response->is_relayed && (status == unauthorized || status == forbidden));
-    return status / 100 == 4 && status != request_timeout && status != too_many_requests &&
-           !may_be_from_proxy;
+        response->is_relayed && (status == unauthorized || status == forbidden);
+    return api::is_final_status(status) && !may_be_from_proxy;
 }
 
 std::optional<std::chrono::milliseconds> parse_retry_after(std::string_view value, Stamp now) {

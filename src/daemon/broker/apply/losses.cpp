@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/push_status.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_results.h"
 #include "broker/apply/steering.h"
@@ -181,8 +182,10 @@ struct Stock {
         const auto safe_from = std::max(view.floors.retention, first_younger(wait, kept_for));
         const auto& held = queue.held.by_sequence();
         const auto late = std::count_if(held.lower_bound(safe_from), held.end(), [&](auto& entry) {
-            return entry.second.phase != HeldPhase::returned &&
-                   expires_by(core, entry.second, kept_for, entry.second.until + seconds{wait});
+            const auto& one = entry.second;
+            const auto retry = one.phase == HeldPhase::leased ? rules.queue.max_retry_delay : 0;
+            return one.phase != HeldPhase::returned &&
+                   expires_by(core, one, kept_for, one.until + seconds{retry + wait});
         });
         return count_before(safe_from) + static_cast<std::uint64_t>(late) +
                (wait + rules.queue.delay >= kept_for ? arrivals : 0);
@@ -236,10 +239,8 @@ std::string duration_in_units(std::int64_t left) {
 
 /// Whether pushes are dropped at once, because the endpoint's last answer is final for `rules`.
 bool gets_final_answers(const Stock& stock, const Rules& rules) {
-    const auto& failure = rules.failure;
     return rules.subscription.final_4xx && !stock.exists(rules.dead_letters()) &&
-           rules.queue.pause != forever && failure.starts_with("answered with HTTP status 4") &&
-           !failure.ends_with("407") && !failure.ends_with("408") && !failure.ends_with("429");
+           rules.queue.pause != forever && api::says_final_status(rules.failure);
 }
 
 /// Returns `present` with `changes`. A change that would be refused is taken as it is written,
