@@ -4,7 +4,6 @@
 #include <iomanip>
 #include <sstream>
 
-#include "base/clock.h"
 #include "base/hash.h"
 #include "config/files.h"
 
@@ -26,17 +25,18 @@ SeedEntry entry_with(const Resources& part, const auto& wish, const auto& table,
     return entry;
 }
 
-/// Returns the settings that the audit log has for `entry` from `since` on, each between spaces.
-Result<std::string> audited_settings(client::Client& client, const SeedEntry& entry, Stamp since) {
+/// Returns the settings that the audit log has for `entry` after a record, between spaces.
+Result<std::string> audited_settings(client::Client& client, const SeedEntry& entry,
+                                     std::uint64_t after) {
     const auto space = CMQ_TRY(client.tenants().name_space());
-    broker::ListAudit query{
-        .space = std::to_string(space.number.value), .target = entry.name, .from = since};
+    broker::ListAudit query{.space = std::to_string(space.number.value), .target = entry.name};
     std::string all = " ";
     do {
         const auto page = CMQ_TRY(client.tenants().audit(query));
-        for (const auto& record : page.records) all += record.detail + ' ';
+        for (const auto& record : page.records)
+            if (record.number > after) all += record.detail + ' ';
         query.before = page.next;
-    } while (query.before);
+    } while (query.before > after);
     return all;
 }
 
@@ -60,7 +60,7 @@ SeedEntry seed_entry(const Resources& part, const SubscriptionWish& subscription
                       subscription.given.rows.changes());
 }
 
-/// The file has a checksum, then a line for each entry: its name, the time, and its digests.
+/// The file has a checksum, then a line for each entry: its name and the members of Applied.
 SeedHistory::SeedHistory(const std::filesystem::path& data) : file_(data / "seed.applied") {
     const auto text = config::read_text(file_).value_or("");
     const auto rest = text.substr(text.find('\n') + 1);
@@ -68,9 +68,8 @@ SeedHistory::SeedHistory(const std::filesystem::path& data) : file_(data / "seed
     std::istringstream lines(rest);
     for (std::string line, name; std::getline(lines, line);) {
         std::istringstream words(line);
-        std::int64_t at = 0;
-        words >> std::quoted(name) >> at;
-        entries_[name].at = stamp_of(at);
+        words >> std::quoted(name);
+        words >> entries_[name].audited;
         for (std::uint64_t digest = 0; words >> digest;) entries_[name].digests.insert(digest);
     }
 }
@@ -79,8 +78,9 @@ Words SeedHistory::unedited(client::Client& client, const SeedEntry& entry,
                             const std::vector<Difference>& differences) const {
     const auto last = entries_.find(entry.space + '/' + entry.name);
     // Without an audit log, the node's own record decides.
-    const auto since =
-        last == entries_.end() ? "" : audited_settings(client, entry, last->second.at).value_or("");
+    const auto since = last == entries_.end()
+                           ? ""
+                           : audited_settings(client, entry, last->second.audited).value_or("");
     Words keys;
     for (const auto& [key, value] : entry.values)
         if (std::ranges::count(differences, key, &Difference::key) > 0 &&
@@ -90,9 +90,12 @@ Words SeedHistory::unedited(client::Client& client, const SeedEntry& entry,
     return keys;
 }
 
-Status SeedHistory::record(const Description& seed) {
-    const auto note = [this, now = SystemClock().wall()](const SeedEntry& entry) {
-        auto& applied = entries_[entry.space + '/' + entry.name] = {now};
+Status SeedHistory::record(client::Client& client, const Description& seed) {
+    // After an error, the whole audit log counts as later, which errs on the side of keeping.
+    const auto page = client.tenants().audit({.limit = 1}).value_or(broker::AuditPage{});
+    const auto newest = page.records.empty() ? 0 : page.records.front().number;
+    const auto note = [this, newest](const SeedEntry& entry) {
+        auto& applied = entries_[entry.space + '/' + entry.name] = {newest};
         for (const auto& [key, value] : entry.values) applied.digests.insert(xxh3(value, 0));
     };
     const auto note_all = [&note](const Resources& part) {
@@ -103,7 +106,7 @@ Status SeedHistory::record(const Description& seed) {
     for (const auto& space : seed.namespaces) note_all(space.resources);
     std::ostringstream lines;
     for (const auto& [name, applied] : entries_) {
-        lines << std::quoted(name) << ' ' << milliseconds_of(applied.at);
+        lines << std::quoted(name) << ' ' << applied.audited;
         for (const auto digest : applied.digests) lines << ' ' << digest;
         lines << '\n';
     }

@@ -39,11 +39,11 @@ public:
     Words unedited(client::Client& client, const SeedEntry& entry,
                    const std::vector<Difference>& differences) const;
     /// Notes that `seed` has been applied. errors  io.
-    Status record(const Description& seed);
+    Status record(client::Client& client, const Description& seed);
 
 private:
     struct Applied {
-        Stamp at{};
+        std::uint64_t audited = 0;  // the newest record of the audit log at that time
         std::set<std::uint64_t> digests{};
     };
     std::filesystem::path file_;

@@ -373,8 +373,10 @@ Result<Words> apply_file(Context& context, const Description& wanted, Occasion o
     CMQ_TRY(check_can_run(plan, options, context.err));
     CMQ_TRY(check_losses(plan, {}, context.err));
     CMQ_TRY(carry_out(context, plan));
+    if (!history) return conflicts_in(plan);
+    auto client = CMQ_TRY(context.connect());
     // A full disk must not keep the broker from starting.
-    if (const auto recorded = history ? history->record(wanted) : Status(); !recorded)
+    if (const auto recorded = history->record(client, wanted); !recorded)
         context.err << "cmq: warning: " << printable(recorded.error().message) << '\n';
     return conflicts_in(plan);
 }

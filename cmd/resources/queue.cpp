@@ -691,6 +691,10 @@ Status QueueEmptying::ask(const Context& context, client::Client& client) const 
     std::string notice;
     if (call == &client::Client::delete_queue) {  // A purge keeps the results.
         if (details.undeleted() > 0) notice = outbox_notice(client, queue);
+        // An older broker does not tell what the deletion means for others.
+        const auto verdict = client.admin().peek_deletion(queue).value_or(broker::LossPeeked{});
+        for (const auto& loss : verdict.losses)
+            if (!loss.is_certain) notice += " This may also drop " + loss.text + '.';
         const auto tickets = client::Ticket::list(client, queue);
         if (tickets && !tickets->empty())
             what += " and the results of " + counted(tickets->size(), "ticket");

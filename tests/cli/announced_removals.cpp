@@ -40,7 +40,9 @@ TEST_SUITE("cli") {
         const std::string held = "2 messages and 1 deleted message that a rewind could restore?";
         own.check("cmq queue purge q", 2, held);
         own.check("cmq queue delete q", 2, held);
-        own.check("cmq subscription delete t.s", 2, "2 waiting messages?");
+        own.prepare("cmq subscribe t f --to queue:q; cmq queue pause t.f; cmq publish t x");
+        own.check("cmq queue delete q", 2, "This may also drop up to 1 message bound for it.");
+        own.check("cmq subscription delete t.s", 2, "3 waiting messages?");
         own.check("cmq topic delete t", 7, "subscription");
         own.check("cmq namespace delete team", 7, "team");
         own.check("cmq namespace delete team --with-contents", 2, "with 1 queue, ");
@@ -50,7 +52,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("whatever removes the messages, jobs or schedule that it names reports them") {
         const Removing own;
-        own.prepare("cmq queue create q --results on; cmq schedule add tick q x --every 1h");
+        own.prepare("cmq queue create q --results on; cmq schedule add tick --to q x --every 1h");
         own.check("seq 3 | cmq send q --lines; cmq delete q --match '/ == 2'", 0, "deleted");
         own.check("cmq cancel q $(cmq send q x --delay 1h)", 0, "cancelled");
         own.check("cmq edit q $(cmq send q x) y", 0, "edited");

@@ -7,8 +7,11 @@
 #include <vector>
 
 #include "base/text.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
+#include "tests/support/fake_broker.h"
 #include "tests/support/good.h"
+#include "tests/support/needs.h"
 #include "tests/support/text.h"
 
 using namespace cmq::support;
@@ -107,7 +110,10 @@ TEST_SUITE("cli") {
         for (int line = 0; line < 200; ++line) lines += std::string(10'000, 'x') + '\n';
         good(own.cmq({"publish", "t", "--lines"}, lines));
         check_no_loss(
-            own, {"subscription", "set", "t.s", "--max-messages", "200", "--max-size", "2MiB"});
+            own, {"subscription", "set", "t.s", "--max-messages", "201", "--max-size", "2MiB"});
+        check_told(
+            own.cmq({"subscription", "set", "t.s", "--max-messages", "200", "--refuse-loss"}), 0,
+            "this may drop the oldest of 200 messages at the next publish");
         check_loss(own, {"subscription", "set", "t.s", "--max-messages", "150"},
                    " 50 of 200 messages");
         check_loss(own, {"subscription", "set", "t.s", "--max-size", "1MiB"},
@@ -152,19 +158,73 @@ TEST_SUITE("cli") {
         check_loss(own, {"queue", "set", "q", "--results", "off"}, "the results of 1 ticket");
     }
 
-    SCENARIO("an older broker still refuses what it can count, and nothing else") {
-        const Broker old({}, {{"CMQ_PREVIOUS_FORMAT", "17"}}, cmq_previous_binary());
-        good(old.cmq({"queue", "create", "q", "--results", "on"}));
-        good(old.cmq({"send", "q", "x", "--results", "--ticket", "friday", "--detach"}));
-        good(old.cmq({"topic", "create", "t"}));
-        good(old.cmq({"subscribe", "t", "s"}));
-        good(old.cmq({"publish", "t", "x"}));
-        good(old.cmq({"clock", "advance", "2h"}));
-        check_no_loss(old, {"queue", "set", "q", "--retention", "3h", "--max-messages", "1"});
-        check_loss(old, {"queue", "set", "q", "--retention", "1h", "--max-messages", "1"},
-                   "1 of 1 message and the results of up to 1 named ticket");
-        check_loss(old, {"subscription", "pause", "t.s", "--for", "23h"}, "1 of 1 message");
-        CHECK(good(old.cmq({"subscription", "resume", "t.s"})).err == "");
+    SCENARIO("a loss that needs further bad luck is a warning, and sound use gets none") {
+        const Broker own;
+        const auto file = (own.directory() / "sound.yaml").string();
+        std::ofstream(file)
+            << "queues: {q: {}}\ntopics: {t: {subscriptions: {s: {}, f: {to: 'queue:q'}}}}";
+        good(own.cmq({"apply", file}));
+        good(own.cmq({"publish", "t", "x"}));
+        good(own.cmq({"clock", "advance", "2h"}));
+        check_no_loss(own, {"queue", "set", "q", "--visibility-timeout", "5m", "--rate", "10/s",
+                            "--retry-delay", "1s..10m", "--retention", "1d"});
+        check_told(own.cmq({"queue", "set", "q", "--max-message-size", "1KiB", "--refuse-loss"}), 0,
+                   "this may drop messages of its subscriptions larger than 1024 bytes");
+        // The queues that the change relies on do not exist yet.
+        std::ofstream(file) << "queues: {dead: {}, r: {}}\ntopics: {t: {subscriptions: {"
+                               "s: {retention: 1h, dead_letter: dead, max_receives: 3}, "
+                               "f: {to: 'queue:r', sns_rules: on}}}}";
+        check_no_loss(own, {"apply", file});
+        CHECK(good(own.cmq({"receive", "dead", "--wait", "30s"})).out == "x\n");
+    }
+
+    SCENARIO("--final-4xx says that it drops the backlog of a webhook that refuses it") {
+        const Broker own;
+        Process hook({python(), "tests/cli/hook.py"});
+        good(own.cmq({"topic", "create", "t"}));
+        good(own.cmq(
+            {"subscribe", "t", "s", "--to", "http://127.0.0.1:" + hook.read_line() + "/missing"}));
+        good(own.cmq({"publish", "t", "--lines"}, "1\n2\n"));
+        await("a refused push", [&] {
+            return has(own.cmq({"subscription", "show", "t.s"}).out, "status 404");
+        });
+        good(own.cmq({"subscription", "pause", "t.s"}));
+        good(own.cmq({"subscription", "set", "t.s", "--final-4xx", "on"}));
+        const std::string loss =
+            "2 of 2 messages, because the endpoint answered with HTTP status 404";
+        check_told(own.cmq({"subscription", "pause", "t.s", "--for", "1h", "--refuse-loss"}), 7,
+                   loss);
+        good(own.cmq({"subscription", "set", "t.s", "--final-4xx", "off"}));
+        good(own.cmq({"subscription", "resume", "t.s"}));
+        check_loss(own, {"subscription", "set", "t.s", "--final-4xx", "on"}, loss);
+    }
+
+    SCENARIO("an older broker is asked about the settings that it can count, and no others") {
+        FakeBroker old;
+        const TemporaryDirectory home;
+        old.on("SetSubscriptionAttributes",
+               [](const auto&) { return R"({"code":0,"message":""})"; });
+        const auto set = [&](std::vector<std::string> words) {
+            words.insert(words.begin(),
+                         {cmq_binary(), "subscription", "set", "t.s", "--refuse-loss"});
+            return run(words, {{{"HOME", home.path()},
+                                {"CMQ_ENDPOINT", old.url()},
+                                {"CMQ_SECRET_ID", "id"},
+                                {"CMQ_SECRET_KEY", "key"}},
+                               home.path()});
+        };
+        CHECK(good(set({"--parallel", "2"})).err == "");
+        check_told(set({"--max-messages", "100"}), 7,
+                   "cannot be counted until all nodes are upgraded");
+        old.on("PeekLoss", [](const auto&) {
+            return R"({"code":0,"message":"","msgNum":5,"droppedMsgNum":2,"rewindMsgNum":0,"outlastedSeconds":0})";
+        });
+        check_told(set({"--retention", "1h", "--parallel", "2", "--dead-letter", ""}), 7,
+                   "would drop 2 of 5 messages");
+        const auto asked = old.requests().back();
+        CHECK(asked.at("msgRetentionSeconds") == "3600");
+        CHECK(asked.at("withDeadLetters") == "false");
+        CHECK_FALSE(asked.contains("parallel"));
     }
 
     SCENARIO("a rewind reaches the oldest kept message, and says how to keep more") {

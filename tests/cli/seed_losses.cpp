@@ -26,9 +26,10 @@ struct RestartedBroker {
 
     void seed(const std::string& text) const { home.write("seed.yaml", text); }
     void stop() const { person.shell("cmq stop --data data"); }
-    void restart() const {
+    /// Returns what the broker logs while it starts.
+    std::string restart() const {
         stop();
-        out("cmq serve --dev --background --port 0 --data data --seed seed.yaml");
+        return out("cmq serve --dev --background --port 0 --data data --seed seed.yaml 2>&1");
     }
     std::string out(const std::string& script) const { return good(person.shell(script)).out; }
     std::string shown(const std::string& queue, const std::string& pattern) const {
@@ -58,16 +59,15 @@ TEST_SUITE("cli") {
              {"queues: {q: {retention: 1d, visibility_timeout: 1m}}",
               "queues: {q: {retention: 24h, visibility_timeout: 1m, delay: 1s}}"}) {
             own.seed(text);
-            own.restart();
-            CHECK(own.shown("q", "{ready} {visibility_timeout}") == "50 60\n");
+            CHECK(has(own.restart(), "seed_entry_skipped"));
+            CHECK(own.shown("q", "{ready} {visibility_timeout}") == "50 1m\n");
             CHECK(own.skipped() == saved_backlog);
         }
-        CHECK(has(own.out("cat data/*.log"), "seed_entry_skipped"));
         CHECK(has(own.out(own.person.finding("seed-not-in-force")), "retention: forever"));
 
         own.out("cmq queue purge q --yes");
         own.restart();
-        CHECK(own.shown("q", "{retention}") == "86400\n");
+        CHECK(own.shown("q", "{retention}") == "1d\n");
         CHECK(own.skipped() == "");
     }
 
@@ -76,12 +76,12 @@ TEST_SUITE("cli") {
         own.save_backlog();
         own.seed("queues: {q: {retention: 12h}}");
         own.restart();
-        CHECK(own.shown("q", "{ready} {retention}") == "0 43200\n");
+        CHECK(own.shown("q", "{ready} {retention}") == "0 12h\n");
         CHECK(own.skipped() == "");
         for (const auto* command : {"cmq apply seed.yaml", "cmq reset"}) {
             own.save_backlog();
             own.out(command);
-            CHECK(own.shown("q", "{ready} {retention}") == "0 43200\n");
+            CHECK(own.shown("q", "{ready} {retention}") == "0 12h\n");
         }
     }
 
@@ -114,9 +114,9 @@ TEST_SUITE("cli") {
             seq 150 | cmq publish t --lines; cmq clock advance 2h)");
         own.restart();
         CHECK(has(own.out("cmq results jobs"), "friday"));
-        CHECK(own.shown("done", "{rewind}") == "0\n");  // Deleted messages do not count.
+        CHECK(own.shown("done", "{rewind}") == "0s\n");  // Deleted messages do not count.
         CHECK(own.out("cmq subscription show t.s -o 'template={waiting} {max_messages} {rate}'") ==
-              "150 200 32400\n");
+              "150 200 9/s\n");
         const auto report = own.person.shell("cmq doctor -o 'template={what}'").out;
         CHECK_MESSAGE(has(report, "setting results of queue \"default/jobs\" is skipped"), report);
         CHECK_MESSAGE(has(report, "setting max_messages, retention of subscription"), report);

@@ -622,6 +622,35 @@ export const fullRunOnly = {
     await tab.shows(tab.dialog, "The earliest possible time is");
   },
 
+  async "the broker's verdict on any setting is shown before it is saved"(test) {
+    const broker = await test.broker();
+    await broker.shell(`
+      cmq queue create jobs --results on; cmq send jobs x --results --ticket friday --detach
+      cmq topic create news; cmq subscribe news a --to queue:jobs; cmq queue pause news.a
+      seq 200 | cmq publish news --lines; cmq queue create inbox; cmq subscribe news b --to queue:inbox
+      cmq subscribe news c; seq 200 | cmq publish news --lines`);
+    const tab = await test.console(broker);
+    for (const [name, values, warning] of [
+      ["jobs", { "Keep results for senders": false }, "This would drop the results of 1 ticket"],
+      ["news.c", { "Maximum rate": "1/h" }, "of 200 messages that cannot be delivered in time"],
+      ["inbox", { "Maximum message size": "1KiB" }, "This may drop messages of its subscriptions"],
+    ]) {
+      const before = await broker.cmq("apply", "--export");
+      await tab.go(`/queues/${name}`);
+      await tab.button("Edit").click();
+      await tab.fill(values);
+      await tab.button("Save", tab.dialog).click();
+      await tab.shows(tab.dialog, warning);
+      assert.equal(await broker.cmq("apply", "--export"), before);
+      await tab.button("Save anyway", tab.dialog).click();
+      await tab.notice();
+      assert.notEqual(await broker.cmq("apply", "--export"), before);
+    }
+    await tab.go("/queues/jobs");
+    await tab.button("Delete queue").click();
+    await tab.shows(tab.dialog, "This may drop up to 400 messages bound for it.");
+  },
+
   async "each repair does what its command does"(test) {
     const twins = await Promise.all([test.broker(), test.broker()]);
     const tab = await test.console(twins[0]);

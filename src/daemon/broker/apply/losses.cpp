@@ -55,6 +55,8 @@ struct Stock {
     Queue& queue;
     Stamp now;
     View view;
+    /// Queues that a change newly names. It fails without them, so a file creates them first.
+    std::vector<std::string_view> promised{};
 
     std::uint64_t waiting() const { return view.tally.undeleted; }
     std::uint64_t stored() const { return waiting() + count_under_way(core, queue); }
@@ -62,7 +64,8 @@ struct Stock {
         return core.find(space_of(queue.space, Kind::queue), name);
     }
     bool exists(std::string_view name) const {
-        return !name.empty() && may_exist(core, space_of(queue.space, Kind::queue), name);
+        return !name.empty() && (std::ranges::count(promised, name) > 0 ||
+                                 may_exist(core, space_of(queue.space, Kind::queue), name));
     }
     /// A queue in another shard is taken to have room.
     bool has_room_in(std::string_view name) const {
@@ -589,15 +592,25 @@ private:
 }  // namespace
 
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange& question) {
-    const Stock stock(core, *CMQ_TRY(core.look_up(space, question.queue)), now);
+    Stock stock(core, *CMQ_TRY(core.look_up(space, question.queue)), now);
     const auto command = decode(question.command);
     if (!command) return refuse(Reason::out_of_range, "change");
     LossJudge judge(stock);
     const auto& action = command->action;
-    if (const auto* set = std::get_if<SetQueueAttributes>(&action)) return judge.judge(*set);
-    if (const auto* set = std::get_if<SetSubscription>(&action);
-        set && core.topics.subscription(stock.queue.id()))
+    const auto promise = [&stock, present = stock.rules()](std::optional<std::string_view> name) {
+        if (name && name != present.queue.dead_letters && name != present.address)
+            stock.promised.push_back(*name);
+    };
+    if (const auto* set = std::get_if<SetQueueAttributes>(&action)) {
+        promise(set->attributes.dead_letters);
         return judge.judge(*set);
+    }
+    if (const auto* set = std::get_if<SetSubscription>(&action);
+        set && core.topics.subscription(stock.queue.id())) {
+        promise(set->attributes.dead_letters);
+        if (set->to) promise(set->to->address);
+        return judge.judge(*set);
+    }
     if (const auto* removal = std::get_if<DeleteQueue>(&action))
         return judge.judge_removal("DeleteQueue", risk_of(*removal));
     if (const auto* removal = std::get_if<ClearQueue>(&action))

@@ -129,6 +129,12 @@ async function olderLossWarning(api, queueName, changes, signal) {
   return parts.length > 0 ? `This would drop ${parts.join(" and ")}.` : "";
 }
 
+/** @param {{lossList: {certain: boolean, text: string}[]}} verdict @param {boolean} certain */
+function lossSentence({ lossList }, certain) {
+  const texts = lossList.filter((loss) => loss.certain === certain).map((loss) => loss.text);
+  return texts.length > 0 ? ` This ${certain ? "would" : "may"} drop ${texts.join(" and ")}.` : "";
+}
+
 /**
  * Asks the broker what a change of a queue or subscription would drop; returns "" if nothing.
  * @param {Context} context
@@ -143,15 +149,10 @@ export async function lossWarning({ api }, queueName, changes, signal) {
     : { change: "SetQueueAttributes", queueName, anyRange: true };
   const unlinks = "deadLetterQueueName" in changes && !changes.deadLetterQueueName;
   const params = { ...request, ...changes, deadLetterQueueNameCleared: unlinks || undefined };
-  /** @type {{lossList: {certain: boolean, text: string}[]} | undefined} */
   const verdict = await api.readIfOffered("PeekChange", params, signal);
   if (!verdict)
     return changes.pauseSeconds === 0 ? "" : olderLossWarning(api, queueName, changes, signal);
-  const sentence = (/** @type {string} */ verb, /** @type {boolean} */ certain) => {
-    const texts = verdict.lossList.flatMap((loss) => (loss.certain === certain ? loss.text : []));
-    return texts.length > 0 ? `This ${verb} drop ${texts.join(" and ")}. ` : "";
-  };
-  return (sentence("would", true) + sentence("may", false)).trim();
+  return (lossSentence(verdict, true) + lossSentence(verdict, false)).trim();
 }
 
 /** @param {Context} context @param {QueueDetails} queue */
@@ -282,7 +283,12 @@ export function deleteQueue(context, queue) {
     text:
       `The queue is deleted with all its messages${queue.results ? ", tickets and results" : ""}. ` +
       "This cannot be undone.",
-    preview: contentsOf(context, queueName),
+    async preview(values, signal) {
+      const params = { change: "DeleteQueue", queueName };
+      const verdict = await context.api.readIfOffered("PeekChange", params, signal);
+      const contents = await contentsOf(context, queueName)?.(values, signal);
+      return [contents, verdict && lossSentence(verdict, false)];
+    },
     command: () => command("queue delete", [queueName]),
     async run() {
       await context.api.change("DeleteQueue", { queueName });
