@@ -80,6 +80,11 @@ groups:
         expr: sum by (namespace, job) (cmq_findings{finding="dead-letters"}) > 0
         annotations:
           summary: A dead-letter queue holds messages. See cmq doctor.
+      - alert: CmqMessagesExpire
+        expr: sum by (namespace, job) (cmq_findings{finding="messages-expire"}) > 0
+        for: 5m
+        annotations:
+          summary: Messages will soon expire unless somebody acts. See cmq doctor.
       - alert: CmqMessagesDropped
         expr: sum by (namespace, job) (cmq_findings{finding="messages-dropped"}) > 0
         annotations:

@@ -185,6 +185,7 @@ TEST_SUITE("cli") {
         const auto doctor = broker.cmq({"doctor"}).out;
         CHECK_MESSAGE(mentions(doctor, "files-missing"), doctor);
         CHECK_MESSAGE(!mentions(doctor, "disk-full"), doctor);
+        CHECK_MESSAGE(!mentions(doctor, "disk space"), doctor);
         CHECK_MESSAGE(!mentions(doctor, "repair --alone"), doctor);
 
         CHECK(std::ranges::count(good(broker.cmq({"export", "orders"})).out, '\n') == 3);

@@ -9,6 +9,7 @@
 #include "diagnosis/diagnosis.h"
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
+#include "tests/support/raw_server.h"
 #include "tests/support/remedy.h"
 #include "tests/support/text.h"
 
@@ -126,6 +127,49 @@ for day in 1 2 3 4 5 6 7; do
 done
 )";
 
+struct Expiry {
+    std::string script, what;  // of `messages-expire`; empty: there is no such finding
+};
+
+std::vector<Expiry> expiries() {
+    const std::string queue = "cmq queue create q --retention 4h ", send = "; cmq send q 1; ";
+    const std::string topic = "cmq topic create t; cmq subscribe t s --retention 4h ";
+    const std::string late = "cmq clock advance 210m; ", publish = "; cmq publish t 1; ";
+    const std::string backlog = "; seq 200 | cmq send q --lines; " + late;
+    const std::string one = "1 message of queue \"q\" expires in ";
+    return {
+        {queue + send + "cmq clock advance 179m", ""},
+        {queue + send + "cmq clock advance 181m", one + "59 minutes"},
+        {queue + "--accept messages-dropped" + send + late, ""},
+        {"cmq queue create d; " + queue + "--dead-letter d --max-age 230m" + send + late, ""},
+        {queue + backlog + "cmq receive q --count 10", ""},
+        {queue + backlog + "cmq receive q --count 2",
+         "138 messages of queue \"q\" expire in 30 minutes"},
+        {queue + backlog + "cmq receive q --count 10; cmq clock advance 6m",
+         "190 messages of queue \"q\" expire in 24 minutes"},
+        {queue + "--rate 10/h; seq 41 | cmq send q --lines", ""},
+        {queue + "--rate 10/h; seq 42 | cmq send q --lines", one + "4 hours"},
+        {queue + "--rate 10/h --burst 2; seq 42 | cmq send q --lines", ""},
+        {queue + send + "cmq queue pause q --for 3h", ""},
+        {queue + send + "cmq queue pause q --for 5h", one + "4 hours"},
+        {queue + send + "cmq queue pause q; " + late, one + "30 minutes"},
+        {queue + "; cmq send q 1 --delay 220m; " + late, ""},
+        {queue + "; cmq send q 1 --delay 200m; " + late, one + "30 minutes"},
+        {queue + send + late + "cmq receive q --no-ack", ""},
+        {queue + "--visibility-timeout 1h" + send + late + "cmq receive q --no-ack",
+         one + "30 minutes"},
+        {topic + publish + late, "1 message of subscription \"t.s\" expires in 30 minutes"},
+        {"cmq queue create d; " + topic + "--dead-letter d --max-receives 9" + publish + late, ""}};
+}
+
+/// Answers the next push of a webhook.
+void answer_next_push(RawServer& server, int status) {
+    auto connection = server.accept();
+    connection.read_request();
+    connection.write("HTTP/1.1 " + std::to_string(status) +
+                     " X\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+}
+
 }  // namespace
 
 TEST_SUITE("cli") {
@@ -189,6 +233,96 @@ TEST_SUITE("cli") {
         CHECK(shop.kinds().empty());
         shop.must("cmq publish t 2; cmq wait");
         CHECK(has(shop.kinds(), "subscription-fails"));
+    }
+
+    SCENARIO("progress: messages that are about to expire are reported, however they wait") {
+        const WatchedShop shop;
+        for (const auto& expiry : expiries()) {
+            INFO(expiry.script);
+            shop.must("cmq reset; cmq clock freeze; " + expiry.script);
+            CHECK(shop.person.finding("messages-expire", "what") == expiry.what);
+        }
+    }
+
+    SCENARIO("progress: a rate that is too low needs attention, and the remedy saves the backlog") {
+        const WatchedShop shop;
+        shop.must(
+            "cmq queue create q --rate 10/h --retention 4d; seq 2000 | cmq send q --lines; cmq "
+            "clock advance 95h; cmq receive q; cmq doctor; ! cmq doctor --strict");
+        CHECK(has(shop.person.finding("messages-expire", "what"), "1990 messages"));
+        CHECK(has(shop.person.finding("messages-expire", "why"), "--rate"));
+        shop.person.cure("messages-expire");
+        CHECK(shop.must("cmq doctor --strict >&2; cmq clock advance 2h >&2; cmq queue show q -o "
+                        "'template={ready} {dropped}'") == "1999 0\n");
+    }
+
+    SCENARIO("progress: a webhook that has just worked may fail for a minute") {
+        RawServer endpoint;
+        const WatchedShop shop;
+        shop.must("cmq clock freeze; cmq topic create t; cmq subscribe t s --to " + endpoint.url() +
+                  "; cmq publish t 1");
+        answer_next_push(endpoint, 200);
+        shop.must("cmq wait; cmq publish t 2");
+        answer_next_push(endpoint, 503);
+        await("the failure", [&] { return has(shop.must("cmq subscription show t.s"), "503"); });
+        CHECK(shop.kinds() == "clock-stopped");
+        shop.must("cmq clock advance 1m");
+        answer_next_push(endpoint, 503);
+        shop.person.await_finding("subscription-fails");
+    }
+
+    SCENARIO("progress: after a rewind, messages wait from the rewind on") {
+        const WatchedShop shop;
+        shop.must(
+            "cmq queue create q --rewind 1d; seq 3 | cmq send q --lines; cmq receive q --drain; "
+            "cmq clock advance 4h; cmq rewind q --to 5h");
+        CHECK(shop.kinds().empty());
+        shop.must("cmq clock advance 16m");
+        CHECK(shop.kinds() == "consumers-behind");
+        shop.must(
+            "cmq receive q --drain; cmq send q 4; cmq clock advance 1h; cmq rewind q --to 9h");
+        CHECK(shop.kinds() == "consumers-behind");  // The rewind does not hide the fourth message.
+    }
+
+    SCENARIO("progress: a dead-letter queue is not reported while a worker empties it") {
+        const WatchedShop shop;
+        shop.must(
+            "cmq queue create d; cmq queue create q --dead-letter d --max-receives 1; seq 5 | cmq "
+            "send q --lines; cmq receive q --count 5 --exec false || :; cmq receive d");
+        CHECK(shop.kinds() == "dead-letters");
+        shop.must("cmq receive d --exec cat");
+        CHECK(shop.kinds().empty());
+        shop.must("cmq clock advance 6m");
+        CHECK(shop.kinds() == "dead-letters");
+    }
+
+    SCENARIO("progress: a nightly backlog is not reported while it shrinks") {
+        const WatchedShop shop;
+        shop.must(
+            "cmq queue create q --accept no-consumer; seq 50 | cmq send q --lines; cmq clock "
+            "advance 20h; cmq receive q --exec false || :");
+        CHECK(shop.kinds() == "consumers-behind");
+        shop.must("cmq receive q --count 5");
+        CHECK(shop.kinds().empty());
+        shop.must("seq 5 | cmq send q --lines");
+        CHECK(shop.kinds() == "consumers-behind");
+        // A slow consumer is not taken for a stalled one, once its pace is known.
+        shop.must("for n in 1 2 3; do cmq clock advance 20m; cmq receive q; done");
+        shop.must("cmq receive q --no-ack; cmq clock advance 4m");
+        CHECK(shop.kinds().empty());
+    }
+
+    SCENARIO("progress: the remedy of a schedule ends its finding before the next run") {
+        const WatchedShop shop;
+        for (const std::string obstacle : {"cmq queue set q --max-message-size 1KiB",
+                                           "cmq namespace set default --max-bytes 1000"}) {
+            shop.must(
+                "cmq queue create q; cmq schedule add s --every 1d --to q \"$(printf %2000d "
+                "1)\"; cmq wait; " +
+                obstacle + "; cmq clock advance 1d");
+            shop.person.cure("schedule-fails");
+            shop.must("cmq schedule remove s; cmq queue delete q --yes");
+        }
     }
 
     SCENARIO("progress: a shell loop is one consumer, also between two receives") {

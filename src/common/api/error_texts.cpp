@@ -134,6 +134,7 @@ bool says_bad_value(std::string_view message) {
 
 Obstacle obstacle_in(std::string_view failure) {
     constexpr auto causes = std::to_array<std::pair<std::string_view, Cause>>({
+        {" bytes, queue ", Cause::message_size},
         {"is suspended", Cause::suspended},
         {"quota of messages", Cause::rate_quota},
         {"quota of delayed", Cause::delayed_quota},

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -18,12 +19,39 @@ namespace {
 
 constexpr std::uint64_t failing_receives = 10;  // A message that has so many keeps failing.
 constexpr std::chrono::seconds backlog_age{900};
+constexpr std::chrono::hours recent_success{1};
+constexpr std::chrono::minutes passing_failure{1};  // of an endpoint with a recent success
 
 struct Advice {
     std::string why{}, remedy{};
 };
 
 bool is_full(const QueueFacts& queue) { return queue.messages >= queue.messages_max; }
+
+/// Returns what `count` in the span of the queue's throughput amounts to in `time`. A span of less
+/// than a minute counts as a minute, so that a single receive does not pass for a fast consumer.
+std::uint64_t extrapolated(const QueueFacts& queue, std::uint64_t count,
+                           std::chrono::seconds time) {
+    const auto span = std::max(queue.throughput.span, std::chrono::seconds{60});
+    return count * static_cast<std::uint64_t>(time.count()) /
+           static_cast<std::uint64_t>(span.count());
+}
+
+/// Messages of `age` gain nothing if only newer ones are taken, by priority or in other groups.
+bool takes_messages_of(const QueueFacts& queue, std::chrono::seconds age) {
+    return !queue.is_paused && queue.throughput.taken > 0 && 2 * queue.throughput.age >= age;
+}
+
+/// Whether the backlog shrinks so fast that it will be gone in less time than it has waited.
+bool is_catching_up(const QueueFacts& queue) {
+    const auto& recent = queue.throughput;
+    return takes_messages_of(queue, queue.waited) && recent.taken > recent.arrived &&
+           extrapolated(queue, recent.taken - recent.arrived, queue.waited) >= queue.ready;
+}
+
+bool has_succeeded_lately(const QueueFacts& queue) {
+    return queue.throughput.last && *queue.throughput.last <= recent_success;
+}
 
 /// Returns commands after which messages that keep failing become dead letters, and stay.
 std::string add_dead_letter_queue(const Report& report, const QueueFacts& queue) {
@@ -57,6 +85,32 @@ std::string redrive_of(const Report& report, const QueueFacts& queue) {
            report.command("queue drain", queue) + " QUEUE";
 }
 
+/// A schedule keeps the failure of its last run until the next run, which may be days away.
+bool would_run_now(const Report& report, const QueueFacts& schedule, const QueueFacts* target,
+                   Error::Cause cause) {
+    if (!schedule.body_bytes) return false;
+    if (cause == Error::Cause::delay) return target && target->delay_fits;
+    if (cause == Error::Cause::message_size)
+        return target && *schedule.body_bytes <= target->message_bytes_max;
+    const auto has_room = [&](const broker::NamespaceView& view) {
+        const auto& [quotas, used] = std::tie(view.quotas, view.usage);
+        if (cause == Error::Cause::rate_quota) return !quotas.messages_per_second;
+        if (cause == Error::Cause::delayed_quota)
+            return std::cmp_less(used.delayed, quotas.delayed.value_or(INT64_MAX));
+        return cause == Error::Cause::other_quota &&
+               std::cmp_less_equal(used.stored_bytes + *schedule.body_bytes,
+                                   quotas.stored_bytes.value_or(INT64_MAX));
+    };
+    bool is_known = false;
+    for (const auto& [id, shard] : report.facts.shards)
+        for (const auto& view : shard.namespaces) {
+            if (view.number != schedule.space) continue;
+            if (!has_room(view)) return false;
+            is_known = true;
+        }
+    return is_known;
+}
+
 /// Returns why messages do not get from `link` into its target queue; empty: they do. The stored
 /// failure is that of the last attempt, so the target's present state overrules it.
 Advice obstacle_at(const Report& report, const QueueFacts& link) {
@@ -67,6 +121,9 @@ Advice obstacle_at(const Report& report, const QueueFacts& link) {
     if (failure.empty() || (link.type != Type::schedule && link.messages == 0)) return {};
     const auto [cause, was_full] = api::obstacle_in(failure);
     if (cause == Error::Cause::suspended) return {};  // That is a finding of its own.
+    if (would_run_now(report, link, target, cause))
+        return target && is_full(*target) ? Advice{"the queue is full", report.enlarge(*target)}
+                                          : Advice{};
     if (cause == Error::Cause::rate_quota)
         return {failure, report.set_quota(link.space, "--messages-per-second unlimited")};
     if (cause == Error::Cause::delayed_quota)
@@ -98,6 +155,8 @@ Advice failure_of(const Report& report, const QueueFacts& link) {
         return {"the endpoint has not confirmed the subscription, or has unsubscribed",
                 report.command("subscription delete", link) +
                     "   # gives up its messages; or let the endpoint visit its SubscribeURL"};
+    if (has_succeeded_lately(link) && link.failing_for && *link.failing_for < passing_failure)
+        return {};
     return {link.failure, report.set(link, "--to URL") + "   # or repair the endpoint; see: " +
                               report.command("subscription test", link)};
 }
@@ -213,7 +272,9 @@ void check_consumers(Report& report, const QueueFacts& queue) {
         queue.in_flight + queue.parked > 0 || queue.consumer_seen.value_or(idle) < idle;
     const auto ready = amount(queue.ready, "message");
     const auto backlog = ready + ", the oldest ready for " + rounded_time(queue.waited);
-    if (report.takes_dead_letters(queue)) {
+    // One dead letter may have been taken by a person.
+    const bool has_worker = queue.throughput.taken > (queue.in_flight > 0 ? 0 : 1);
+    if (report.takes_dead_letters(queue) && !has_worker) {
         report.add(queue, {"dead-letters", "dead-letter " + title_of(queue) + " holds " + ready,
                            "nobody processes them there", redrive_of(report, queue)});
     } else if (queue.waits_by_design) {
@@ -228,7 +289,7 @@ void check_consumers(Report& report, const QueueFacts& queue) {
                            "they take up space, and expire unless the retention is forever",
                            report.command("receive", queue, "--drain --exec PROGRAM") +
                                "   # or start its usual consumer"});
-    } else if (queue.waited >= std::max(idle, backlog_age)) {
+    } else if (queue.waited >= std::max(idle, backlog_age) && !is_catching_up(queue)) {
         const auto [why, remedy] = advice_on_backlog(report, queue);
         report.add(queue, {"consumers-behind", title_of(queue) + " holds " + backlog, why, remedy});
     }
@@ -257,6 +318,7 @@ void check_progress(Report& report, const QueueFacts& queue) {
         const auto* source = report.find(queue.space, Type::queue, queue.name);
         if (source && source->target == queue.target && (source->is_paused || source->has_rate))
             return;
+        if (is_catching_up(queue)) return;
         add(queue.waited, title_of(queue) + " holds messages for \"" + queue.target + '"',
             "they do not reach the shard of that queue", "cmq cluster status   # start that shard");
     } else if (attempt.state == State::in_flight) {
@@ -268,6 +330,51 @@ void check_progress(Report& report, const QueueFacts& queue) {
         add(attempt.age, message + " and waits for a retry", "every attempt has failed",
             peek + "   # then repair the consumer or the message");
     }
+}
+
+/// Returns how many messages of `step` the present progress will not save.
+std::uint64_t lost_by(const QueueFacts& queue, const broker::ExpiryStep& step) {
+    // Far from the expiry, consumers may still come. Those that use up the rate can do no more.
+    const bool is_at_rate =
+        queue.waits_by_design && !queue.is_paused && has_succeeded_lately(queue);
+    auto saved = step.reachable;
+    if (step.is_near && !is_at_rate) {
+        const auto taken = takes_messages_of(queue, queue.oldest) ? queue.throughput.taken : 0;
+        saved = std::min(saved, extrapolated(queue, taken, step.in));
+    }
+    return step.messages - saved;
+}
+
+/// The advice is about what lets the messages out; the remedy only keeps them.
+Advice advice_on_expiry(const Report& report, const QueueFacts& queue,
+                        const broker::ExpiryStep& step) {
+    if (queue.type == Type::outbox)
+        return {"\"" + queue.target + "\" does not take them", "cmq cluster outboxes"};
+    if (queue.is_paused) return {"deliveries are paused", report.command("queue resume", queue)};
+    if (step.reachable < step.messages && queue.has_rate)
+        return {"its --rate is too low for them", report.set(queue, "--rate RATE")};
+    const auto peek = report.command("queue peek", queue);
+    if (step.reachable < step.messages) return {"they are delayed beyond their retention", peek};
+    if (queue.push != QueueFacts::Push::none || !queue.target.empty())
+        return {"they are not delivered fast enough", report.command("subscription show", queue)};
+    return {takes_messages_of(queue, queue.oldest) ? "its consumers are too slow"
+                                                   : "no consumer has processed one of them lately",
+            report.command("receive", queue, "--drain --exec PROGRAM")};
+}
+
+void check_expiry(Report& report, const QueueFacts& queue) {
+    const auto lost = [&queue](const broker::ExpiryStep& step) { return lost_by(queue, step); };
+    const auto first = std::ranges::find_if(queue.expiry, lost);
+    if (first == queue.expiry.end()) return;
+    const auto& worst = *std::ranges::max_element(queue.expiry, {}, lost);
+    const auto count = lost(worst);
+    auto what = amount(count, "message") + " of " + title_of(queue) +
+                (count == 1 ? " expires in " : " expire in ") + rounded_time(worst.in);
+    if (rounded_time(first->in) != rounded_time(worst.in))
+        what += ", the first in " + rounded_time(first->in);
+    const auto [why, next] = advice_on_expiry(report, queue, worst);
+    report.add(queue, {"messages-expire", what, why,
+                       report.set(queue, "--retention forever") + "   # then: " + next});
 }
 
 void check_room(Report& report, const QueueFacts& queue) {
@@ -296,6 +403,7 @@ void check_queues(Report& report) {
     std::ranges::stable_sort(all, std::greater{}, &QueueFacts::messages);
     for (const auto* queue : all) {
         check_losses(report, *queue);
+        check_expiry(report, *queue);
         const bool is_pause_timed = queue->is_paused && queue->waits_by_design;
         const bool fails = !is_pause_timed && check_link(report, *queue);
         if (!fails) check_progress(report, *queue);

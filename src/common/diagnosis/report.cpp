@@ -105,7 +105,8 @@ void Report::add(const QueueFacts& queue, Finding finding) {
     // A queue also answers for its outboxes and transactions.
     const bool has_owner = queue.type != Type::topic && queue.type != Type::schedule;
     const auto* owner = has_owner ? find(queue.space, Type::queue, queue.name) : nullptr;
-    if (owner && std::ranges::count(split(owner->accepted, ','), finding.kind) > 0) return;
+    const auto kind = finding.kind == "messages-expire" ? "messages-dropped" : finding.kind;
+    if (owner && std::ranges::count(split(owner->accepted, ','), kind) > 0) return;
     finding.namespace_name = namespace_name(queue.space);
     if (may_see(queue)) add(about(type_name(queue), queue.name, std::move(finding)));
 }

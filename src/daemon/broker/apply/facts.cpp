@@ -39,6 +39,10 @@ public:
 
 private:
     using Type = QueueFacts::Type;
+    struct Expiring {
+        std::uint64_t messages = 0;
+        std::uint64_t overdue = 0;  // Of those, so many are delayed beyond their retention.
+    };
     // A step is a look at one held message.
     static constexpr std::int64_t page_steps = 100'000, queue_steps = 100;
 
@@ -83,7 +87,8 @@ private:
                                         .type = Type::schedule,
                                         .name = view.name,
                                         .target = view.queue,
-                                        .failure = view.failure});
+                                        .failure = view.failure,
+                                        .body_bytes = view.body.size()});
         if (only_ != Namespace{} || core_.shards.id() != first_shard) return;
         page_.key_warnings = key_file_warnings(core_);
         for (const auto* row : core_.tenants.keys())
@@ -109,12 +114,23 @@ private:
         facts.message_bytes_max = static_cast<std::uint64_t>(attributes.max_message_bytes);
         facts.in_flight_max = static_cast<std::uint64_t>(attributes.max_in_flight);
         facts.receives_max = static_cast<std::uint64_t>(attributes.max_receives);
+        facts.delay_fits = attributes.delay < attributes.retention;
+        facts.throughput = throughput_of(queue);
         add_details(queue, facts);
         add_messages(queue, facts);
         if (!queue.ledger) return;
         for (const auto& drop : queue.ledger->runs)
             if (const auto ago = age_of(drop.last); ago < drop_window)
                 facts.drops.push_back({std::string(to_string(drop.reason)), drop.messages, ago});
+    }
+
+    Throughput throughput_of(const Queue& queue) const {
+        const auto& counted = queue.departures;
+        if (counted.taken() == 0) return {};
+        if (counted.has_stalled(now_)) return {.last = age_of(counted.last)};
+        const auto age = std::max(counted.earlier.age_max, counted.latest.age_max);
+        return {counted.taken(), queue.next - counted.earlier.next, age_of(counted.earlier.start),
+                std::chrono::floor<std::chrono::seconds>(age), age_of(counted.last)};
     }
 
     /// An endpoint whose messages are dropped or become dead letters at once leaves none waiting.
@@ -140,6 +156,8 @@ private:
             facts.bytes_max = static_cast<std::uint64_t>(attributes.max_bytes);
             facts.accepted = attributes.accepted;
             if (is_failure_current(queue, *subscription)) facts.failure = subscription->failure;
+            if (const auto success = queue.departures.last; success >= queue.modified)
+                facts.failing_for = age_of(std::max(subscription->failed_at, success));
             if (facts.dead_letters.empty()) facts.dead_letters = attributes.redrive_queue;
             if (subscription->protocol == Protocol::queue) facts.target = subscription->address;
             if (subscription->is_pushed()) facts.push = QueueFacts::Push::active;
@@ -158,8 +176,10 @@ private:
             facts.rewind_bytes =
                 facts.bytes - (facts.bytes / (tally.done + tally.undeleted) * tally.undeleted);
         if (facts.ready > 0)
-            facts.waited =
-                age_of(std::max(ready_since(queue, floors.retention), open_since(queue)));
+            facts.waited = age_of(std::max(
+                {ready_since(queue, floors.retention), open_since(queue), queue.ready_from}));
+        if (facts.messages > 0 && facts.type != Type::transactions)
+            add_expiry(queue, floors.retention, facts);
         if (tally.leased + tally.retrying + tally.returned == 0) return;
         // Delayed messages may keep the scan below from reaching these two.
         if (const auto* held = queue.held.first_leased();
@@ -179,6 +199,75 @@ private:
             facts.blocks_group =
                 queue.attributes.fifo && Groups::behind(core_.store, queue, at->first).has_value();
         }
+    }
+
+    /// Returns the seconds after which a message is dropped; a dead letter is not.
+    std::int64_t retention_of(Queue& queue, const QueueFacts& facts) {
+        if (is_outbox(queue)) return retention_of_outbox(core_, queue);
+        const bool is_kept =
+            queue.keeps_expired && may_exist(core_, facts.space, facts.dead_letters);
+        return is_kept ? forever : queue.attributes.retention;
+    }
+
+    /// Covers the last quarter of the retention. If a rate or a timed pause may make a loss
+    /// certain, it covers the whole next day.
+    void add_expiry(Queue& queue, std::uint64_t floor, QueueFacts& facts) {
+        constexpr std::chrono::seconds day = std::chrono::days{1};
+        constexpr std::uint64_t slices = 8;
+        const std::chrono::seconds retention{retention_of(queue, facts)};
+        if (retention.count() == forever) return;
+        auto& store = core_.store;
+        auto from = std::max(first_undeleted(store, queue).value_or(queue.next), floor);
+        facts.oldest = age_of(born_from(store, queue, from).value_or(now_));
+        Expiring sum;
+        const auto add_up_to = [&](std::chrono::seconds ahead, bool is_near) {
+            if (facts.oldest + ahead < retention) return;
+            const auto end =
+                first_born_after(store, queue, store.time.born_by(now_ + ahead, retention));
+            const auto slice = 1 + (end - std::min(from, end)) / slices;
+            // The first message has a step of its own, so that its time is exact.
+            for (auto to = from + 1; from < end; from = to, to = std::min(to + slice, end)) {
+                count_expiring(queue, from, to, retention, sum);
+                const auto born = born_from(store, queue, to - 1).value_or(now_);
+                const auto time = std::clamp(store.time.aged(born, retention), now_, now_ + ahead);
+                facts.expiry.push_back(
+                    {std::chrono::ceil<std::chrono::seconds>(time - now_), sum.messages,
+                     std::min(sum.messages - sum.overdue, permits_until(queue, time)), is_near});
+            }
+        };
+        add_up_to(std::min(retention / 4, day), true);
+        if (facts.has_rate || facts.waits_by_design) add_up_to(day, false);
+    }
+
+    /// Leaves out a message whose delay or first lease ends in time, as it has not waited yet.
+    void count_expiring(Queue& queue, std::uint64_t from, std::uint64_t to,
+                        std::chrono::seconds retention, Expiring& sum) {
+        const auto tally = count_in(core_.store, queue, from, to);
+        sum.messages += tally.undeleted - (tally.delayed - tally.retrying);
+        const auto end = steps_ + due_at_once_max;
+        const auto& all = queue.held.by_sequence();
+        for (auto at = all.lower_bound(from); at != all.end() && at->first < to && ++steps_ < end;
+             ++at) {
+            const auto& held = at->second;
+            const bool is_late = held.until >= core_.store.time.aged(held.stored.born, retention);
+            if (held.phase == HeldPhase::delayed && is_late) ++sum.overdue;
+            if (held.is_postponed() && (is_late || held.until <= now_)) ++sum.messages;
+            if (held.phase == HeldPhase::leased && held.receives == 1 && !is_late &&
+                held.until > now_)
+                --sum.messages;
+        }
+        steps_ += static_cast<std::int64_t>(tally.undeleted / block_messages);
+    }
+
+    /// Returns how many messages the rate and a timed pause let out before `time`.
+    std::uint64_t permits_until(const Queue& queue, Stamp time) const {
+        auto throttle = queue.throttle;
+        if (throttle.paused_until == never) throttle.paused_until = {};
+        const auto start = std::max(throttle.paused_until, now_);
+        if (time <= start) return 0;
+        const auto open = std::chrono::floor<std::chrono::seconds>(time - start).count();
+        return static_cast<std::uint64_t>(throttle.permits(queue.attributes, start) +
+                                          queue.attributes.rate * open / 3'600);
     }
 
     void add_attempt(const Queue& queue, const Held& held, OldestAttempt& oldest) const {

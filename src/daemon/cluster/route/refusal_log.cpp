@@ -48,6 +48,8 @@ void describe_refusal(broker::RecentRefusal& entry, const broker::Refusal& refus
         entry.detail += ": " + refusal.field;
     if (refusal.reason == broker::Reason::not_permitted)
         entry.detail = "the client was told \"" + refusal.field + "\"; the log names its key";
+    if (refusal.field.starts_with(broker::files_missing_note))
+        entry.detail = broker::files_missing_note;
     if (refusal.field == "dedupBy")
         entry.detail = "a message has no deduplication id, and --dedup-by-content is off";
     if (entry.is_quota) entry.detail = "the namespace has reached a quota";
