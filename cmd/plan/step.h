@@ -11,9 +11,9 @@
 
 #include "broker/permission.h"
 #include "cli/attributes.h"
-#include "cli/loss.h"
 #include "client/client.h"
 #include "cmd/plan/defaults.h"
+#include "cmd/plan/loss.h"
 
 namespace cmq::cmd {
 

@@ -3,10 +3,10 @@
 #include "api/webhook.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
-#include "cli/loss.h"
 #include "cli/print.h"
 #include "cli/webhook.h"
 #include "cmd/commands.h"
+#include "cmd/plan/loss.h"
 #include "cmd/resources/outbox_notice.h"
 
 namespace cmq::cmd {

@@ -1,4 +1,4 @@
-#include "cli/loss.h"
+#include "cmd/plan/loss.h"
 
 #include <algorithm>
 #include <ostream>

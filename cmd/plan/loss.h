@@ -1,4 +1,4 @@
-// cli/loss.h: asks the broker what a change would drop, and warns of that or refuses the change.
+// cmd/plan/loss.h: asks the broker what a change would drop, and warns or refuses.
 #pragma once
 
 #include <cstdint>
