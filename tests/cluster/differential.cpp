@@ -151,9 +151,9 @@ TEST_SUITE("cluster") {
         good(person.shell("seq 1000 | cmq publish remote --lines"));
         person.follow("outbox-backlog");
         person.await_finding("outbox-blocked");
-        cluster.out("subscription set remote.all --retention 70m");  // "one" has waited an hour.
+        cluster.out("subscription set local.all --retention 70m");  // "third" has waited an hour.
         person.await_finding("messages-expire");
-        check_has(person.finding("messages-expire", "what"), "of the outbox of \"remote.all\"");
+        check_has(person.finding("messages-expire", "what"), "of the outbox of \"local.all\"");
         person.cure("messages-expire");
 
         const auto leader = cluster.shards.leader_of(2);
