@@ -71,6 +71,15 @@ assert team.v3("tdmq", "DescribeCmqQueueDetail", QueueName="absent").error
 assert team.sqs("GetQueueUrl", QueueName="absent").error
 assert team.sqs("CreateQueue", QueueName="orders", Attributes={"VisibilityTimeout": "7"}).error
 assert team.sns("GetTopicAttributes", TopicArn="arn:aws:sns:eu-west-1:000000000000:absent").error
+# A heartbeat may come just after the delete.
+team.sqs("SendMessage", QueueUrl="orders", MessageBody="m")
+receipt = team.sqs("ReceiveMessage", QueueUrl="orders").content["Messages"][0]["ReceiptHandle"]
+assert not team.sqs("DeleteMessage", QueueUrl="orders", ReceiptHandle=receipt).error
+assert team.sqs("ChangeMessageVisibility", QueueUrl="orders", ReceiptHandle=receipt, VisibilityTimeout=5).error
+# A console stays open after its session has ended.
+session = team.must("CreateKey", ttlSeconds=60, console="true")
+team.must("DeleteKey", keyId=session["key"]["keyId"])
+assert Key(host, session["key"]["keyId"], session["secretKey"]).cmq("ListQueue").error
 stranger_errors = fail_everywhere(Key(host, "AKIDunknown", "secret"))
 assert not findings(), findings()
 

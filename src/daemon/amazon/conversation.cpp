@@ -334,7 +334,9 @@ std::optional<Conversation::Failed> Conversation::failed() const {
     if (!failure.kind) return std::nullopt;
     const bool is_signed =
         !failure.is(errors::wrong_signature) && !failure.is(errors::incomplete_signature);
-    return Failed{client() ? client() : parts_->claimed, is_signed, class_of(failure),
+    auto key = client() ? client() : parts_->claimed;
+    if (parts_->talk.is_link) key = nullptr;  // Whoever visits a link does not hold its key.
+    return Failed{std::move(key), is_signed, class_of(failure),
                   code_of(*failure.kind, parts_->talk.dialect)};
 }
 

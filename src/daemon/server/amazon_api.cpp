@@ -189,11 +189,11 @@ void AmazonApi::Visit::note_refusal(const amazon::Conversation& refused) {
                            std::string(failed->code),
                            std::string(refused.failure())};
     if (!refused.client()) request.access = failed->is_signed ? locked_out : unproven;
-    // Amazon's codes do not tell a change of leader from a full disk, nor a conflict from a
-    // mistake.
+    // Amazon's codes do not tell a change of leader from a full disk, nor a conflict or a used
+    // receipt handle from a mistake.
     for (const auto& answer : answers_)
         if (!answer.outcome &&
-            (failed->kind == Code::unavailable ||
+            (failed->kind == Code::unavailable || failed->kind == Code::invalid ||
              refused.failure() == protocol::wire_error(answer.outcome.error()).text))
             request.kind = kind_of_refusal(protocol::wire_error(answer.outcome.error()));
     service_.note_refusal(std::move(request));

@@ -42,6 +42,8 @@ void KeyRefusals::add(const RefusedRequest& request, Steady now) {
     using enum RefusedRequest::Access;
     if (!request.key || cluster::RefusalLog::is_counted_by_name(request.action)) return;
     if (request.access == admitted && is_sound_use(request)) return;
+    // An open console learns from a refusal that its session is over, and tells its user.
+    if (request.access == locked_out && request.key->for_console) return;
     broker::RecentRefusal entry{.space = request.key->space.value, .name = request.key->id};
     const bool was_deleted =
         request.access == locked_out && !request.key->enabled && request.key->is_outdated;

@@ -197,6 +197,9 @@ def authenticate_on_unsubscribe_disables_the_unsubscribe_url(aws):
         topic.publish()
         status, answer = visit(server.next().json["UnsubscribeURL"])
         assert status == 403 and "AuthorizationError" in answer and _counts(topic) == (1, 0, 0)
+        # The endpoint holds no key, so its visits do not count against that of the subscriber.
+        doctor = subprocess.run([os.environ["CMQ_BINARY"], "doctor", "-o", "json"], capture_output=True, text=True)
+        assert not [one for one in json.loads(doctor.stdout)["findings"] if "signed request" in one["why"]]
         subscription.call("Unsubscribe")
         assert _counts(topic) == (0, 0, 0)
 
