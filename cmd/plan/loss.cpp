@@ -132,6 +132,8 @@ LossForecast forecast_of(const broker::LossPeeked& verdict) {
                                    : "may drop ") +
                 loss.text;
         if (broker::drops_stored(loss)) forecast.undeleted += loss.count;
+        if (!loss.is_certain && std::ranges::count(loss.settings, "msgRetentionSeconds") > 0)
+            forecast.expiring += loss.count;
     }
     return forecast;
 }

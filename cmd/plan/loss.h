@@ -14,6 +14,7 @@ struct LossForecast {
     std::string certain{};        // "would drop 2 of 5 messages"; --refuse-loss refuses it
     std::string possible{};       // "may drop ...": that needs further bad luck
     std::uint64_t undeleted = 0;  // stored messages and tickets in `certain`; 1 if nobody can count
+    std::uint64_t expiring = 0;   // messages in `possible` that a shorter retention puts at risk
 };
 
 /// `name` is a queue, or TOPIC.SUBSCRIPTION.

@@ -390,14 +390,17 @@ private:
         const auto first = steps.size();
         CMQ_TRY(add(wish));
         const auto* history = context_.options.history;
-        if (!history || steps[first].loss.undeleted == 0) return {};
+        const auto loss = [&] {
+            return SeedLoss{steps[first].loss.undeleted, steps[first].loss.expiring};
+        };
+        if (!history || loss() == SeedLoss{}) return {};
         const auto whole = steps[first];
         std::shared_ptr<const Wish> rest;
-        const auto plan_without = [&](const Words& keys) -> Result<std::uint64_t> {
+        const auto plan_without = [&](const Words& keys) -> Result<SeedLoss> {
             steps.resize(first);
             rest = std::make_shared<const Wish>(CMQ_TRY(wish.without(keys)));
             CMQ_TRY(add(*rest));
-            return steps[first].loss.undeleted;
+            return loss();
         };
         const auto entry = seed_entry(wanted_, wish);
         const auto unedited = history->unedited(client_, entry, whole.differences);
@@ -405,9 +408,10 @@ private:
         CMQ_TRY(plan_without(keys));
         for (auto& step : std::span(steps).subspan(first))  // They point into `rest`.
             if (step.run) step.run = [rest, run = step.run](auto& client) { return run(client); };
+        const auto& why = whole.loss.undeleted > 0 ? whole.loss.certain : whole.loss.possible;
         if (!keys.empty())
             steps.push_back(skipped_step("setting " + joined(keys, ", ") + " of " + whole.kind,
-                                         whole.name, "it " + whole.loss.certain));
+                                         whole.name, "it " + why));
         return {};
     }
 

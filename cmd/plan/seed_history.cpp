@@ -41,8 +41,7 @@ Result<std::string> audited_settings(client::Client& client, const SeedEntry& en
 }
 
 /// Returns nothing if the other keys do not work without `keys`.
-Result<std::optional<std::uint64_t>> loss_if_valid(const LossWithout& loss_without,
-                                                   const Words& keys) {
+Result<std::optional<SeedLoss>> loss_if_valid(const LossWithout& loss_without, const Words& keys) {
     const auto loss = loss_without(keys);
     if (!loss && loss.error().code != Code::invalid) return tl::unexpected(loss.error());
     return loss ? std::optional(*loss) : std::nullopt;

@@ -14,6 +14,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cli/description.h"
@@ -50,9 +51,11 @@ private:
     std::map<std::string, Applied> entries_;  // by SPACE/NAME
 };
 
-/// Returns how many undeleted messages and tickets an entry drops without these keys.
+/// The `undeleted` and `expiring` of a LossForecast; the first outweighs the second.
+using SeedLoss = std::pair<std::uint64_t, std::uint64_t>;
+/// Returns what an entry drops without these keys.
 /// errors  invalid: the other keys do not work without them.
-using LossWithout = std::function<Result<std::uint64_t>(const Words& keys)>;
+using LossWithout = std::function<Result<SeedLoss>(const Words& keys)>;
 /// Returns the keys to skip, so that the entry drops no more than its edited values do.
 Result<Words> keys_to_skip(const SeedEntry& entry, const Words& unedited,
                            const LossWithout& loss_without);

@@ -71,6 +71,17 @@ TEST_SUITE("cli") {
         CHECK(own.skipped() == "");
     }
 
+    SCENARIO("a restart spares a paused backlog that was saved shortly before it would expire") {
+        const RestartedBroker own("queues: {q: {retention: 1d}}");
+        own.out(R"(
+            seq 50 | cmq send q --lines; cmq queue pause q; cmq clock advance 23h
+            cmq queue set q --retention forever)");
+        own.restart();
+        CHECK(has(own.skipped(), "is skipped: it may drop up to 50 messages that could expire"));
+        own.out("cmq clock advance 2h");
+        CHECK(own.shown("q", "{ready}") == "50\n");
+    }
+
     SCENARIO("an edited seed, apply and reset do what the file says") {
         const RestartedBroker own("queues: {q: {retention: 1d}}");
         own.save_backlog();

@@ -16,6 +16,8 @@
 #include "api/attributes.h"
 #include "broker/catalog/retry.h"
 #include "broker/risks.h"
+#include "broker/shards/owners.h"
+#include "broker/shards/shard_view.h"
 #include "broker_in_memory.h"
 #include "tests/simulation/settings.h"
 
@@ -122,7 +124,8 @@ public:
             return command;
         };
         if (setting.owner == Declared::subscription) return drawn(SetSubscription{"t", "s"});
-        return drawn(SetQueueAttributes{may_add_second && one_in(6) ? "dead" : "q", {}});
+        const auto* name = !may_add_second || !one_in(4) ? "q" : one_in(2) ? "dead" : "spare";
+        return drawn(SetQueueAttributes{name, {}});
     }
 
     std::vector<PredictedLoss> announced(const Action& change) {
@@ -461,7 +464,8 @@ public:
         without_ = LossWorld(seed_, theme_).run(std::nullopt).value();
         return true;
     }
-    bool loses_more() const { return with_.messages.size() > without_.messages.size(); }
+    /// Whether some message is lost only with the change.
+    bool loses_more() const { return !std::ranges::includes(without_.messages, with_.messages); }
 
     /// Returns what `losses` fail to announce; empty if nothing.
     std::string omission_in(const std::vector<PredictedLoss>& losses) const {
@@ -478,7 +482,9 @@ public:
             return "tickets are gone";
         if (with_.at_once != without_.at_once && !certain.contains("messages"))
             return "messages are gone at once";
-        if (loses_more() && !kinds.contains("messages")) return "more messages are lost";
+        if (loses_more() && !kinds.contains("messages"))
+            return "other messages are lost: " + std::to_string(with_.messages.size()) +
+                   " instead of " + std::to_string(without_.messages.size());
         const auto dropped = with_.messages.size() - without_.at_once.size();
         for (const auto& loss : losses)  // An endpoint may recover, and tickets may be renewed.
             if (drops_stored(loss) && loss.kind != "tickets" && loss.kind != "givenUp" &&
@@ -570,6 +576,16 @@ struct Backlogs : Broker {
         space = own;
         settle();
     }
+    void split_off(std::string_view queue) {
+        constexpr ShardId child{2};
+        REQUIRE(apply(SetNode{node_id(1, 1), "one:1", "http://one:2", "a"}));
+        REQUIRE(apply(SetScale{3}));
+        ChangeLayout plan{state->shard().version()};
+        plan.shards[child] = {ShardStage::planned, {}, first_shard};
+        REQUIRE(apply(std::move(plan)));
+        REQUIRE(apply(BeginSplit{child, {}, {owned_name(space, queue)}}));
+        REQUIRE(apply(DecideSplit{LogIndex{index}, true}));
+    }
     std::string verdict(const Action& change) {
         const auto answer = state->ask(peek_change({space, change}).value(), now).value();
         std::string text;
@@ -599,6 +615,15 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.verdict(change) == "");
     }
 
+    SCENARIO("fewer retries are a certain loss only while the endpoint fails") {
+        Backlogs broker;
+        const SetSubscription change{.topic = "t", .name = "s", .retry = Retry::backoff};
+        CHECK(broker.verdict(change) == "may drop up to 5 messages if the endpoint fails;");
+        broker.answer_push("503");
+        CHECK(broker.verdict(change) ==
+              "would drop 5 of 5 messages after three retries each, because the endpoint fails;");
+    }
+
     SCENARIO("a rate is a certain loss for the messages that it cannot deliver in time") {
         Backlogs broker;
         for (int batch = 0; batch < 10; ++batch) REQUIRE(broker.send_many(10));
@@ -608,6 +633,49 @@ TEST_SUITE("unit/broker") {
         CHECK(rate(10) == "would drop 89 of 100 messages that cannot be delivered in time;");
         CHECK(rate(100) == "may drop up to 100 messages that could expire before delivery;");
         CHECK(rate(1'000) == "");
+    }
+
+    SCENARIO("a queue that serves only a redrive policy is judged, too") {
+        Backlogs broker;
+        REQUIRE(broker.apply(CreateQueue{"spare", {}}));
+        REQUIRE(broker.apply(
+            Subscribe{"t", "r", endpoint_choices.at(1), {}, {}, 0, {.redrive_queue = "spare"}}));
+        REQUIRE(broker.apply(SetSubscription{"t", "r", {}, {}, {}, {.pause = 600}}));
+        REQUIRE(broker.apply(Publish{"t", {}, {}, {"one", "two"}}));
+        const auto limit = [&](std::int64_t most) {
+            return broker.verdict(
+                SetQueueAttributes{"spare", {.max_messages = most, .any_range = true}});
+        };
+        CHECK(limit(1) == "may drop the dead letters of 1 subscription while it is full;");
+        CHECK(limit(100) == "");
+        CHECK(broker.verdict(DeleteQueue{"spare"}) == "may drop up to 2 messages bound for it;");
+    }
+
+    SCENARIO("a topic may lose what it begins to accept, if a subscribed queue takes less") {
+        Backlogs broker;
+        REQUIRE(broker.apply(Subscribe{"t", "r", endpoint_choices.at(1)}));
+        REQUIRE(broker.set({.max_message_bytes = 100'000}));
+        broker.space = space_of(broker.space, Kind::topic);
+        const std::string loss =
+            "may drop messages that are too large for the queue of 1 subscription;";
+        CHECK(broker.verdict(SetQueueAttributes{"t", {.max_message_bytes = 100'000}}) == "");
+        CHECK(broker.verdict(SetQueueAttributes{"t", {.max_message_bytes = 100'001}}) == loss);
+        CHECK(broker.verdict(SetQueueAttributes{"t", {.sqs_sizes = true}}) == loss);
+    }
+
+    SCENARIO("what only another shard knows is a possible loss") {
+        Backlogs broker;
+        const SetQueueAttributes smaller{"q", {.max_message_bytes = 1'024}};
+        const SetSubscription onward{"t", "s", {}, {}, endpoint_choices.at(3)};
+        REQUIRE(broker.apply(CreateQueue{"other", {}}));
+        CHECK(broker.verdict(smaller) + broker.verdict(onward) == "");
+        broker.split_off("other");
+        CHECK(broker.verdict(smaller) ==
+              "may drop messages larger than 1024 bytes if a subscription in another shard "
+              "delivers here;");
+        CHECK(broker.verdict(onward) ==
+              "may drop up to 5 messages if the subscribed queue, in another shard, is full or "
+              "refuses their size;");
     }
 
     SCENARIO("ordinary changes of a healthy backlog announce nothing") {

@@ -13,6 +13,7 @@
 #include "broker/apply/steering.h"
 #include "broker/catalog/confirmation.h"
 #include "broker/risks.h"
+#include "broker/shards/owners.h"
 
 namespace cmq::broker {
 namespace {
@@ -67,7 +68,11 @@ struct Stock {
         return !name.empty() && (std::ranges::count(promised, name) > 0 ||
                                  may_exist(core, space_of(queue.space, Kind::queue), name));
     }
-    /// A queue in another shard is taken to have room.
+    bool is_in_other_shard(std::string_view name) const {
+        const auto space = space_of(queue.space, Kind::queue);
+        return may_exist(core, space, name) && !core.shards.serves(space, name);
+    }
+    /// A queue in another shard has room until its outbox reports a failure.
     bool has_room_in(std::string_view name) const {
         const auto* target = find(name);
         return target ? has_room(*target, std::max<std::uint64_t>(waiting(), 1)) : exists(name);
@@ -99,9 +104,20 @@ struct Stock {
                 found.emplace_back(core, its, now);
         return found;
     }
-    /// The same, and those whose dead letters go there.
+    /// Returns those that deliver elsewhere, and have the queue in their redrive policy.
+    std::vector<Stock> redriven() const {
+        std::vector<Stock> found;
+        for (const auto& [id, one] : core.topics.all())
+            if (one->attributes.redrive_queue == queue.name && one->address != queue.name)
+                if (auto& its = core.waiting_for(*one);
+                    !its.is_foreign && space_of(its.space, Kind::queue) == queue.space)
+                    found.emplace_back(core, its, now);
+        return found;
+    }
+    /// Returns both, and all whose dead letters go there.
     std::vector<Stock> sources() const {
         auto found = feeders();
+        for (const auto& one : redriven()) found.push_back(one);
         for (const auto id : core.dead_letter_sources.of(queue))
             found.emplace_back(core, core.queues.at(id.value), now);
         return found;
@@ -289,6 +305,7 @@ public:
     LossPeeked judge(const SetQueueAttributes& command) {
         const auto& changes = command.attributes;
         after_.queue = overlaid(queue_table, before_.queue, changes);
+        if (stock_.queue.role == QueueRole::topic) return judge_topic(changes);
         auto& [interval, queries] = after_.transactions;
         interval = changes.query_interval.value_or(interval);
         queries = changes.max_queries.value_or(queries);
@@ -381,6 +398,34 @@ private:
     }
     std::string up_to_all() const { return "up to " + how_many(stock_.waiting(), "message"); }
 
+    /// A topic's sizes do harm in the other direction than a queue's: when they rise.
+    LossPeeked judge_topic(const AttributeChanges& changes) {
+        for_each_set(topic_table, changes, [this](const auto& row, const auto&) {
+            risks_.push_back({row.name, row.risk.kinds()});
+        });
+        const auto exceeds = [this](const Attributes& other, bool from_sns) {
+            return from_sns ? sqs_message_bytes_max(after_.queue) > sqs_message_bytes_max(other)
+                            : after_.queue.max_message_bytes > other.max_message_bytes;
+        };
+        std::uint64_t count = 0;
+        for (auto& [id, one] : stock_.core.topics.find(stock_.queue.id())->subscriptions) {
+            if (one.protocol != Protocol::queue || stock_.has_room_in(one.attributes.redrive_queue))
+                continue;
+            const auto* target = stock_.find(one.address);
+            const auto may_refuse = [&, &name = one.address](bool from_sns) {
+                return exceeds(before_.queue, from_sns) &&
+                       (target ? exceeds(target->attributes, from_sns)
+                               : stock_.is_in_other_shard(name));
+            };
+            if (may_refuse(false) || may_refuse(true)) ++count;
+        }
+        if (count > 0)
+            announce(
+                Loss::undeliverable, possible, 0,
+                "messages that are too large for the queue of " + how_many(count, "subscription"));
+        return answer_;
+    }
+
     LossPeeked count_all() {
         if (stock_.can_expire(after_)) count_expiry();
         count_overflow();
@@ -397,6 +442,7 @@ private:
         if (stock_.queue.role == QueueRole::queue) {
             count_failing_jobs();
             count_oversized();
+            count_redriven();
         } else {
             count_failing_pushes();
             count_undeliverable();
@@ -532,6 +578,11 @@ private:
         if (gets_final_answers(stock_, after_) && !gets_final_answers(stock_, before_))
             return add(Loss::given_up, certain, count,
                        share(count) + ", because the endpoint " + after_.failure);
+        // A pause leaves time to repair the endpoint.
+        if (!after_.failure.empty() && after_.queue.pause == 0 && its.retry_delays.empty() &&
+            after_.retry == Retry::backoff && before_.retry != Retry::backoff)
+            return add(Loss::given_up, certain, count,
+                       share(count) + " after three retries each, because the endpoint fails");
         const bool gives_up_soon = its.final_4xx || after_.retry == Retry::backoff ||
                                    !its.retry_delays.empty() || !its.dead_letters.empty();
         const bool is_new = changes_request_ || its.final_4xx != old.final_4xx ||
@@ -562,6 +613,21 @@ private:
             how_many(count, "waiting message") + " of its subscriptions," + limit);
         if (count == 0 && can_come)
             announce(Loss::undeliverable, possible, 0, "messages of its subscriptions" + limit);
+        else if (owners_of(stock_.core.shards.owners(), stock_.queue.space).size() > 1)
+            announce(Loss::undeliverable, possible, 0,
+                     "messages" + limit + " if a subscription in another shard delivers here");
+    }
+
+    /// A subscription drops what it cannot deliver while its redrive queue is full.
+    void count_redriven() {
+        const auto sources = stock_.redriven();
+        std::uint64_t count = 0;
+        for (const auto& source : sources) count += source.waiting();
+        if (!sources.empty() && after_.queue.max_messages < before_.queue.max_messages &&
+            std::cmp_greater_equal(stock_.waiting() + count, after_.queue.max_messages))
+            announce(Loss::late, possible, count,
+                     "the dead letters of " + how_many(sources.size(), "subscription") +
+                         " while it is full");
     }
 
     void count_undeliverable() {
@@ -577,6 +643,11 @@ private:
         add(Loss::undeliverable, certain, count, share(count) + why);
         if (stock_.drops_arrivals(after_) && !stock_.drops_arrivals(before_))
             announce(Loss::undeliverable, certain, 0, std::string("new messages") + why);
+        if (after_.protocol == Protocol::queue && after_.address != before_.address &&
+            stock_.is_in_other_shard(after_.address))
+            add(Loss::undeliverable, possible, answer_.stored,
+                "up to " + how_many(answer_.stored, "message") +
+                    " if the subscribed queue, in another shard, is full or refuses their size");
     }
 
     const Stock& stock_;
