@@ -269,11 +269,13 @@ struct Bench final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Each sender and receiver has its own connection, with --window requests outstanding. "
-            "Requests are never retried; unanswered ones are counted. Receive latency includes the "
-            "wait for a message; \"delivery\" is the time from send to receive. With a --rate "
-            "above 2000 requests per second, a request may be sent up to 0.5 ms late, which counts "
-            "as latency. Over HTTP, a receiver with a backlog gets its next messages with a "
-            "delete; that request counts as both.");
+            "Connections are opened before the measurement begins. A receiver asks for its next "
+            "messages without waiting for the answers to its last --window deletes. Bodies are "
+            "JSON. Requests are never retried; unanswered ones are counted. Receive latency "
+            "includes the wait for a message; \"delivery\" is the time from send to receive. With "
+            "a --rate above 2000 requests per second, a request may be sent up to 0.5 ms late, "
+            "which counts as latency. Over HTTP, a receiver with a backlog gets its next messages "
+            "with a delete; that request counts as both.");
         arguments.about(
             "Multiple endpoints must belong to one cluster. Senders and receivers are spread "
             "across them, and fail over to the next endpoint when theirs is down, unresponsive, or "

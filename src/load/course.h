@@ -21,7 +21,7 @@ class LoadCourse {
 public:
     LoadCourse(const LoadOptions& options, std::uint32_t run, std::chrono::seconds lease);
 
-    /// Starts the clock of the run; called before the first request.
+    /// Starts the clock of the run; called before the first send or receive.
     void begin() { start_ = std::chrono::steady_clock::now(); }
     check::Moment now() const;  // since the run began
     Steady time_of(check::Moment moment) const { return start_ + moment; }
@@ -63,7 +63,7 @@ public:
     /// Ends the run with an error.
     void give_up(Error error);
 
-    enum class Party { sender, receiver };
+    enum class Party { sender, receiver, connecting };  // the last: a line, before the run begins
     void join(Party party);
     void leave(Party party);
     /// Waits until all parties of this kind have left; calls `each_second` meanwhile.
@@ -114,7 +114,7 @@ private:
 
     mutable std::mutex mutex_;
     std::condition_variable left_;
-    std::array<unsigned, 2> present_{};
+    std::array<unsigned, 3> present_{};
     std::optional<Error> failure_;
 };
 

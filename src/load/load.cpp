@@ -140,6 +140,7 @@ public:
         std::unique_ptr<LoadMachine> machine(new LoadMachine(options, endpoints, lease));
         CMQ_TRY(machine->add_senders());
         CMQ_TRY(machine->add_receivers(options.receivers));
+        machine->connect_all();
         return machine;
     }
     LoadMachine(const LoadMachine&) = delete;
@@ -203,6 +204,12 @@ private:
         }
         return {};
     }
+    /// Handshakes are no part of what is measured.
+    void connect_all() {
+        for (auto& sender : senders_) sender->connect();
+        for (auto& receiver : receivers_) receiver->connect();
+        course_.wait_for(LoadCourse::Party::connecting, [] {});
+    }
 
     const LoadOptions options_;
     const std::vector<LoadTarget> targets_;
@@ -260,8 +267,8 @@ LoadReport LoadMachine::report() {
 Result<LoadReport> measure(const LoadOptions& options, std::chrono::seconds lease,
                            const LoadWatcher& watcher) {
     auto pages = CMQ_TRY(FigurePages::open(options.broker));
-    const auto before = pages.ask();
     auto machine = CMQ_TRY(LoadMachine::open(options, lease));
+    const auto before = pages.ask();
     const auto cpu_before = own_cpu();
     CMQ_TRY(machine->run(watcher));
     const auto cpu = own_cpu() - cpu_before;

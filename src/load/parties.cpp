@@ -77,7 +77,16 @@ Result<LoadLine> LoadLine::open(net::Loops& loops, const std::vector<LoadTarget>
     return line;
 }
 
-void LoadLine::post(std::function<void()> task) { clients_[current_].post(std::move(task)); }
+/// A failure is not reported here: the requests of the run meet it again, and count it.
+void LoadLine::connect(LoadCourse& course) {
+    course.join(LoadCourse::Party::connecting);
+    post([this, &course] {
+        send([](const LoadRequests& requests) { return requests.probe(); }, 0ms,
+             [&course](Response&) { course.leave(LoadCourse::Party::connecting); });
+    });
+}
+
+void LoadLine::post(std::function<void()> task) { loops_->post(std::move(task)); }
 
 std::chrono::milliseconds LoadLine::patience() const {
     return has_others() ? patience_among : patience_alone;
@@ -243,14 +252,20 @@ LoadReceiver::LoadReceiver(std::uint64_t number, LoadShape shape, LoadCourse& co
     course_.join(LoadCourse::Party::receiver);
 }
 
+void LoadReceiver::connect() {
+    polls_.connect(course_);
+    if (deletes_) deletes_->connect(course_);
+}
+
 void LoadReceiver::start() {
     polls_.post([this] { fill(); });
 }
 
 void LoadReceiver::fill() {
     if (over_) return;
-    // More messages than it can delete in time would come again.
-    while (course_.receiving() && polling_ < shape_.window && deleting_ < shape_.window) poll();
+    // The next polls go out with a window of deletes. Beyond that they wait, because more messages
+    // than the receiver can delete in time would come again.
+    while (course_.receiving() && polling_ < shape_.window && deleting_ <= shape_.window) poll();
     if (polling_ > 0 || deleting_ > 0 || course_.receiving()) return;
     over_ = true;
     course_.leave(LoadCourse::Party::receiver);

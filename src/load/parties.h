@@ -42,6 +42,10 @@ public:
                                  std::size_t first, const client::Signer& signer,
                                  net::HttpClient::Options options);
 
+    /// Any thread. Opens the connection, and is a party of `course` until that has worked or
+    /// failed.
+    void connect(LoadCourse& course);
+
     void post(std::function<void()> task);  // any thread; runs on the loop
     net::Loops& loops() const { return *loops_; }
 
@@ -98,6 +102,7 @@ public:
 
     LoadSender(std::uint16_t number, LoadShape shape, LoadCourse& course, LoadLine line);
 
+    void connect() { line_.connect(course_); }
     void start();
     const Counts& counts() const { return counts_; }  // once it has left the course
 
@@ -146,6 +151,7 @@ public:
     LoadReceiver(std::uint64_t number, LoadShape shape, LoadCourse& course, LoadLine polls,
                  std::optional<LoadLine> deletes);
 
+    void connect();
     void start();
     const Counts& counts() const { return counts_; }  // once it has left the course
 

@@ -22,26 +22,42 @@ namespace {
 
 namespace tcp = protocol::tcp;
 
-constexpr std::string_view magic = "cmq1";
+constexpr std::string_view magic = R"({"id":")";
 constexpr std::string_view alphabet =
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.";
 constexpr std::string_view hex_digits = "0123456789abcdef";
-constexpr std::size_t crc_at = 44;
-static_assert(alphabet.size() == 64);
-static_assert(crc_at + 9 == load_body_bytes_min);
+constexpr std::size_t run_at = 7, sender_at = 15, sequence_at = 19, started_at = 31, crc_at = 43;
+static_assert(magic.size() == run_at);
+static_assert(crc_at + 10 == load_body_bytes_min);
 
-const std::string& pattern() {
+/// Returns an item for each letter of the alphabet, all of one length, and then the same again.
+const std::string& filler_items() {
     static const auto text = [] {
         std::string made;
-        for (int times = 0; times < 33; ++times) made += alphabet;
-        return made;
+        for (const char letter : alphabet)
+            made += R"({"sku":")" + std::string(4, letter) +
+                    R"(-2041","name":"Blue cotton shirt, size M","quantity":2,"price":19.99},)";
+        return made + made;
     }();
     return text;
 }
 
+/// Appends exactly `bytes`: a member of an object, or blanks if there is no room for one. The
+/// filler differs between consecutive messages, so that their bytes cannot be mixed up unnoticed.
+void append_filler(std::string& text, std::size_t bytes, std::uint64_t sequence) {
+    constexpr std::string_view opening = R"(,"items":[)";
+    constexpr auto bytes_min = opening.size() + 3;  // with an empty string as the only item
+    if (bytes < bytes_min) return void(text.append(bytes, ' '));
+    const auto cycle = filler_items().size() / 2, item = cycle / alphabet.size();
+    const auto letter = sequence % alphabet.size(), rest = (bytes - bytes_min) % item;
+    text.append(opening);
+    for (auto left = bytes - bytes_min - rest; left > 0; left -= std::min(left, cycle))
+        text.append(filler_items(), letter * item, std::min(left, cycle));
+    text.append("\"").append(rest, alphabet[letter]).append("\"]");
+}
+
 void put_hex(char* at, std::size_t digits, std::uint64_t value) {
     for (std::size_t digit = digits; digit-- > 0; value >>= 4) at[digit] = hex_digits[value & 15];
-    at[digits] = '-';
 }
 
 std::optional<std::uint64_t> get_hex(std::string_view text, std::size_t at, std::size_t digits) {
@@ -52,7 +68,6 @@ std::optional<std::uint64_t> get_hex(std::string_view text, std::size_t at, std:
         value =
             value << 4 | static_cast<std::uint64_t>(is_decimal ? digit - '0' : digit - 'a' + 10);
     }
-    if (text[at + digits] != '-') return {};
     return value;
 }
 
@@ -166,25 +181,22 @@ std::string write_load_body(const LoadBody& body, std::size_t bytes) {
     CMQ_CHECK(bytes >= load_body_bytes_min);
     std::string text;
     text.reserve(bytes);
-    text.assign(load_body_bytes_min, '-');
-    magic.copy(text.data(), magic.size());
-    put_hex(text.data() + 4, 8, body.run);
-    put_hex(text.data() + 13, 4, body.sender);
-    put_hex(text.data() + 18, 12, body.sequence);
-    put_hex(text.data() + 31, 12, static_cast<std::uint64_t>(body.started.count()));
-    // The filler begins with another letter in each message, so that bytes of two bodies cannot be
-    // mixed up unnoticed.
-    const auto begin = body.sequence % alphabet.size();
-    while (text.size() < bytes)
-        text.append(pattern(), begin, std::min<std::size_t>(2048, bytes - text.size()));
+    text.append(magic).resize(crc_at + 8);
+    put_hex(text.data() + run_at, 8, body.run);
+    put_hex(text.data() + sender_at, 4, body.sender);
+    put_hex(text.data() + sequence_at, 12, body.sequence);
+    put_hex(text.data() + started_at, 12, static_cast<std::uint64_t>(body.started.count()));
+    text += '"';
+    append_filler(text, bytes - load_body_bytes_min, body.sequence);
+    text += '}';
     put_hex(text.data() + crc_at, 8, checksum(text));
     return text;
 }
 
 std::optional<LoadBody> read_load_body(std::string_view text) {
-    if (text.size() < load_body_bytes_min || text.substr(0, 4) != magic) return {};
-    const auto run = get_hex(text, 4, 8), sender = get_hex(text, 13, 4);
-    const auto sequence = get_hex(text, 18, 12), started = get_hex(text, 31, 12);
+    if (text.size() < load_body_bytes_min || !text.starts_with(magic)) return {};
+    const auto run = get_hex(text, run_at, 8), sender = get_hex(text, sender_at, 4);
+    const auto sequence = get_hex(text, sequence_at, 12), started = get_hex(text, started_at, 12);
     const auto crc = get_hex(text, crc_at, 8);
     if (!run || !sender || !sequence || !started || !crc || *crc != checksum(text)) return {};
     return LoadBody{static_cast<std::uint32_t>(*run), static_cast<std::uint16_t>(*sender),
@@ -217,6 +229,10 @@ std::string LoadRequests::begin(std::string_view action) const {
 
 net::HttpClient::Request LoadRequests::finish(std::string text) const {
     const auto signature = key_->sign({text});
+    return finish(std::move(text), signature);
+}
+
+net::HttpClient::Request LoadRequests::finish(std::string text, std::string_view signature) const {
     text.erase(0, prefix_.size());
     if (escaped_id_ != signer_.secret_id)
         text.replace(text.find("&SecretId=") + 10, signer_.secret_id.size(), escaped_id_);
@@ -228,8 +244,8 @@ net::HttpClient::Request LoadRequests::finish(std::string text) const {
     return request;
 }
 
-net::HttpClient::Request LoadRequests::with_list(std::string text, std::string_view list,
-                                                 std::span<const std::string> values) const {
+std::string LoadRequests::with_list(std::string text, std::string_view list,
+                                    std::span<const std::string> values) const {
     std::size_t bytes = text.size() + 256;
     for (const auto& value : values) bytes += value.size() + 24;
     text.reserve(bytes);
@@ -244,13 +260,17 @@ net::HttpClient::Request LoadRequests::with_list(std::string text, std::string_v
                 values[parse_digits(number).value_or(0)]);
     }
     if (!queue_first) text.append("&queueName=").append(queue_);
-    return finish(std::move(text));
+    return text;
 }
 
 net::HttpClient::Request LoadRequests::send(std::span<const std::string> bodies) const {
     if (!has_forms_) return packed(tcp::ask_send(queue_, bodies));
-    return with_list(begin(bodies.size() == 1 ? "SendMessage" : "BatchSendMessage"), "msgBody",
-                     bodies);
+    const auto text = begin(bodies.size() == 1 ? "SendMessage" : "BatchSendMessage");
+    std::vector<std::string> encoded;
+    encoded.reserve(bodies.size());
+    for (const auto& body : bodies) encoded.push_back(protocol::form_encode(body));
+    return finish(with_list(text, "msgBody", encoded),
+                  key_->sign({with_list(text, "msgBody", bodies)}));
 }
 
 net::HttpClient::Request LoadRequests::remove(std::span<const std::string> handles,
@@ -263,7 +283,7 @@ net::HttpClient::Request LoadRequests::remove(std::span<const std::string> handl
     }
     auto text = begin(handles.size() == 1 ? "DeleteMessage" : "BatchDeleteMessage");
     if (next > 0) text.append("&nextNumOfMsg=").append(std::to_string(next));
-    return with_list(std::move(text), "receiptHandle", handles);
+    return finish(with_list(std::move(text), "receiptHandle", handles));
 }
 
 net::HttpClient::Request LoadRequests::receive(std::size_t count, std::chrono::seconds wait) const {
@@ -274,6 +294,11 @@ net::HttpClient::Request LoadRequests::receive(std::size_t count, std::chrono::s
     text.append("&pollingWaitSeconds=").append(std::to_string(wait.count()));
     text.append("&queueName=").append(queue_);
     return finish(std::move(text));
+}
+
+net::HttpClient::Request LoadRequests::probe() const {
+    if (!has_forms_) return packed(tcp::ask_heartbeat());
+    return finish(begin("GetQueueAttributes").append("&queueName=").append(queue_));
 }
 
 Result<LoadAnswer> read_load_answer(std::string& text) {

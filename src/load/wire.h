@@ -1,8 +1,8 @@
 // load/wire.h: requests, answers and message bodies of a load run, made and read cheaply.
 //
 // client::Client does the same at ten times the cost. Here parameters are written in the order in
-// which they are signed. Values that need no escape (bodies, queue names, handles) are written only
-// once, for both the signed text and the form. Over TCP the requests are packets of protocol/tcp.h.
+// which they are signed. A request without bodies needs no escapes, and is written only once, for
+// both the signed text and the form. Over TCP the requests are packets of protocol/tcp.h.
 // Pure except for the clock.
 #pragma once
 
@@ -23,11 +23,10 @@ namespace cmq::load {
 
 inline constexpr std::size_t load_body_bytes_min = 53;  // no filler
 
-/// A body names its sender and its position among the sender's messages, and has a checksum:
+/// A body is JSON, because escaping is part of what real messages cost over HTTP. Its id names its
+/// sender and its position among the sender's messages, and ends with a checksum of all the rest:
 ///
-///     cmq1 run(8 hex) - sender(4) - sequence(12) - microseconds(12) - crc(8) - filler ...
-///
-/// None of its characters needs an escape in a form or in JSON.
+///     {"id":"run(8 hex) sender(4) sequence(12) microseconds(12) crc(8)","items":[filler ...]}
 struct LoadBody {
     std::uint32_t run = 0;
     std::uint16_t sender = 0;
@@ -55,13 +54,17 @@ public:
     net::HttpClient::Request remove(std::span<const std::string> handles,
                                     std::size_t next = 0) const;
     net::HttpClient::Request receive(std::size_t count, std::chrono::seconds wait) const;
+    /// A request that changes nothing. Its answer shows that the connection is ready.
+    net::HttpClient::Request probe() const;
 
 private:
     std::string begin(std::string_view action) const;
-    net::HttpClient::Request finish(std::string text) const;
+    /// `text` is from `begin`, and has its values encoded; `signature` is that of the plain text.
+    net::HttpClient::Request finish(std::string text, std::string_view signature) const;
+    net::HttpClient::Request finish(std::string text) const;  // if no value needs an escape
     /// `text` is from `begin`, perhaps with parameters that sort before the queue and the list.
-    net::HttpClient::Request with_list(std::string text, std::string_view list,
-                                       std::span<const std::string> values) const;
+    std::string with_list(std::string text, std::string_view list,
+                          std::span<const std::string> values) const;
 
     const bool has_forms_;  // over HTTP
     SystemClock clock_;

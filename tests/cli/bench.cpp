@@ -57,6 +57,29 @@ TEST_SUITE("cli") {
         CHECK(report["seconds"].get<double>() + 3.5 < took.count());
     }
 
+    TEST_CASE("bench has tried each connection before it sends or receives") {
+        cmq::net::Loops loops{1};
+        FakeQueue queue(loops, Exists::yes, 1s);
+        FakeQueue leaderless(loops, Exists::yes, 1s, {.leaderless = 0});
+        const auto outcome =
+            bench(queue.url() + ',' + leaderless.url(), {"--count", "20", "--receivers", "2"});
+        REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
+        CHECK(Json::parse(outcome.out)["deleted"] == 20);
+        CHECK(leaderless.actions() == Words{"GetQueueAttributes"});
+    }
+
+    TEST_CASE("over TCP, a delete of bench shares its commit with the next receive") {
+        const Broker broker;
+        REQUIRE(broker.cmq({"queue", "create", "jobs"}).status == 0);
+        REQUIRE(broker.cmq({"bench", "--queue=jobs", "--count=64", "--batch=16"}).status == 0);
+        const auto outcome = broker.cmq({"bench", "--queue=jobs", "--count=64", "--tcp",
+                                         "--senders=0", "--receivers=1", "--output=json"});
+        REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
+        const auto report = Json::parse(outcome.out);
+        CHECK(report["deleted"] == 64);
+        CHECK(report["per_message"]["fsyncs"].get<double>() < 1.5);
+    }
+
     TEST_CASE("bench sends no faster than --rate, and ends although a send is due much later") {
         cmq::net::Loops loops{1};
         FakeQueue queue(loops, Exists::yes, 1s);

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
 #include "base/text.h"
 
@@ -130,9 +131,9 @@ std::string FakeQueue::receive(const Fields& fields, std::string_view action) {
         const auto handle = ++handles_;
         if (handle == faults_.twice + 1) ready_.push_front(message);
         const auto receives = message.receives + 1;
-        items += (items.empty() ? "{" : ",{") + std::string("\"msgBody\":\"") + message.body +
-                 "\",\"msgId\":\"1\",\"receiptHandle\":\"" + std::to_string(handle) +
-                 "\",\"dequeueCount\":" + std::to_string(receives) + "}";
+        items += (items.empty() ? "{" : ",{") + std::string("\"msgBody\":") +
+                 nlohmann::json(message.body).dump() + ",\"msgId\":\"1\",\"receiptHandle\":\"" +
+                 std::to_string(handle) + "\",\"dequeueCount\":" + std::to_string(receives) + "}";
         leased_.emplace(handle,
                         Leased{std::move(message.body), std::chrono::steady_clock::now() + lease_,
                                receives, message.stays});

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
 #include "load/costs.h"
 #include "load/wire.h"
@@ -57,7 +58,6 @@ TEST_SUITE("unit/load") {
             const auto text = write_load_body(body, bytes);
             CHECK(text.size() == bytes);
             CHECK(read_load_body(text) == body);
-            CHECK(protocol::form_encode(text) == text);
             for (std::size_t at = 0; at < std::min<std::size_t>(bytes, 100); ++at) {
                 auto changed = text;
                 changed[at] = changed[at] == '0' ? '1' : '0';
@@ -68,16 +68,32 @@ TEST_SUITE("unit/load") {
         CHECK_FALSE(read_load_body("hello"));
     }
 
+    SCENARIO("a body of any size is JSON") {
+        for (std::size_t bytes = load_body_bytes_min; bytes < 12'000; bytes += 1 + bytes / 200) {
+            const auto text = write_load_body({1, 2, bytes, 3us}, bytes);
+            REQUIRE(text.size() == bytes);
+            REQUIRE_MESSAGE(nlohmann::json::accept(text), text);
+        }
+    }
+
     SCENARIO("requests are signed as everybody signs them") {
         const client::Endpoint endpoint{false, "127.0.0.1", 8080, "/v2/index.php"};
         const LoadRequests requests({"an id+", "key"}, endpoint, "a-queue_1");
-        const std::vector<std::string> sixteen{"0", "1", "2",  "3",  "4",  "5",  "6",  "7",
-                                               "8", "9", "10", "11", "12", "13", "14", "15"};
-        const std::vector<std::string> one{"alone"};
+        const std::vector<std::string> sixteen{"0",  R"({"a":"1 + 1 & 5%"})",
+                                               "2",  "3",
+                                               "4",  "5",
+                                               "6",  "7",
+                                               "8",  "9",
+                                               "10", "11",
+                                               "12", "13",
+                                               "14", "15"};
+        const std::vector<std::string> one{"alone"}, escaped{"a b&c"};
+        auto handles = sixteen;
+        handles[1] = "1";
         for (const auto& request :
-             {requests.send(one), requests.send(sixteen), requests.remove(one),
-              requests.remove(sixteen), requests.remove(one, 1), requests.remove(sixteen, 16),
-              requests.receive(1, 1s), requests.receive(16, 30s)}) {
+             {requests.probe(), requests.send(escaped), requests.send(sixteen),
+              requests.remove(one), requests.remove(handles), requests.remove(one, 1),
+              requests.remove(handles, 16), requests.receive(1, 1s), requests.receive(16, 30s)}) {
             CHECK(given_signature(request) == expected_signature(request, endpoint));
             CHECK(request.target == "/v2/index.php");
         }
