@@ -2,7 +2,9 @@
 #pragma once
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <poll.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -12,10 +14,12 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <csignal>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -118,9 +122,23 @@ public:
     std::string_view in() const { return std::string_view(in_).substr(used_); }
     void use(std::size_t bytes) { used_ += bytes; }
 
+    /// Makes the handshake. The certificate is not checked: the benchmark has just made it.
+    void start_tls() {
+        static SSL_CTX* const context = SSL_CTX_new(TLS_client_method());
+        tls_.reset(SSL_new(context));
+        if (!tls_ || SSL_set_fd(tls_.get(), socket_) != 1 || SSL_connect(tls_.get()) != 1)
+            die("the TLS handshake failed");
+        SSL_set_mode(tls_.get(),
+                     SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+        SSL_set_read_ahead(tls_.get(), 1);
+        if (fcntl(socket_, F_SETFL, O_NONBLOCK) != 0) die_of_errno("fcntl");
+        std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes without MSG_NOSIGNAL.
+    }
+
     /// Writes as much of `out` as the socket takes.
     void write() {
         if (out.empty()) return;
+        if (tls_) return write_records();
         const auto written = ::send(socket_, out.data(), out.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
         if (written > 0) out.erase(0, static_cast<std::size_t>(written));
         if (written < 0 && errno != EAGAIN) die_of_errno("write");
@@ -131,6 +149,7 @@ public:
         static std::array<char, 262'144> buffer;
         in_.erase(0, used_);
         used_ = 0;
+        if (tls_) return read_records(buffer);
         for (;;) {
             const auto got = recv(socket_, buffer.data(), buffer.size(), MSG_DONTWAIT);
             if (got < 0 && errno == EAGAIN) return;
@@ -149,7 +168,24 @@ public:
     std::string out;
 
 private:
+    void write_records() {
+        std::size_t all = 0, written = 0;
+        while (all < out.size() && SSL_write_ex(tls_.get(), &out[all], out.size() - all, &written))
+            all += written;
+        if (all < out.size() && !SSL_want_write(tls_.get())) die("a write with TLS failed");
+        out.erase(0, all);
+    }
+
+    void read_records(std::span<char> buffer) {
+        std::size_t got = 0;
+        while (SSL_read_ex(tls_.get(), buffer.data(), buffer.size(), &got))
+            in_.append(buffer.data(), got);
+        if (SSL_get_error(tls_.get(), 0) != SSL_ERROR_WANT_READ)
+            die("the broker closed a connection");
+    }
+
     int socket_;
+    std::unique_ptr<SSL, void (*)(SSL*)> tls_{nullptr, SSL_free};
     std::string in_;
     std::size_t used_ = 0;
 };

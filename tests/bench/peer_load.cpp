@@ -2,16 +2,18 @@
 // JetStream over its text protocol, and Valkey over RESP. One thread, and one write for all that is
 // due to a connection.
 //
-//     peer_load amqp|nats|valkey PORT SENDERS RECEIVERS OUTSTANDING ACKNOWLEDGED SECONDS BYTES
+//     peer_load amqp|amqps|nats|valkey PORT SENDERS RECEIVERS OUTSTANDING ACKNOWLEDGED SECONDS
+//     BYTES
 //
 // Makes a queue with three copies and deletes it at the end. OUTSTANDING messages of each
 // connection wait for their confirmation, and so many are with each receiver; AMQP acknowledges up
 // to ACKNOWLEDGED of them at once. Prints the keys of `cmq bench -o json` that the table needs.
+// Bodies are JSON, and amqps is AMQP with TLS.
 
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 #include <cstdint>
-#include <cstring>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -30,9 +32,9 @@ struct Event {
     std::size_t bytes = 0;         // its length on the wire
     std::uint64_t number = 0;      // the message that is confirmed, counted from 1 on each link
     bool with_all_before = false;  // those of lower numbers, too
-    std::string_view body;
-    std::string_view receipt;  // what an acknowledgement names
-    std::string_view answer;   // must be written back
+    std::string_view body;         // its beginning, at least
+    std::string_view receipt;      // what an acknowledgement names
+    std::string_view answer;       // must be written back
 };
 
 class Protocol {
@@ -75,17 +77,19 @@ std::uint64_t number_in(std::string_view bytes) {
 
 class Amqp final : public Protocol {
 public:
-    Amqp(std::string port, std::string queue, std::size_t body_bytes)
-        : port_(std::move(port)), queue_(std::move(queue)) {
+    enum class Tls { no, yes };
+
+    Amqp(std::string port, Tls tls, std::string queue, std::size_t body_bytes)
+        : tls_(tls), port_(std::move(port)), queue_(std::move(queue)) {
         const auto persistent = number<std::uint16_t>(0x1000) + '\2';
         const auto properties = number<std::uint16_t>(60) + number<std::uint16_t>(0) +
                                 number<std::uint64_t>(body_bytes) + persistent;
         before_body_ = method(1, basic_publish, none + short_text("") + short_text(queue_) + '\0') +
-                       frame('\2', 1, properties) + '\3' + number<std::uint16_t>(1) +
-                       number(static_cast<std::uint32_t>(body_bytes));
+                       frame('\2', 1, properties);
     }
 
     void open(Link& link) override {
+        if (tls_ == Tls::yes) link.start_tls();
         link.out = std::string("AMQP\0\0\11\1", 8);
         ask(link, {}, connection_start);
         const std::string login("\0guest\0guest", 12);
@@ -93,8 +97,8 @@ public:
             method(0, connection_start + 1,
                    table("") + short_text("PLAIN") + long_text(login) + short_text("en_US")),
             connection_tune);
-        // one channel, frames of 128 KiB, no heartbeats
-        const auto tuned = number<std::uint16_t>(1) + number<std::uint32_t>(131'072) + none;
+        // one channel, no heartbeats
+        const auto tuned = number<std::uint16_t>(1) + number(frame_bytes_max) + none;
         link.out = method(0, connection_tune + 1, tuned);
         ask(link, method(0, connection_open, short_text("/") + short_text("") + '\0'),
             connection_open + 1);
@@ -125,7 +129,13 @@ public:
     }
 
     void send(Link& link, std::uint64_t, std::string_view body) override {
-        link.out.append(before_body_).append(body).push_back(frame_end);
+        link.out += before_body_;
+        while (!body.empty()) {
+            const auto part = body.substr(0, frame_bytes_max - frame_overhead);
+            link.out.append("\3\0\1", 3).append(number(static_cast<std::uint32_t>(part.size())));
+            link.out.append(part).push_back(frame_end);
+            body.remove_prefix(part.size());
+        }
     }
     /// With those delivered before.
     void acknowledge(Link& link, std::string_view receipt) override {
@@ -148,14 +158,18 @@ public:
             event.with_all_before = rest[8] != 0;
         }
         if (what != basic_deliver) return event;
-        // A frame for its properties and one for its body follow.
+        // A frame for its properties follows, and then those of its body.
         const auto properties = frame_in(in.substr(event.bytes));
         if (!properties) return {};
-        const auto body = frame_in(in.substr(event.bytes + properties->bytes));
-        if (!body) return {};
+        event.bytes += properties->bytes;
+        for (auto left = number_in(properties->payload.substr(4, 8)); left > 0;) {
+            const auto part = frame_in(in.substr(event.bytes));
+            if (!part) return {};
+            if (event.body.empty()) event.body = part->payload;
+            event.bytes += part->bytes;
+            left -= part->payload.size();
+        }
         event.kind = Event::Kind::delivered;
-        event.bytes += properties->bytes + body->bytes;
-        event.body = body->payload;
         event.receipt = rest.substr(1 + static_cast<unsigned char>(rest[0]), 8);
         return event;
     }
@@ -170,6 +184,7 @@ private:
                                    basic_consume = 60 << 16 | 20, basic_publish = 60 << 16 | 40,
                                    basic_deliver = 60 << 16 | 60, basic_ack = 60 << 16 | 80,
                                    basic_nack = 60 << 16 | 120, confirm_select = 85 << 16 | 10;
+    static constexpr std::uint32_t frame_bytes_max = 131'072, frame_overhead = 8;
     static constexpr char frame_end = '\xce', durable = '\2';
     static inline const std::string none = number<std::uint16_t>(0);
 
@@ -210,6 +225,7 @@ private:
         }
     }
 
+    Tls tls_;
     std::string port_, queue_, before_body_;
 };
 
@@ -379,10 +395,37 @@ struct Options {
     std::size_t body_bytes;
 };
 
+// A body begins with the time of its send, as a number that blanks pad to a fixed width.
+constexpr std::string_view before_time = R"({"sent":)";
+constexpr std::size_t time_digits = 20;
+constexpr int body_bytes_min = 40, body_bytes_max = 1 << 20;
+
+std::string json_body(std::size_t bytes) {
+    constexpr std::string_view item =
+        R"({"sku":"aaaa-2041","name":"Blue cotton shirt, size M","quantity":2,"price":19.99})";
+    auto body = std::string(before_time) + std::string(time_digits, ' ') + R"(,"items":[)";
+    while (body.size() + item.size() + 3 <= bytes)
+        body.append(body.ends_with('[') ? "" : ",").append(item);
+    return body.append(bytes - body.size() - 2, ' ').append("]}");
+}
+
+void write_time(std::string& body, Steady::time_point time) {
+    const auto at = body.data() + before_time.size();
+    std::to_chars(at, at + time_digits, time.time_since_epoch().count());
+}
+
+Steady::time_point time_in(std::string_view body) {
+    const auto digits = body.substr(before_time.size(), time_digits);
+    Steady::rep count = 0;
+    if (std::from_chars(digits.data(), digits.data() + digits.size(), count).ec != std::errc())
+        die("a body has no time");
+    return Steady::time_point(Steady::duration(count));
+}
+
 class Load {
 public:
     Load(Protocol& protocol, const Protocol::Ports& ports, const Options& options)
-        : protocol_(protocol), options_(options), body_(options.body_bytes, 'x') {
+        : protocol_(protocol), options_(options), body_(json_body(options.body_bytes)) {
         for (unsigned at = 0; at < options.receivers; ++at)
             protocol_.begin_to_receive(add(ports.receivers, false).link, options.outstanding);
         for (unsigned at = 0; at < options.senders; ++at)
@@ -429,7 +472,7 @@ private:
 
     void send(Client& client) {
         const auto now = Steady::now();
-        std::memcpy(body_.data(), &now, sizeof now);
+        write_time(body_, now);
         protocol_.send(client.link, client.first + client.begun.size(), body_);
         client.begun.push_back(now);
         ++open_;
@@ -465,9 +508,7 @@ private:
                 while (!client.begun.empty() && client.begun.front() == Steady::time_point{})
                     client.begun.pop_front(), ++client.first;
             } else if (event->kind == Event::Kind::delivered) {
-                Steady::time_point sent;
-                std::memcpy(&sent, event->body.data(), sizeof sent);
-                report_.delivery.add(Steady::now() - sent);
+                report_.delivery.add(Steady::now() - time_in(event->body));
                 client.receipt = event->receipt;
                 if (++client.unacknowledged == options_.acknowledged) acknowledge(client);
             }
@@ -491,7 +532,8 @@ private:
 
 int main(int count, char** words) {
     if (count != 9)
-        die("usage: peer_load amqp|nats|valkey PORT SENDERS RECEIVERS OUTSTANDING ACKNOWLEDGED "
+        die("usage: peer_load amqp|amqps|nats|valkey PORT SENDERS RECEIVERS OUTSTANDING "
+            "ACKNOWLEDGED "
             "SECONDS BYTES");
     const bool is_nats = words[1] == std::string("nats");
     const auto whole = [&](int at) { return static_cast<unsigned>(std::stoul(words[at])); };
@@ -500,9 +542,7 @@ int main(int count, char** words) {
                           whole(5),
                           is_nats ? 1 : whole(6),  // explicit acknowledgements are single there
                           std::chrono::duration<double>(std::stod(words[7])),
-                          whole(8)};
-    if (options.body_bytes < sizeof(Steady::time_point) || options.body_bytes > 100'000)
-        die("BYTES must be from 8 to 100000");
+                          count_argument("BYTES", words[8], body_bytes_min, body_bytes_max)};
     const auto queue = "bench-" + std::to_string(getpid());
     std::unique_ptr<Protocol> protocol;
     if (is_nats)
@@ -511,7 +551,9 @@ int main(int count, char** words) {
         protocol =
             std::make_unique<Valkey>(words[2], queue, options.outstanding, options.body_bytes);
     else
-        protocol = std::make_unique<Amqp>(words[2], queue, options.body_bytes);
+        protocol = std::make_unique<Amqp>(
+            words[2], words[1] == std::string("amqps") ? Amqp::Tls::yes : Amqp::Tls::no, queue,
+            options.body_bytes);
     Link link(words[2]);
     protocol->open(link);
     const auto ports = protocol->make_queue(link, options.receivers * options.outstanding);

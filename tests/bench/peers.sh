@@ -6,8 +6,9 @@
 #   ROUNDS (3)         the tables show their medians
 #   SECONDS_EACH (4)   of each run in a round
 #   LONG_SECONDS (60)  of the long run, which comes once, after the rounds; 0 leaves it out
-#   ROWS (all)         a regular expression for the names of the loads below
-#   SYSTEMS (all)      a regular expression for RabbitMQ, TCP, limit, Valkey, HTTP, SQS and NATS; three of these are cmq
+#   ROWS (all)         a regular expression for the names of the loads below; ROWS=shape selects six of them
+#   SYSTEMS (all)      a regular expression for RabbitMQ, RabbitMQ-TLS, limit, Valkey, NATS, and cmq's TCP, HTTPS, HTTP and SQS
+#   CLIENT (BINARY)    the build whose `cmq bench` makes the load
 #   COPIES (in-sync)   or majority: on which disks a message of cmq, and of the bare log, is before it is acknowledged
 #   RESULTS (build/bench-peers)  the directory for results.jsonl, tables.md and throughput.svg
 #   TMPDIR             must be on the disk in question; the long run needs 300 MB there for each second
@@ -18,6 +19,7 @@ set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 [ $# = 5 ] || { echo 'usage: peers.sh BINARY PEER_LOAD SQS_LOAD BARE_LOG PEERS' >&2; exit 2; }
 cmq=$(readlink -ev "$1")
+client=$(readlink -ev "${CLIENT:-$cmq}")
 peer_load=$(readlink -ev "$2")
 sqs_load=$(readlink -ev "$3")
 bare_log=$(readlink -ev "$4")
@@ -44,17 +46,25 @@ trap 'exit 130' INT TERM
 ours='TCP|HTTP|SQS'
 queuing="RabbitMQ|NATS|$ours"
 sending="$queuing|Valkey|limit"
+with_tls='RabbitMQ-TLS|HTTPS'
+shaped="RabbitMQ|TCP|$with_tls"
 loads=(
-    "8  0  16 16 $sending        publish, 8 x 256"
-    "8  0  16 16 $sending        publish, 8 x 256, 128 bytes"
-    "8  0 256  1 $ours           publish, 8 x 256, single"
-    "64 0   1  1 $sending        publish, 64 x 1"
-    "8  0   1  1 $sending        publish, 8 x 1"
-    "8  8  16 16 $queuing        publish+consume, 8+8 x 256"
-    "8  8  16 16 TCP             publish+consume, 8+8 x 256, rewind off"
-    "8  8  16  1 $queuing        publish+consume, 8+8 x 16"
-    "8  8  16  1 TCP|limit       publish+consume, 8+8 x 16, quarter rate"
-    "8  0  16 16 TCP|limit       publish, 8 x 256, majority"
+    "8   0    16 16 $sending|$with_tls  publish, 8 x 256"
+    "8   0    16 16 $sending            publish, 8 x 256, 128 bytes"
+    "8   0   256  1 $ours               publish, 8 x 256, single"
+    "64  0     1  1 $sending            publish, 64 x 1"
+    "8   0     1  1 $sending            publish, 8 x 1"
+    "8   8    16 16 $queuing|$with_tls  publish+consume, 8+8 x 256"
+    "8   8    16 16 TCP                 publish+consume, 8+8 x 256, rewind off"
+    "8   8    16  1 $queuing            publish+consume, 8+8 x 16"
+    "8   8    16  1 TCP|limit           publish+consume, 8+8 x 16, quarter rate"
+    "1   1     1  1 $shaped             publish+consume, shape 1+1 x 1"
+    "8   8     1  1 $shaped             publish+consume, shape 8+8 x 1"
+    "256 256   1  1 $shaped             publish+consume, shape 256+256 x 1"
+    "8   8     4  1 $shaped             publish+consume, shape 8+8 x 4, 16384 bytes"
+    "8   8     4  1 $shaped             publish+consume, shape 8+8 x 4, 65536 bytes"
+    "4   4     1  1 $shaped             publish+consume, shape 4+4 x 1, 1000000 bytes"
+    "8   0    16 16 TCP|limit           publish, 8 x 256, majority"
 )
 long_load='8 8 16 16 RabbitMQ|TCP publish+consume, 8+8 x 256, long'
 
@@ -85,14 +95,19 @@ healthy() { (exec 3<>"/dev/tcp/127.0.0.1/$1" && printf 'GET /healthz HTTP/1.0\r\
 start_cmq() {
     start_all 3
     port=$(port_file http)
-    CMQ_ENDPOINT="http://127.0.0.1:$port"
+    [ "$system" = HTTPS ] || CMQ_ENDPOINT="http://127.0.0.1:$port"
 }
 
 # rabbitmq NUMBER PORT PORT_BETWEEN_NODES
 rabbitmq() {
     local data=$folder/$1
     mkdir "$data"
-    echo "listeners.tcp.1 = 127.0.0.1:$2" >"$data/rabbitmq.conf"
+    if [ "$system" = RabbitMQ ]; then
+        echo "listeners.tcp.1 = 127.0.0.1:$2"
+    else
+        printf '%s\n' 'listeners.tcp = none' "listeners.ssl.1 = 127.0.0.1:$2" 'ssl_options.verify = verify_none' \
+            "ssl_options.certfile = $folder/0/identity/certificate.pem" "ssl_options.keyfile = $folder/0/identity/key.pem"
+    fi >"$data/rabbitmq.conf"
     [ "$1" = 1 ] || printf '%s\n' 'cluster_formation.peer_discovery_backend = classic_config' \
         'cluster_formation.classic_config.nodes.1 = bench1@localhost' >>"$data/rabbitmq.conf"
     echo '[].' >"$data/plugins"
@@ -109,6 +124,7 @@ start_rabbitmq() {
     local ports
     read -ra ports < <(measure ports 7)
     port=${ports[1]}
+    [ "$system" = RabbitMQ ] || set_up 0 https init "$folder/0"  # for a certificate like those of cmq
     # A clean environment, a cookie and a register of nodes (epmd) of its own: an installed one is not touched.
     erlang=(env -i HOME="$folder" PATH="${erl%/*}:/usr/bin:/bin" LANG=C.UTF-8 ERL_EPMD_PORT="${ports[0]}"
         ERL_EPMD_ADDRESS=127.0.0.1 ERL_FLAGS='-kernel inet_dist_use_interface {127,0,0,1}')
@@ -167,18 +183,19 @@ generator() {
     local outstanding=$((requests * messages)) batch=$((messages < 10 ? messages : 10))
     case $system in
         RabbitMQ) command=("$peer_load" amqp "$port" "$senders" "$receivers" "$outstanding" "$messages" "$1" "$size") ;;
+        RabbitMQ-TLS) command=("$peer_load" amqps "$port" "$senders" "$receivers" "$outstanding" "$messages" "$1" "$size") ;;
         NATS | Valkey) command=("$peer_load" "${system,,}" "$port" "$senders" "$receivers" "$outstanding" "$messages" "$1" "$size") ;;
         limit) command=("$bare_log" "$folder/0" "$senders" "$requests" "$messages" "$(replicas_for "$COPIES")" "$1" "$size" ${rate:+"$rate"}) ;;
         SQS) command=("$sqs_load" "$port" "$queue" "$senders" "$receivers" $(((outstanding + batch - 1) / batch)) "$batch" "$1" "$size") ;;
-        TCP | HTTP)
-            command=("$cmq" bench --queue "$queue" --senders "$senders" --receivers "$receivers" --window "$requests"
+        TCP | HTTP | HTTPS)
+            command=("$client" bench --queue "$queue" --senders "$senders" --receivers "$receivers" --window "$requests"
                 --batch "$messages" --size "$size" --duration "$1s" ${rate:+--rate "$rate"} -o json)
-            [ "$system" = HTTP ] || command+=(--tcp)
+            [ "$system" != TCP ] || command+=(--tcp)
             ;;
     esac
 }
 
-is_cmq() { [[ $system =~ $ours ]]; }
+is_cmq() { [[ $system =~ ^($ours|HTTPS)$ ]]; }
 
 # failed REASON: records that the current load could not run
 failed() { measure failure "$results" "$round" "$system" "$name" "$1"; }
@@ -187,6 +204,7 @@ failed() { measure failure "$results" "$round" "$system" "$name" "$1"; }
 create_queue() {
     local settings=()
     [[ $name != *'rewind off' ]] || settings=(--rewind 0s)
+    [ "$size" -le 65536 ] || settings+=(--max-message-size 1MiB)
     "$cmq" cluster transfer 1 && "$cmq" queue create "$queue" "${settings[@]}"
 }
 
@@ -213,18 +231,18 @@ pick() {
     if [[ $name =~ ([0-9]+)\ bytes$ ]]; then size=${BASH_REMATCH[1]}; fi
     COPIES=$default_copies
     [[ $name != *majority ]] || COPIES=majority
-    [[ $system =~ $takers && $system =~ ${SYSTEMS:-.} && $name =~ ${ROWS:-.} ]]
+    [[ $system =~ ^($takers)$ && $system =~ ${SYSTEMS:-.} && $name =~ ${ROWS:-.} ]]
 }
 
 start_system() {
     case $system in
-        RabbitMQ) start_rabbitmq ;;
+        RabbitMQ | RabbitMQ-TLS) start_rabbitmq ;;
         NATS) start_nats ;;
         Valkey) start_valkey ;;
         limit) mkdir "$folder/0" ;;
         *) start_cmq ;;
     esac
-    local senders=8 receivers=8 requests=16 messages=16 name='warm-up'
+    local senders=8 receivers=8 requests=16 messages=16 size=$default_size name='warm-up'
     [ "$system" != Valkey ] || receivers=0
     run /dev/null 1
 }
@@ -277,7 +295,7 @@ measure begin "$results" bytes="$default_size" copies="$(replicas_for "$default_
     valkey="${valkey_server:+$("$valkey_server" --version | sed 's/.* v=//; s/ .*//')}"
 queues=0
 for round in $(seq "$rounds"); do
-    for system in RabbitMQ TCP limit ${valkey_server:+Valkey} HTTP SQS NATS; do run_round; done
+    for system in RabbitMQ TCP RabbitMQ-TLS HTTPS limit ${valkey_server:+Valkey} HTTP SQS NATS; do run_round; done
 done
 round=1
 for system in RabbitMQ TCP; do run_long; done

@@ -25,6 +25,15 @@ NO_REWIND = BATCHES + ", rewind off"
 LONG = BATCHES + ", long"
 SINGLES = "publish+consume, 8+8 x 16"
 PACED = SINGLES + ", quarter rate"
+# Round trips of single messages, with and without TLS. They have a table of their own.
+SHAPES = {
+    "publish+consume, shape 1+1 x 1": "round trips, 1 × 1",
+    "publish+consume, shape 8+8 x 1": "round trips, 8 × 1",
+    "publish+consume, shape 256+256 x 1": "round trips, 256 × 1",
+    "publish+consume, shape 8+8 x 4, 16384 bytes": "round trips, 8 × 4, 16 KiB",
+    "publish+consume, shape 8+8 x 4, 65536 bytes": "round trips, 8 × 4, 64 KiB",
+    "publish+consume, shape 4+4 x 1, 1000000 bytes": "round trips, 4 × 1, 1 MB",
+}
 TITLES = {
     SEND_BATCHES: "send, 8 × 256, batches",
     MAJORITY: "send, 8 × 256, batches, `--copies majority`",
@@ -36,13 +45,15 @@ TITLES = {
     NO_REWIND: "round trips, 8 × 256, batches, rewind off",
     SINGLES: "round trips, 8 × 16, single",
     PACED: "round trips, 8 × 16, quarter rate",
+    **SHAPES,
     LONG: "round trips, 8 × 256, batches, long run",
 }
 # These loads differ from another one only for cmq, so the other systems run only that one.
 SAME_FOR_OTHERS = {SEND_SINGLES: SEND_BATCHES, NO_REWIND: BATCHES}
-OURS = ("TCP", "HTTP", "SQS")
-NAMES = {"RabbitMQ": "RabbitMQ", "NATS": "NATS", "Valkey": "Valkey", **{system: f"cmq {system}" for system in OURS},
-         "limit": "bare log"}
+OURS = ("TCP", "HTTP", "SQS", "HTTPS")
+NAMES = {"RabbitMQ": "RabbitMQ", "NATS": "NATS", "Valkey": "Valkey", "TCP": "cmq TCP", "HTTP": "cmq HTTP",
+         "SQS": "cmq SQS", "limit": "bare log", "RabbitMQ-TLS": "RabbitMQ TLS", "HTTPS": "cmq HTTPS"}
+WITH_TLS = ("RabbitMQ-TLS", "HTTPS")
 BROKERS = [system for system in NAMES if system != "limit"]
 VALKEY_CAVEAT = "has no consensus and keeps its backlog in memory"
 
@@ -148,14 +159,18 @@ class Report:
     def of(self, system: str, load: str) -> Series:
         if load == MAJORITY and system in ("RabbitMQ", "NATS"):  # They never wait for more.
             return self.own(system, SEND_BATCHES)
-        return self.own(system, load if system in OURS else SAME_FOR_OTHERS.get(load, load))
+        return self.own(system, load if system in (*OURS, *WITH_TLS) else SAME_FOR_OTHERS.get(load, load))
+
+    def peer_of(self, system: str, load: str) -> Series:
+        """Returns RabbitMQ's runs, with TLS if `system` has it."""
+        return self.of("RabbitMQ-TLS" if system in WITH_TLS else "RabbitMQ", load)
 
     def loads(self, *but: str) -> list[str]:
         return [load for load in TITLES if load not in but and any(run.load == load for run in self.runs)]
 
     def rate_and_ratio(self, system: str, load: str) -> str:
         series = self.of(system, load)
-        ratio = series.show_ratio(self.of("RabbitMQ", load), times) if system in OURS else ""
+        ratio = series.show_ratio(self.peer_of(system, load), times) if system in OURS else ""
         return series.show_rate() + (f" ({ratio})" if ratio else "")
 
     def throughput(self) -> str:
@@ -163,7 +178,13 @@ class Report:
                      [[TITLES[load], *(self.rate_and_ratio(system, load) for system in NAMES),
                        self.of("TCP", load).show_ratio(self.of("Valkey", load), times),
                        self.of("TCP", load).show_ratio(self.of("limit", load), percent)]
-                      for load in self.loads(PACED, LONG)])
+                      for load in self.loads(PACED, LONG, *SHAPES)])
+
+    def shapes(self) -> str:
+        systems = ("RabbitMQ", "TCP", *WITH_TLS)
+        return table(["load", *(NAMES[system] for system in systems)],
+                     [[TITLES[load], *(self.rate_and_ratio(system, load) for system in systems)]
+                      for load in self.loads() if load in SHAPES])
 
     def rewind(self) -> str:
         share = self.of("TCP", BATCHES).show_ratio(self.of("TCP", NO_REWIND), percent)
@@ -191,13 +212,16 @@ class Report:
         def sends(run: Run) -> float | None:
             return run.figure("sends_per_second") if run.consumes else None
 
+        def by_round(one: Series) -> str:
+            peer = self.peer_of(one.runs[0].system, load) if one.runs else one
+            return "" if one == peer else spread(one.ratios(peer), times)
+
         rows = []
         for load in self.loads():
-            rabbitmq = self.of("RabbitMQ", load)
             cells: dict[str, Callable[[Series], str]] = {
                 f"**{TITLES[load]}**": Series.show_rate,
                 "range": lambda one: spread(list(one.values(rate).values()), number),
-                "to RabbitMQ, by round": lambda one: "" if one == rabbitmq else spread(one.ratios(rabbitmq), times),
+                "to RabbitMQ, by round": by_round,
                 "sends/s": lambda one: one.show(sends),
                 "send p50 / p99, ms": lambda one: one.show(latency("send", "p50"), latency("send", "p99")),
                 "delivery p50 / p99, ms": lambda one: one.show(latency("delivery", "p50"), latency("delivery", "p99")),
@@ -231,14 +255,17 @@ class Report:
         given = self.conditions
         synced = "all three replicas have" if given["copies"] == "3" else "two of three replicas have"
         notes = [
-            f"{self.method()}, without TLS. Messages have {given['bytes']} bytes unless a row gives a size. The "
+            f"{self.method()}. Messages have {given['bytes']} bytes unless a row gives a size. The "
             f"clients and three nodes share {given['cores']} cores ({given['processor']}) and one disk "
             f"({given['file_system']}). Ratios are those of the figures shown.",
+            "Clients use TLS only in cmq HTTPS and RabbitMQ TLS, which are compared with each other. Between nodes, "
+            "only cmq uses TLS. Handshakes are not timed. Bodies are JSON, except in SQS and the bare log.",
             '"8 × 256" means 8 connections with 256 messages outstanding on each; round trips have as many consumers '
             "besides. A batch has 16 messages, or 10 in SQS (260 outstanding). Requests are pipelined, also over HTTP. "
             "AMQP, NATS and Valkey have no batches and no rewind, so one run of theirs stands in several rows.",
             f"RabbitMQ {given['rabbitmq']} on Erlang {given['erlang']}: AMQP 0-9-1, a quorum queue. It acknowledges a "
-            "send when two of three replicas have synced it.",
+            "send when two of three replicas have synced it. A consumer's prefetch is its number of outstanding "
+            "messages.",
             f"NATS {given['nats']}: JetStream, three replicas in files, with its defaults. It acknowledges a send "
             "**without a sync**, so a power cut of all nodes can lose it.",
             self.valkey_note(),
@@ -248,7 +275,7 @@ class Report:
             f"acknowledges a send when {synced} synced it. \"of limit\" compares cmq TCP with it.",
             "With `--copies majority`, cmq and the bare log wait for two of three replicas, as RabbitMQ does.",
             "CPU time, fsyncs and bytes written are per message, for the three nodes together. The machine's CPU time "
-            "includes the clients.",
+            "includes the clients. CPU times include opening the connections.",
         ]
         if not any("fsyncs" in run.costs for run in self.runs):
             notes.append("Fsyncs were not counted: that needs perf, and the right to trace system calls.")
@@ -257,6 +284,8 @@ class Report:
     def markdown(self) -> str:
         sections = [
             ("Throughput", "Messages per second, and the ratio to RabbitMQ.", self.throughput(), self.rewind()),
+            ("Clients and body sizes", "Round trips of single messages per second, and the ratio to RabbitMQ.",
+             self.shapes(), ""),
             ("Errors", "† marks a figure for which one of these runs failed or had errors.", self.errors(), ""),
             ("Latency", "Single messages at a quarter of cmq's highest rate: from send to receive in cmq, and from "
              "send to acknowledgement\nin the bare log.", self.paced(), ""),

@@ -1,5 +1,6 @@
 """The report of `make bench-peers`, from small results files; run by the `cli` suite."""
 
+import re
 import subprocess
 import sys
 import tempfile
@@ -7,6 +8,7 @@ import unittest
 from pathlib import Path
 from xml.etree import ElementTree
 
+import peers_report
 import peers_results
 from peers_results import Run
 
@@ -53,6 +55,19 @@ class ReportTest(unittest.TestCase):
         tables = self.report([run(1, "RabbitMQ", SENDS, 5000), run(1, "RabbitMQ", small, 10_049),
                               run(1, "TCP", small, 150_501)])
         self.assertIn("| send, 8 × 256, batches, 128 bytes | 10,000 | 151,000 (15.1×) |", tables)
+
+    def test_https_is_compared_with_rabbitmq_with_tls(self) -> None:
+        large = "publish+consume, shape 4+4 x 1, 1000000 bytes"
+        rates = {"RabbitMQ": 200, "TCP": 400, "RabbitMQ-TLS": 100, "HTTPS": 300}
+        tables = self.report([run(at, system, large, at * rate) for system, rate in rates.items() for at in (1, 2, 3)])
+        self.assertIn("| load | RabbitMQ | cmq TCP | RabbitMQ TLS | cmq HTTPS |", tables)
+        self.assertIn("| round trips, 4 × 1, 1 MB | 200 | 400 (2.0×) | 100 | 300 (3.0×) |", tables)
+        self.assertIn("| to RabbitMQ, by round | - | 2.0× to 2.0× | - | 3.0× to 3.0× |", tables)
+        self.assertNotIn("## Throughput", tables)
+
+    def test_every_load_of_the_script_has_a_title(self) -> None:
+        names = re.findall(r"(publish[^\n]*?)[\"']$", (HERE / "peers.sh").read_text(), re.MULTILINE)
+        self.assertCountEqual(names, peers_report.TITLES)
 
     def test_valkey_has_its_caveat_and_no_figure_for_a_majority(self) -> None:
         peers_results.begin(self.results, CONDITIONS | {"valkey": "9.1.0"})
