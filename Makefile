@@ -187,6 +187,7 @@ bench: $(BUILD)/cmq
 	@tests/bench/nodes.sh $<
 bench-cost: $(BUILD)/cmq
 	+@$(PYTHON) -B tests/bench/counts.py $< build/bench-cost $(ARGS)
+	+@PYTHON='$(PYTHON)' tests/bench/wakeups.sh $< $(filter --check,$(ARGS))
 bench-shards: $(BUILD)/cmq
 	+@tests/bench/shards.sh $<
 bench-catch-up: $(BUILD)/cmq

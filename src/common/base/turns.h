@@ -75,6 +75,12 @@ public:
         return take();
     }
 
+    /// As `more`, but only if exactly one value arrived: doing it costs less than waking a thread.
+    std::span<T> one_more() {
+        const std::lock_guard lock(mutex_);
+        return inbox_.size() == 1 ? take() : std::span<T>();
+    }
+
     /// Ends the turn. `next`: when something becomes due, even if no work arrives; nothing: never.
     void end(std::optional<Steady> next) {
         {

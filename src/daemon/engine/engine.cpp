@@ -179,6 +179,9 @@ void Engine::Parts::bring_soon(Submit&& event) {
 void Engine::Parts::take_turn(std::span<Event> events) {
     if (events.empty()) return;
     work(events);
+    // The leader's sync and its followers' acknowledgements tend to come at the same moment.
+    if (!has_backlog && writes.is_empty())
+        if (const auto late = turns.one_more(); !late.empty()) work(late);
     turns.end(host->stopped() ? clock.steady() : next_turn());  // its own thread sees to it
 }
 

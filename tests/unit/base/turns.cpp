@@ -22,6 +22,21 @@ TEST_SUITE("unit/base") {
         turns.end({});
     }
 
+    SCENARIO("the thread that has the turn takes one late value, and leaves several to the owner") {
+        Turns<int> turns;
+        REQUIRE(turns.bring(1).size() == 1);
+        CHECK(turns.one_more().empty());
+        CHECK(turns.bring(2).empty());
+        const auto late = turns.one_more();
+        CHECK(std::vector(late.begin(), late.end()) == std::vector{2});
+        CHECK(turns.bring(3).empty());
+        CHECK(turns.bring(4).empty());
+        CHECK(turns.one_more().empty());
+        turns.end({});
+        const auto left = turns.await();
+        CHECK(std::vector(left.begin(), left.end()) == std::vector{3, 4});
+    }
+
     SCENARIO("work that was put off is done in one turn, in order, and only once") {
         Turns<int> turns;
         const auto copy = [](std::span<int> work) { return std::vector(work.begin(), work.end()); };
