@@ -626,7 +626,7 @@ struct Send : Putting {
                           "send 100 messages, to be delivered in five seconds");
     }
 
-    /// A FIFO queue gets one batch at a time. Warns when the queue ignores groups or priorities.
+    /// Warns when the queue ignores groups or priorities.
     Outbox::Pace pace(Context& context, client::Client& client) override {
         const bool is_one = !has_lines && !has_nuls && !has_objects;
         if (is_one && common.group.empty() && common.priority == 0) return Outbox::Pace::single;
@@ -640,13 +640,11 @@ struct Send : Putting {
             context.err
                 << "cmq: \"" << printable(target)
                 << "\" does not deliver by priority; only a queue made with --priorities does\n";
-        // At a full queue, a small batch would overtake a large one that waits.
-        constexpr std::uint64_t ample_room = 1'000'000;
-        if (queue && context.retry_for() &&
-            std::cmp_less(settings.max_messages, queue->undeleted() + ample_room))
-            return Outbox::Pace::single;
+        if (queue && context.retry_for() && may_fill(*queue)) return Outbox::Pace::single;
         // Results come in the order in which their jobs were stored.
-        return is_fifo || !queue || wants_results ? Outbox::Pace::single : Outbox::Pace::ahead;
+        if (wants_results) return Outbox::Pace::single;
+        if (!queue) return Outbox::Pace::by_group;
+        return is_fifo ? fifo_pace(*queue) : Outbox::Pace::ahead;
     }
 
     Status find(client::Client& client) const override {

@@ -202,6 +202,37 @@ TEST_SUITE("cli") {
         CHECK(missing.err.find("cmq queue create x --context other") != std::string::npos);
     }
 
+    TEST_CASE("a stream of changing groups is stored in the order of its lines") {
+        const Two two;
+        std::string lines;
+        for (int at = 0; at < 300; ++at)
+            lines +=
+                Json{{"body", std::to_string(at)}, {"group", std::to_string(at % 100)}}.dump() +
+                '\n';
+        for (const auto* queue : {"sent.fifo", "imported.fifo", "published.fifo"})
+            good(two.here, {"queue", "create", queue});
+        good(two.other, {"queue", "create", "copied.fifo"});
+        good(two.here, {"topic", "create", "news"});
+        good(two.here, {"subscribe", "news", "all", "--to", "queue:published.fifo"});
+        const auto sent = good(two.here, {"send", "sent.fifo", "--ndjson"}, lines);
+        CHECK(sent.err.empty());
+        CHECK(sent.out == good(two.here, {"queue", "peek", "sent.fifo", "--count", "300", "-o",
+                                          "template={id}"})
+                              .out);
+        good(two.here, {"publish", "news", "--ndjson"}, lines);
+        good(two.here, {"import", "imported.fifo"}, lines);
+        good(two.here, {"queue", "copy", "sent.fifo", "copied.fifo", "--to-context", "other"});
+        const auto bodies = [](const Broker& broker, const std::string& queue) {
+            return good(broker, {"queue", "peek", queue, "--count", "300", "-o", "template={body}"})
+                .out;
+        };
+        CHECK(bodies(two.here, "sent.fifo") == numbers(300));
+        CHECK(bodies(two.here, "imported.fifo") == numbers(300));
+        CHECK(bodies(two.other, "copied.fifo") == numbers(300));
+        await("the published messages",
+              [&] { return bodies(two.here, "published.fifo") == numbers(300); });
+    }
+
     TEST_CASE("groups keep their order on the way to another broker") {
         const Two two;
         for (const auto* broker : {&two.here, &two.other})

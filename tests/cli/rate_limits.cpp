@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <nlohmann/json.hpp>
+#include <sstream>
 
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
@@ -95,6 +96,26 @@ struct Steered {
 }  // namespace
 
 TEST_SUITE("cli") {
+    TEST_CASE("each group keeps its order when the broker throttles a stream") {
+        constexpr int messages = 300, groups = 30;
+        const LimitedBroker broker(0, 200);
+        REQUIRE(broker.cmq({"queue", "create", "f", "--fifo"}).status == 0);
+        std::string lines;
+        for (int at = 0; at < messages; ++at)
+            lines +=
+                nlohmann::json{{"body", std::to_string(at)}, {"group", std::to_string(at % groups)}}
+                    .dump() +
+                '\n';
+        const auto sent = broker.cmq({"send", "f", "--ndjson"}, lines);
+        REQUIRE_MESSAGE(sent.status == 0, sent.err);
+        std::istringstream stored(
+            broker.cmq({"queue", "peek", "f", "--count", "300", "-o", "template={body}"}).out);
+        std::vector<int> counts(groups);
+        for (int body = 0; stored >> body;)
+            CHECK(body / groups == counts.at(static_cast<std::size_t>(body % groups))++);
+        CHECK(counts == std::vector<int>(groups, messages / groups));
+    }
+
     SCENARIO("a paused queue takes sends, says that it is paused, and lets receives wait") {
         Steered site;
         site.cmq({"queue", "create", "q"});

@@ -6,6 +6,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 #include <set>
+#include <utility>
 
 #include "api/attributes.h"
 #include "api/errors.h"
@@ -275,6 +276,11 @@ std::optional<std::chrono::seconds> delay_left(const client::PeekedMessage& mess
     return std::clamp(left, seconds{0}, seconds{broker::delay.most});
 }
 
+bool may_fill(const client::QueueDetails& queue) {
+    constexpr std::uint64_t ample_room = 1'000'000;
+    return std::cmp_less(queue.attributes.max_messages, queue.undeleted() + ample_room);
+}
+
 Status Outbox::add(OutgoingMessage message) {
     if (const auto checked = check(message.options); !checked) {
         note_failure(message, checked.error());
@@ -306,22 +312,37 @@ Status Outbox::settle_all() {
     return first;
 }
 
+/// Returns whether a batch under way must be stored first. If that were refused for the moment, a
+/// later one of its group would overtake it, and one with its deduplication id would replace it.
+bool Outbox::must_wait(const client::SendOptions& options) const {
+    return is_ordered(options) && std::ranges::any_of(under_way_, [&options](const Batch& batch) {
+               const auto& earlier = batch.messages.front().options;
+               return earlier.group == options.group ||
+                      (!options.dedup_id.empty() && earlier.dedup_id == options.dedup_id);
+           });
+}
+
 /// The first batch goes out alone: a wrong name or a missing queue is an error before more is read.
+/// So do all batches of a stream with one group, which gains nothing from a second connection.
 Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
     waiting_bytes_ = 0;
     if (messages.empty()) return {};
-    // Messages of a group keep their order.
-    const bool is_ordered = pace_ == Pace::single || !messages.front().options.group.empty();
+    const auto& options = messages.front().options;
+    while (must_wait(options)) CMQ_TRY(settle_oldest());
+    const bool is_alone =
+        pace_ == Pace::single ||
+        (is_ordered(options) && last_group_.value_or(options.group) == options.group);
+    if (is_ordered(options)) last_group_ = options.group;
     auto call = call_of(messages);
     // Ids are printed in the order of the messages, also when this batch is refused here.
-    if (is_cut_off_ || is_ordered || !call) CMQ_TRY(settle_all());
+    if (is_cut_off_ || is_alone || !call) CMQ_TRY(settle_all());
     if (!call) return settle({std::move(messages), {}}, tl::unexpected(std::move(call).error()));
     reached_ = messages.back().number;
     reached_line_ = messages.back().line;
     Batch batch{std::move(messages), *std::move(call)};
-    if (!pipeline_ || is_ordered) {
+    if (!pipeline_ || is_alone) {
         CMQ_TRY(settle(batch, client_.put(batch.call)));
-        if (!pipeline_ && !is_ordered) pipeline_ = CMQ_TRY(client_.pipeline());
+        if (!pipeline_ && !is_alone) pipeline_ = CMQ_TRY(client_.pipeline());
         return {};
     }
     batch.asked_at = SystemClock().wall();
@@ -356,6 +377,13 @@ Status Outbox::settle_oldest() {
     is_hopeless_ = is_hopeless_ || (target_.gives_up && target_.gives_up());
     auto ids = answer ? client::decode_message_ids(*answer)
                       : Result<std::vector<std::string>>(tl::unexpected(answer.error()));
+    const bool is_stored = ids.has_value();
+    if (is_stored && batch.overtakes != 0 && last_group_ &&
+        !std::exchange(has_warned_of_order_, true))
+        err_ << "cmq: warning: message " << batch.overtakes
+             << " was sent again, so later messages may be stored before it; each group keeps its "
+                "order"
+             << std::endl;
     // The client reads a refused key again.
     if (!ids && !is_hopeless_ &&
         (client::next_after(ids.error()) == client::Next::retry ||
@@ -367,7 +395,11 @@ Status Outbox::settle_oldest() {
         is_hopeless_ = !again && client::next_after(again.error()) == client::Next::retry;
         if (!batch.call.lost || !is_hopeless_) ids = std::move(again);
     }
-    return settle(batch, std::move(ids));
+    const auto sent_before = sent_;
+    auto settled = settle(batch, std::move(ids));
+    if (!is_stored && sent_ > sent_before)
+        for (auto& later : under_way_) later.overtakes = batch.messages.front().number;
+    return settled;
 }
 
 Result<std::vector<std::string>> Outbox::put_when_room(const client::Call& call, Error full) {

@@ -59,7 +59,8 @@ std::optional<std::chrono::seconds> delay_left(const client::PeekedMessage& mess
 /// Batches messages with the same options, and tells in order which were stored. When a batch is
 /// refused because of one message, its messages are sent again one by one, so that only that one
 /// fails. Each batch has a deduplication id, so that one without an answer can be sent again, and
-/// is stored once.
+/// is stored once. Batches go out in the order of their messages, and never before the previous
+/// batch of their group has its final outcome.
 class Outbox {
 public:
     /// Where messages go.
@@ -82,8 +83,9 @@ public:
     using Stored = std::function<void(std::span<const OutgoingMessage> messages,
                                       std::span<const std::string> ids)>;
     enum class Pace {
-        single,  // a batch goes out when the one before is stored: messages keep their order
-        ahead    // several are under way; after a failure their order may differ
+        single,    // a batch goes out when the one before is stored: messages keep their order
+        by_group,  // as `ahead`, but messages without a group form a group, as in a FIFO queue
+        ahead      // several are under way, one for each group; a retry may be stored after them
     };
     /// `client` and `err` outlive this. Failures are reported on `err` as they happen.
     Outbox(client::Client& client, Target target, Pace pace, std::ostream& err, Stored stored)
@@ -113,10 +115,15 @@ private:
     struct Batch {
         std::vector<OutgoingMessage> messages;
         client::Call call;
-        Stamp asked_at{};  // in the pipeline
+        Stamp asked_at{};             // in the pipeline
+        std::uint64_t overtakes = 0;  // an earlier message that was sent again meanwhile; 0: none
     };
 
     Status send_batch(std::vector<OutgoingMessage> messages);
+    bool is_ordered(const client::SendOptions& options) const {
+        return pace_ != Pace::ahead || !options.group.empty();
+    }
+    bool must_wait(const client::SendOptions& options) const;
     Result<client::Call> call_of(const std::vector<OutgoingMessage>& messages) const;
     Status settle_all();
     Status settle_oldest();
@@ -135,8 +142,10 @@ private:
     std::size_t waiting_bytes_ = 0;
     std::unique_ptr<client::Pipeline> pipeline_;  // from the second batch on
     std::deque<Batch> under_way_;                 // sent there, not answered yet
-    bool is_cut_off_ = false;                     // its connection was lost
-    bool is_hopeless_ = false;                    // failed batches are not sent again any more
+    std::optional<std::string> last_group_;       // of the last batch that keeps an order
+    bool has_warned_of_order_ = false;
+    bool is_cut_off_ = false;   // its connection was lost
+    bool is_hopeless_ = false;  // failed batches are not sent again any more
     std::uint64_t sent_ = 0, failed_ = 0, reached_ = 0, reached_line_ = 0, stopped_at_ = 0;
     std::set<std::uint64_t> unknown_;
 
@@ -147,5 +156,11 @@ private:
     };
     std::optional<Run> run_;
 };
+
+/// Returns whether a stream may fill `queue`. A batch could then overtake one that has not fit.
+bool may_fill(const client::QueueDetails& queue);
+inline Outbox::Pace fifo_pace(const client::QueueDetails& queue) {
+    return may_fill(queue) ? Outbox::Pace::single : Outbox::Pace::by_group;
+}
 
 }  // namespace cmq::cmd

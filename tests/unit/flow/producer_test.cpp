@@ -15,6 +15,9 @@ namespace {
 using namespace std::chrono_literals;
 using Pace = cmd::Outbox::Pace;
 
+client::SendOptions in_its_group(const std::string& body) { return {.group = group_of(body)}; }
+client::SendOptions in_own_group(const std::string& body) { return {.group = body}; }
+
 struct ProducerRun {
     explicit ProducerRun(std::uint64_t seed = 1) : time(seed) {}
 
@@ -24,13 +27,15 @@ struct ProducerRun {
         const auto call = [](auto batch, const auto& options) {
             return client::sending("q", batch, options);
         };
-        cmd::Outbox outbox(client, {"q", "send to", call}, pace, errors, [&](auto batch, auto) {
+        cmd::Outbox::Target target{"q", "send to", call};
+        target.awaits_room = awaits_room;
+        cmd::Outbox outbox(client, target, pace, errors, [&](auto batch, auto) {
             for (const auto& message : batch) confirmed.push_back(message.body);
         });
         Status added;
         for (std::size_t at = 0; at < bodies.size() && added; ++at) {
             cmd::OutgoingMessage message{bodies[at], {}, at + 1};
-            if (has_groups) message.options.group = group_of(bodies[at]);
+            message.options = options_of(bodies[at]);
             added = outbox.add(std::move(message));
         }
         if (added) (void)outbox.send_waiting();  // finish() reports failures
@@ -41,7 +46,10 @@ struct ProducerRun {
 
     VirtualTime time;
     SimulatedBroker broker{time, {.max_message_bytes = 1024}};
-    bool has_groups = false;
+    std::function<client::SendOptions(const std::string& body)> options_of = [](const auto&) {
+        return client::SendOptions{};
+    };
+    std::function<bool(const Error&, Steady)> awaits_room;
     Bodies confirmed, in_doubt;
     std::ostringstream errors;
 };
@@ -83,13 +91,83 @@ bool includes(const Bodies& all, const Bodies& some) {
     return std::ranges::includes(sorted(all), sorted(some));
 }
 
+/// Returns whether `stored` has the first messages of each group, in order and without a gap.
+bool begins_each_group(const Bodies& stored, const Bodies& bodies) {
+    auto all = by_group(bodies);
+    return std::ranges::all_of(by_group(stored), [&all](const auto& group) {
+        return std::ranges::mismatch(group.second, all[group.first]).in1 == group.second.end();
+    });
+}
+
+/// Returns runs of messages of one group, so that batches have different sizes.
+Bodies bodies_in_random_groups(VirtualTime& time) {
+    const auto groups = 1 + time.below(26);
+    Bodies bodies;
+    for (auto runs = 1 + time.below(60); runs > 0; --runs) {
+        const auto group = static_cast<char>('a' + time.below(groups));
+        for (auto left = time.one_in(4) ? 1 + time.below(20) : 1; left > 0; --left)
+            bodies.push_back(group + std::to_string(bodies.size()));
+    }
+    return bodies;
+}
+
+/// Sends changing groups through failovers, a rate limit, a full queue and oversized messages.
+void send_groups_at_random(std::uint64_t seed) {
+    INFO("SEED=", seed);
+    ProducerRun it(seed);
+    auto& time = it.time;
+    const auto pace = time.one_in(2) ? Pace::by_group : Pace::ahead;
+    it.options_of = [pace](const std::string& body) {
+        return pace == Pace::by_group && body[0] == 'a' ? client::SendOptions{}
+                                                        : in_its_group(body);
+    };
+    auto bodies = bodies_in_random_groups(time);
+    auto valid = bodies;
+    if (time.one_in(3)) {
+        auto& body = bodies[time.below(static_cast<std::uint32_t>(bodies.size()))];
+        std::erase(valid, body);
+        body.resize(1025, 'x');
+    }
+    const bool fails_over = time.one_in(2), is_hopeless = fails_over && time.one_in(4);
+    for (auto left = fails_over ? 1 + time.below(3) : 0; left > 0; --left)
+        time.after(time.up_to(200ms),
+                   [&] { it.broker.fail_over(is_hopeless ? 1h : time.up_to(2s)); });
+    const bool throttles = time.one_in(2), fills = time.one_in(3);
+    if (throttles) it.broker.throttles_send = [&time] { return time.one_in(5); };
+    std::int64_t room = 1 + time.below(30);
+    const auto make_room = [&] {
+        it.broker.set({.max_messages = room += 1 + time.below(20), .any_range = true});
+    };
+    if (fills) make_room();
+    for (auto left = fills ? 5 : 0; left > 0; --left) time.after(time.up_to(100ms), make_room);
+    if (time.one_in(2)) it.awaits_room = [&](const Error&, Steady) { return make_room(), true; };
+
+    const auto sent = it.send(bodies, pace);
+    INFO(it.errors.str(), it.broker.history());
+    const auto& stored = it.broker.stored;
+    CHECK(includes(valid, stored));  // none twice
+    CHECK(begins_each_group(stored, valid));
+    CHECK(includes(stored, it.confirmed));
+    const auto number = [](const std::string& body) { return std::stoi(body.substr(1)); };
+    CHECK(std::ranges::is_sorted(it.confirmed, {}, number));
+    auto admitted = it.confirmed;
+    admitted.insert(admitted.end(), it.in_doubt.begin(), it.in_doubt.end());
+    CHECK(includes(admitted, stored));
+    CHECK(sent.has_value() == (it.confirmed == bodies));
+    if (!is_hopeless && (!fills || it.awaits_room)) CHECK(it.confirmed == valid);
+    if (!fails_over && !throttles && !fills && valid == bodies) CHECK(stored == bodies);
+    if (!std::ranges::is_sorted(stored, {}, number))
+        CHECK(it.errors.str().find("later messages may be stored before it") != std::string::npos);
+}
+
 void send_at_random(std::uint64_t seed) {
     INFO("SEED=", seed);
     ProducerRun it(seed);
     auto& time = it.time;
-    it.has_groups = time.one_in(3);
+    const bool has_groups = time.one_in(3);
+    if (has_groups) it.options_of = in_its_group;
     const auto pace = time.one_in(3) ? Pace::single : Pace::ahead;
-    const auto bodies = numbered_bodies(1 + time.below(it.has_groups ? 30 : 200));
+    const auto bodies = numbered_bodies(1 + time.below(has_groups ? 30 : 200));
     const bool is_hopeless = time.one_in(4);
     for (auto left = 1 + time.below(2); left > 0; --left)
         time.after(time.up_to(40ms),
@@ -103,8 +181,8 @@ void send_at_random(std::uint64_t seed) {
     auto admitted = it.confirmed;
     admitted.insert(admitted.end(), it.in_doubt.begin(), it.in_doubt.end());
     CHECK(includes(admitted, stored));
-    if (pace == Pace::single || it.has_groups)
-        CHECK(std::equal(stored.begin(), stored.end(), bodies.begin()));
+    if (pace == Pace::single) CHECK(std::equal(stored.begin(), stored.end(), bodies.begin()));
+    if (has_groups) CHECK(begins_each_group(stored, bodies));
     CHECK(sent.has_value() == (it.confirmed == bodies));
     if (!is_hopeless) CHECK(sent.has_value());
 }
@@ -121,6 +199,8 @@ void transfer_at_random(std::uint64_t seed) {
     if (source_fails) it.time.after(draw.up_to(300ms), [&] { it.source.fail_over(1s); });
     if (draw.one_in(2))
         it.time.after(draw.up_to(300ms), [&] { it.target.fail_over(draw.up_to(50s)); });
+
+    if (draw.one_in(2)) it.target.throttles_send = [&draw] { return draw.one_in(5); };
 
     const auto moved = it.transfer();
     INFO(it.errors.str());
@@ -169,6 +249,63 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a producer keeps its promises wherever a failover hits it") {
         simulation::for_seeds(100, send_at_random);
+    }
+
+    SCENARIO("each group keeps its order through refusals and failovers") {
+        simulation::for_seeds(200, send_groups_at_random);
+    }
+
+    SCENARIO("messages of 1,000 groups take few round trips, and are stored in order") {
+        for (const auto pace : {Pace::by_group, Pace::ahead}) {
+            ProducerRun it;
+            it.options_of = in_own_group;
+            CHECK(it.send(numbered_bodies(1'000), pace).has_value());
+            CHECK(it.broker.stored == numbered_bodies(1'000));
+            CHECK(it.confirmed == it.broker.stored);
+            CHECK(it.broker.round_trips == 18);
+            CHECK(it.errors.str().empty());
+        }
+    }
+
+    SCENARIO("a message waits only for the previous one of its group") {
+        ProducerRun it;
+        it.options_of = in_its_group;
+        CHECK(it.send(numbered_bodies(202, 20), Pace::by_group).has_value());
+        CHECK(it.broker.round_trips == 12);
+    }
+
+    SCENARIO("a refused message is overtaken by other groups, with a warning") {
+        ProducerRun it;
+        it.options_of = in_its_group;
+        it.broker.throttles_send = [sends = 0]() mutable { return ++sends == 3; };
+        const Bodies bodies{"a0", "b1", "c2", "d3", "c4"};
+        WHEN("they have different deduplication ids") {
+            CHECK(it.send(bodies, Pace::by_group).has_value());
+            CHECK(it.broker.stored == Bodies{"a0", "b1", "d3", "c2", "c4"});
+            CHECK(it.confirmed == bodies);
+            CHECK(it.errors.str().starts_with("cmq: warning: message 3 was sent again"));
+        }
+        WHEN("a later message reuses its deduplication id") {
+            it.options_of = [](const std::string& body) {
+                return client::SendOptions{.dedup_id = body == "d3" ? "c2" : body,
+                                           .group = group_of(body)};
+            };
+            CHECK(!it.send(bodies, Pace::by_group));
+            CHECK(it.broker.stored == Bodies{"a0", "b1", "c2", "c4"});
+            CHECK(it.errors.str().starts_with("cmq: message 4 not sent"));
+        }
+    }
+
+    SCENARIO("a copy of 1,000 groups to a FIFO queue takes under 100 round trips") {
+        TwoBrokers it(0, {.fifo = true});
+        auto ends = it.ends();
+        for (const auto& body : numbered_bodies(1'000))
+            REQUIRE(ends.source.send("q", {&body, 1}, in_own_group(body)).has_value());
+        ends.from = *ends.source.queue("q");
+        it.source.round_trips = 0;
+        CHECK(cmd::Copying(ends, it.environment, it.errors).run({}).count == 1'000);
+        CHECK(it.target.stored == it.source.stored);
+        CHECK(it.source.round_trips + it.target.round_trips < 100);
     }
 
     SCENARIO("a move to another broker keeps to --rate") {

@@ -53,6 +53,9 @@ Json with_outcome(Json fields, const broker::LeaseOutcome& lease) {
 
 constexpr std::string_view no_message = R"j({"code":7000,"message":"(10200)"})j",
                            bad_handle = R"j({"code":4430,"message":"(10260)"})j",
+                           queue_full = R"j({"code":4410,"message":"(10240)"})j",
+                           throttled = R"j({"code":4420,"message":"(10250)"})j",
+                           dedup_id_used = R"j({"code":4460,"message":"(11050)"})j",
                            too_large = R"j({"code":4400,"message":"(10230)"})j";
 
 tl::unexpected<Error> no_connection() { return fail(Code::unreachable, "connection refused"); }
@@ -87,6 +90,7 @@ public:
 
     void ask(const client::Call& call) override {
         const auto answer = answers_.emplace_back(std::make_shared<Answer>());
+        rounds_.push_back(broker_.round_trips + 1);
         arrives_ = std::max(arrives_, broker_.time_.steady() + broker_.latency());
         broker_.time_.at(arrives_, [&to = broker_, call, answer] {
             if (to.is_down()) return void(answer->emplace(no_connection()));
@@ -102,6 +106,8 @@ public:
     Result<std::string> next(const std::function<bool()>& gives_up) override {
         const auto answer = answers_.front();
         answers_.pop_front();
+        broker_.round_trips = std::max(broker_.round_trips, rounds_.front());
+        rounds_.pop_front();
         broker_.time_.await([&] { return answer->has_value() || (gives_up && gives_up()); });
         return answer->value_or(no_answer());
     }
@@ -111,7 +117,8 @@ private:
 
     SimulatedBroker& broker_;
     std::deque<std::shared_ptr<Answer>> answers_;
-    Steady arrives_{};  // the latest call
+    std::deque<std::size_t> rounds_;  // of each answer
+    Steady arrives_{};                // the latest call
 };
 
 /// Repeats requests by the rules in client/session.h.
@@ -125,6 +132,9 @@ public:
         const auto end = time_.steady() + options_.patience;
         for (bool is_lost = false;; time_.pass(100ms)) {
             auto answer = exchange([&] { return broker_.serve(action, parameters); });
+            if (action == "BatchDeleteMessage" && std::exchange(broker_.loses_next_delete, false))
+                answer = no_answer();
+            if (answer == throttled) continue;
             if (answer) return answer;
             is_lost = is_lost || answer.error().code == Code::unknown_outcome;
             if ((is_lost && repeat == Repeat::never) || time_.steady() >= end)
@@ -165,6 +175,7 @@ public:
 
 private:
     Result<std::string> exchange(const std::function<Result<std::string>()>& serve) {
+        ++broker_.round_trips;
         time_.pass(broker_.latency());
         if (broker_.is_down()) return no_connection();
         const auto failovers = broker_.failovers_;
@@ -286,7 +297,7 @@ std::string SimulatedBroker::carry_out(std::string_view action,
     if (action == "BatchDeleteMessage") return remove(parameters);
     if (action == "ChangeMessageVisibility") return change_visibility(parameters);
     CMQ_CHECK(action.ends_with("SendMessage"));
-    return send(parameters);
+    return throttles_send() ? std::string(throttled) : send(parameters);
 }
 
 std::string SimulatedBroker::send(const auth::Parameters& parameters) {
@@ -299,6 +310,9 @@ std::string SimulatedBroker::send(const auth::Parameters& parameters) {
     command.properties.group = group;
     const auto outcome = state_.apply(command);
     if (!outcome) {
+        if (outcome.error().reason == broker::Reason::queue_full) return std::string(queue_full);
+        if (outcome.error().reason == broker::Reason::dedup_id_used)
+            return std::string(dedup_id_used);
         CMQ_CHECK(outcome.error().reason == broker::Reason::body_too_large);
         return std::string(too_large);
     }

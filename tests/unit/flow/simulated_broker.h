@@ -51,11 +51,15 @@ public:
     /// The latest requests and answers, for the report of a failed check.
     std::string history() const;
 
-    Bodies stored, deleted;         // in the order in which it happened
-    bool knows_next = true;         // false: it ignores nextNumOfMsg, as earlier releases do
-    bool has_healthy_peer = false;  // in the list of consumers
+    Bodies stored, deleted;          // in the order in which it happened
+    bool knows_next = true;          // false: it ignores nextNumOfMsg, as earlier releases do
+    bool loses_next_delete = false;  // only the answer to that one request
+    bool has_healthy_peer = false;   // in the list of consumers
     std::size_t received_with_deletes = 0;
     std::size_t empty_receives_with_deletes = 0;
+    /// The longest chain of requests of which each went out after the answer to the one before.
+    std::size_t round_trips = 0;
+    std::function<bool()> throttles_send = [] { return false; };
     std::function<void(const std::string& body)> on_delete = [](const std::string&) {};
 
 private:
