@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "tests/support/await.h"
@@ -61,6 +62,19 @@ TEST_SUITE("cli") {
         CHECK(done.status == 0);
         CHECK(done.out == "1234");
         CHECK(done.err == "");
+    }
+
+    TEST_CASE("a drain waits for the job that came with the lost answer to a delete") {
+        const Tasks tasks("1\n2\n3\n4\n5\n6\n", {"--visibility-timeout", "2s"});
+        REQUIRE(
+            broker().cmq({"chaos", "--lose-next", "1", "--action", "BatchDeleteMessage"}).status ==
+            0);
+        const auto done =
+            tasks.exec({"--drain", "--parallel", "2"}, {"sh", "-c", "echo $CMQ_MESSAGE_RECEIVES"});
+        CHECK_MESSAGE(done.status == 0, done.err);
+        CHECK(std::ranges::count(done.out, '\n') == 6);
+        CHECK(std::ranges::count(done.out, '2') == 1);
+        CHECK(tasks.left() == "0 0\n");
     }
 
     TEST_CASE("a drain says that a failed message holds up its FIFO group") {

@@ -23,6 +23,7 @@
 #include <utility>
 
 #include "base/descriptor.h"
+#include "base/signals.h"
 #include "base/text.h"
 #include "cli/text.h"
 #include "flow/process_tree.h"
@@ -55,6 +56,33 @@ std::vector<char*> pointers_to(std::vector<std::string>& texts) {
     for (auto& text : texts) pointers.push_back(text.data());
     pointers.push_back(nullptr);
     return pointers;
+}
+
+/// Runs in a child of vfork(), in our memory. Writes errno to `failure` if no program starts.
+[[noreturn]] void become_program(char* const* arguments, char* const* settings,
+                                 const std::function<bool()>& prepare, int failure) {
+    // We cannot stop until the child executes, so Ctrl-Z would hang the terminal if it stopped the
+    // child earlier. The program gets the default action back.
+    for (const int number : {SIGTSTP, SIGTTIN, SIGTTOU})
+        if (::signal(number, [](int) {}) == SIG_IGN) ::signal(number, SIG_IGN);
+    for (const int number : {SIGPIPE, SIGXFSZ}) ::signal(number, SIG_DFL);
+    sigset_t none;
+    sigemptyset(&none);
+    ::sigprocmask(SIG_SETMASK, &none, nullptr);
+    if (prepare()) ::execvpe(arguments[0], arguments, settings);
+    const int reason = errno;
+    ::_exit(::write(failure, &reason, sizeof reason) < 0 ? 2 : 1);
+}
+
+/// With fork(), copying our page tables would cost as much as a short job itself. posix_spawn()
+/// cannot run `prepare`. Inlining would let the child overwrite variables of the caller.
+[[gnu::noinline]] pid_t spawn_program(char* const* arguments, char* const* settings,
+                                      const std::function<bool()>& prepare, int failure) {
+    // NOLINTBEGIN(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork)
+    const auto id = ::vfork();
+    if (id == 0) become_program(arguments, settings, prepare, failure);
+    // NOLINTEND(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork)
+    return id;
 }
 
 /// Returns a descriptor on which poll() reports the end of our child `id`; -1: errno says why not.
@@ -246,16 +274,8 @@ Result<pid_t> start_program(std::vector<std::string> words,
     const auto settings = pointers_to(environment);
     std::array<int, 2> failure{};  // closed when the program starts
     if (::pipe2(failure.data(), O_CLOEXEC) != 0) return cannot("make a pipe");
-    const auto id = ::fork();
-    if (id == 0) {
-        sigset_t none;
-        sigemptyset(&none);
-        ::sigprocmask(SIG_SETMASK, &none, nullptr);
-        for (const int number : {SIGPIPE, SIGXFSZ}) ::signal(number, SIG_DFL);
-        if (prepare()) ::execvpe(arguments[0], arguments.data(), settings.data());
-        const int reason = errno;
-        ::_exit(::write(failure[1], &reason, sizeof reason) < 0 ? 2 : 1);
-    }
+    const SignalsBlocked blocked;  // until the child has set its actions
+    const auto id = spawn_program(arguments.data(), settings.data(), prepare, failure[1]);
     int reason = id < 0 ? errno : 0;
     ::close(failure[1]);
     while (id > 0 && ::read(failure[0], &reason, sizeof reason) < 0 && errno == EINTR) continue;

@@ -16,6 +16,16 @@
 #include "flow/delivery.h"
 
 namespace cmq::cmd {
+namespace {
+
+/// Returns whether a message in a lost answer is ready again soon, and has used up no attempt.
+bool forgives_lost_receives(const broker::Attributes& queue) {
+    constexpr std::int64_t wait_seconds_max = 60;
+    return queue.visibility_timeout <= wait_seconds_max && queue.retry_delay == 0 &&
+           queue.dead_letters.empty() && !queue.results;
+}
+
+}  // namespace
 
 Result<Consumer> Consumer::open(Options options) {
     Consumer consumer(std::move(options));
@@ -93,6 +103,10 @@ Receiving::Options Consumer::plan(const Clock& clock) {
     // Until --visibility-timeout is applied to a message, the queue's own timeout counts.
     const std::chrono::seconds own{details_.attributes.visibility_timeout};
     if (goes_ahead()) receiving.ahead = std::min(lease(details_), own);
+    // A single slot runs its jobs in order, which a lost answer would change.
+    if (drains && options_.parallel > 1 && !receiving.deadline &&
+        forgives_lost_receives(details_.attributes))
+        receiving.lost_for = own;
     if (drains && options_.keeps) receiving.comes_again = lease(details_);
     return receiving;
 }

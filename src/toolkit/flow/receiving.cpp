@@ -316,6 +316,7 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
     sink.settle();
     const bool is_trial = is_trying();
     const auto idle_since = options_.quota->idle_since();
+    const bool awaits_hidden = options_.quota->awaits_hidden();
     const auto note_lost = [this, wanted] {
         if (options_.until == Until::drained) options_.quota->note_lost(wanted);
     };
@@ -343,7 +344,7 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
         if (!queue && !is_over()) CMQ_TRY(failed(queue.error(), sink));
         if (!queue || awaits_permit(*queue)) return true;
     }
-    if (is_empty) return is_trial || asks_again_ || !is_wait_over();
+    if (is_empty) return is_trial || awaits_hidden || asks_again_ || !is_wait_over();
     if (messages.error().code == Code::unknown_outcome) options_.quota->note_lost(wanted);
     CMQ_TRY(failed(messages.error(), sink));
     return true;
@@ -405,19 +406,28 @@ bool Receiving::is_left_empty(const client::QueueDetails& queue, std::uint64_t h
 /// other end short. One that asks ahead has its deletes and receives under way together anyway.
 Status Receiving::hand_over_all(Sink& sink, std::vector<client::Message>& messages) {
     const bool stays = options_.until == Until::interrupted || options_.until == Until::empty;
-    if (!stays || options_.ahead || options_.takes_one_batch) return hand_over(sink, messages);
+    if ((!stays && !options_.lost_for) || options_.ahead || options_.takes_one_batch)
+        return hand_over(sink, messages);
     if (plain_batches_left_ > 0) {
         --plain_batches_left_;
         return hand_over(sink, messages);
     }
     std::vector<client::Message> next;
-    const auto keep = [&next](std::vector<client::Message> came) { next = std::move(came); };
     const LastDelete last = [&](std::span<const std::string> handles, const auto& report,
                                 const auto& on_assumed) {
         const bool goes_on = !is_over() && !options_.is_reader_gone() && check_time(sink);
         const auto wanted = goes_on ? options_.quota->take(batch_for(sink)) : 0;
+        bool is_lost = wanted > 0;
+        const auto keep = [&](std::vector<client::Message> came) {
+            next = std::move(came);
+            is_lost = false;
+        };
         auto undeleted =
             client_.delete_messages(options_.queue, handles, {wanted, keep}, report, on_assumed);
+        if (is_lost && options_.lost_for) {
+            options_.quota->note_lost(wanted);
+            options_.quota->await_hidden(clock_.steady() + *options_.lost_for + idle_poll);
+        }
         const auto count = static_cast<std::uint32_t>(next.size());
         options_.quota->give_back(wanted - std::min(wanted, count));
         if (count == 0) plain_batches_left_ = plain_batches_after_miss;
@@ -553,7 +563,8 @@ bool Receiving::has_patience(const Error& error) const {
     const auto longest = options_.until == Until::drained ? restart : poll_max;
     auto since = options_.quota->idle_since();
     // It may have been waiting for a retry for hours.
-    if (options_.until == Until::empty || options_.has_rate) since = std::max(since, answered_at_);
+    if (options_.until == Until::empty || options_.has_rate || options_.quota->awaits_hidden())
+        since = std::max(since, answered_at_);
     return clock_.steady() < since + longest;
 }
 
@@ -565,7 +576,8 @@ void Receiving::note_answer() {
 
 /// How long the broker may hold the next request; nothing: the setting of the queue.
 std::optional<milliseconds> Receiving::next_wait() const {
-    if (options_.until == Until::drained && !options_.has_rate) return milliseconds{0};
+    if (options_.until == Until::drained && !options_.has_rate && !options_.quota->awaits_hidden())
+        return milliseconds{0};
     if (is_trying()) return milliseconds{0};
     auto longest = poll_max;
     if (options_.deadline) longest = std::min(longest, left_until(*options_.deadline));

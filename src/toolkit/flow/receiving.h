@@ -97,6 +97,9 @@ public:
 
     void note_lost(std::uint32_t count) { lost_ += count; }
     std::uint64_t lost() const { return lost_; }  // messages at most, in answers that did not come
+    /// A drain waits until `time` for messages that a lost answer may have hidden.
+    void await_hidden(Time time) { hidden_until_ = time; }
+    bool awaits_hidden() const { return clock_.steady() < hidden_until_.load(); }
 
 private:
     const Clock& clock_;
@@ -105,6 +108,7 @@ private:
     std::atomic<std::uint32_t> busy_ = 0;
     std::atomic<Time> idle_since_ = clock_.steady();
     std::atomic<std::uint64_t> lost_ = 0;
+    std::atomic<Time> hidden_until_ = Time::min();
     std::atomic<bool> is_closed_ = false;
     std::atomic<bool> is_complete_ = false;
     std::atomic<Time> next_check_ = Time::min();
@@ -172,6 +176,9 @@ public:
         /// Messages that are received and not deleted come again after this time, and would be
         /// taken for others that are still to drain. So the command fails shortly before.
         std::optional<std::chrono::milliseconds> comes_again{};
+        /// Lets a drain receive with its deletes. Messages in a lost answer are ready again after
+        /// this time, and the drain waits for them.
+        std::optional<std::chrono::milliseconds> lost_for{};
         /// Whether the reader of the output has closed it: then nothing more may be received.
         std::function<bool()> is_reader_gone = [] { return false; };
         /// The broker has answered an earlier request of the command, so its address is right.

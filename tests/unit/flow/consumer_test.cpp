@@ -505,6 +505,52 @@ TEST_SUITE("unit/flow") {
         CHECK(it.broker.view().ready == 4);
     }
 
+    SCENARIO("a parallel drain takes one request for each job") {
+        ConsumerRun it({20});
+        it.options.until = Until::drained;
+        it.execute(4, 1s);
+        CHECK(!it.run());
+        CHECK(sorted(it.broker.deleted) == sorted(it.broker.stored));
+        CHECK(it.broker.round_trips == 25);  // with the queue's description and 4 first receives
+    }
+
+    SCENARIO("a drain does not end short if the answer to any delete is lost") {
+        simulation::for_seeds(60, [](std::uint64_t seed) {
+            INFO("SEED=", seed);
+            VirtualTime draw(~seed);
+            ConsumerRun it({2 + draw.below(12), draw.one_in(2), 30, 1 + draw.below(4)}, seed);
+            it.options.until = Until::drained;
+            it.execute(2 + draw.below(3), [&](const auto&) { return Job{draw.up_to(2s)}; });
+            it.time.after(draw.up_to(2s), [&] { it.broker.loses_next_delete = true; });
+            CHECK(!it.run());
+            INFO(it.errors.str(), it.broker.history());
+            CHECK(sorted(it.started) == sorted(it.broker.stored));
+            CHECK(sorted(it.broker.deleted) == sorted(it.broker.stored));
+        });
+    }
+
+    SCENARIO("a drain receives nothing with a delete if a lost answer would do harm") {
+        ConsumerRun it({5});
+        it.options.until = Until::drained;
+        it.execute(2, 1s);
+        WHEN("it would change the order of the jobs") { it.options.parallel = 1; }
+        WHEN("it would use an attempt") {
+            it.broker.set({.max_receives = 1, .dead_letters = "dead"});
+        }
+        WHEN("it would use a redelivery") { it.broker.set({.results = true}); }
+        WHEN("the message would stay hidden for long") {
+            it.broker.set({.visibility_timeout = 61});
+        }
+        WHEN("the message would be delayed") { it.broker.set({.retry_delay = 300}); }
+        WHEN("there may be no time to wait") {
+            it.options.timeout = 10s;
+            it.options.broker.deadline = it.time.steady() + 10s;
+        }
+        CHECK(!it.run());
+        CHECK(sorted(it.broker.deleted) == sorted(it.broker.stored));
+        CHECK(it.broker.received_with_deletes == 0);
+    }
+
     SCENARIO("a drain outlives a failover") {
         ConsumerRun it({.messages = 20, .lease = 30});
         it.options.until = Until::drained;
