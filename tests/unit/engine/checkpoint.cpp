@@ -149,6 +149,48 @@ TEST_SUITE("unit/engine") {
               "written");
     }
 
+    SCENARIO("a block of an older flush is damage, whichever version was read before") {
+        for (const bool has_read_new : {false, true}) {
+            CAPTURE(has_read_new);
+            Checkpoint checkpoint;
+            checkpoint.put(first, "old");
+            const auto old = checkpoint.stored(first);
+            CHECK(checkpoint.read(first) == "old");
+            checkpoint.put(first, "new");
+            if (has_read_new) CHECK(checkpoint.read(first) == "new");
+            checkpoint.put_back(first, old);
+            CHECK_FALSE(checkpoint.read(first));
+            CHECK(checkpoint.stopped);
+        }
+    }
+
+    SCENARIO("a block that is lost after it was read is damage") {
+        Checkpoint checkpoint;
+        checkpoint.put(first, "block");
+        CHECK(checkpoint.read(first) == "block");
+        auto database = checkpoint.open();
+        REQUIRE(database.run("DELETE FROM row WHERE kind = 3"));
+        CHECK_FALSE(checkpoint.read(first));
+        CHECK(checkpoint.stopped);
+    }
+
+    SCENARIO("reading blocks in any order reads none of them more than twice") {
+        constexpr std::uint64_t count = 4 * blocks_a_sum;
+        Checkpoint checkpoint;
+        FlushJob job;
+        for (std::uint64_t minor = 0; minor < count; ++minor)
+            job.rows.push_back({Table::block, {7, minor}, std::to_string(minor)});
+        REQUIRE(checkpoint.writer->write(job));
+        auto database = checkpoint.open();
+        auto blocks = CheckedBlocks::prepare(database, checkpoint.file);
+        REQUIRE(blocks);
+        for (std::uint64_t step = 0; step < count; ++step) {
+            const auto minor = step * (blocks_a_sum + 1) % count;  // under another sum each time
+            CHECK(blocks->read({7, minor}) == std::to_string(minor));
+        }
+        CHECK(blocks->rows_read() <= 2 * count);
+    }
+
     SCENARIO("damage of a block is not written away") {
         Checkpoint checkpoint;
         checkpoint.put(first, "old");

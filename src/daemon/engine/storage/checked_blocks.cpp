@@ -5,12 +5,11 @@
 namespace cmq::engine {
 namespace {
 
-constexpr std::uint64_t blocks_a_sum = 64;
-constexpr broker::Table table_of_sums{255};  // the state has none of that number
+constexpr std::size_t checked_sums_max = 4'096;  // 2.4 MB, for 16 million messages
+constexpr broker::Table table_of_sums{255};      // the state has none of that number
 
-// The data version changes with each flush. Kind 3 are blocks, kind 255 their sums: one statement
-// reads both, so that they are of the same flush.
-constexpr auto select_version = "PRAGMA data_version";
+// Kind 3 are blocks, kind 255 their sums: one statement reads both, so that they are of the same
+// flush.
 constexpr auto select_group =
     "SELECT kind, minor, value FROM row WHERE kind = 3 AND major = ?1 AND minor BETWEEN ?2 AND ?3 "
     "UNION ALL "
@@ -46,72 +45,70 @@ Result<RowSum> decoded_sum(std::string_view bytes) {
 
 Result<CheckedBlocks> CheckedBlocks::prepare(store::Database& database,
                                              std::filesystem::path file) {
-    auto version = CMQ_TRY(store::Statement::prepare(database, select_version));
     auto select = CMQ_TRY(store::Statement::prepare(database, select_group));
-    return CheckedBlocks(std::move(version), std::move(select), std::move(file));
+    return CheckedBlocks(std::move(select), std::move(file));
 }
 
 Result<std::string> CheckedBlocks::read(broker::Key block) {
-    const auto now = CMQ_TRY(version());
     const auto sum = sum_over(block).key;
-    if (loaded_ != sum || loaded_version_ != now) {
-        loaded_.reset();
-        CMQ_TRY(load(sum));
-        loaded_ = sum;
-        loaded_version_ = now;  // asked before the rows were read: at worst they are read again
+    if (const auto known = checked_.find(sum); known != checked_.end()) {
+        auto one = CMQ_TRY(read_rows(block, block.minor, block.minor));
+        if (one.wanted && one.hashes.stored_sum == known->second.stored_sum &&
+            one.sum.hash == known->second.of_blocks.at(block.minor % blocks_a_sum))
+            return *std::move(one.wanted);
     }
-    const auto found = values_.find(block.minor);
-    if (found == values_.end()) return corrupt("the block " + text(block) + " is missing");
-    return found->second;
+    auto all = CMQ_TRY(read_with_neighbours(block));
+    if (!all.wanted) return corrupt("the block " + text(block) + " is missing");
+    if (checked_.size() == checked_sums_max) checked_.clear();
+    checked_[sum] = all.hashes;
+    return *std::move(all.wanted);
 }
 
 Status CheckedBlocks::verify(store::Database& database) {
     auto groups = CMQ_TRY(store::Statement::prepare(database, select_groups));
-    loaded_.reset();
     while (CMQ_TRY(groups.step()))
-        CMQ_TRY(load({static_cast<std::uint64_t>(groups.number(0)),
-                      static_cast<std::uint64_t>(groups.number(1))}));
+        (void)CMQ_TRY(
+            read_with_neighbours({static_cast<std::uint64_t>(groups.number(0)),
+                                  static_cast<std::uint64_t>(groups.number(1)) * blocks_a_sum}));
     return {};
 }
 
-Result<std::int64_t> CheckedBlocks::version() {
-    (void)CMQ_TRY(version_.step());
-    const auto number = version_.number(0);
-    version_.reset();
-    return number;
+Result<CheckedBlocks::Found> CheckedBlocks::read_with_neighbours(broker::Key block) {
+    const auto first = block.minor - block.minor % blocks_a_sum;
+    const auto last = first + blocks_a_sum - 1;
+    auto found = CMQ_TRY(read_rows(block, first, last));
+    if (found.sum == found.hashes.stored_sum) return found;
+    return corrupt("of the blocks " + text({block.major, first}) + " to " +
+                   text({block.major, last}) + " there are " + std::to_string(found.sum.count) +
+                   ", which are not the " + std::to_string(found.hashes.stored_sum.count) +
+                   " that were written");
 }
 
-Status CheckedBlocks::load(broker::Key sum) {
-    values_.clear();
-    RowSum expected;
-    const auto found = read_rows(sum, expected);
+Result<CheckedBlocks::Found> CheckedBlocks::read_rows(broker::Key wanted, std::uint64_t first,
+                                                      std::uint64_t last) {
+    select_.bind(1, store::to_signed(wanted.major)).bind(2, store::to_signed(first));
+    select_.bind(3, store::to_signed(last)).bind(4, store::to_signed(sum_over(wanted).key.minor));
+    auto found = step_through(wanted);
     select_.reset();
-    if (!found) return tl::unexpected(found.error());
-    if (*found == expected) return {};
-    const auto first = sum.minor * blocks_a_sum;
-    return corrupt("of the blocks " + text({sum.major, first}) + " to " +
-                   text({sum.major, first + blocks_a_sum - 1}) + " there are " +
-                   std::to_string(found->count) + ", which are not the " +
-                   std::to_string(expected.count) + " that were written");
+    return found;
 }
 
-Result<RowSum> CheckedBlocks::read_rows(broker::Key sum, RowSum& expected) {
-    const auto first = sum.minor * blocks_a_sum;
-    select_.bind(1, store::to_signed(sum.major)).bind(2, store::to_signed(first));
-    select_.bind(3, store::to_signed(first + blocks_a_sum - 1))
-        .bind(4, store::to_signed(sum.minor));
-    RowSum found;
+Result<CheckedBlocks::Found> CheckedBlocks::step_through(broker::Key wanted) {
+    Found found;
     while (CMQ_TRY(select_.step())) {
         const auto stored = select_.bytes(2);
         const RowName name{static_cast<broker::Table>(select_.number(0)),
-                           {sum.major, static_cast<std::uint64_t>(select_.number(1))}};
+                           {wanted.major, static_cast<std::uint64_t>(select_.number(1))}};
         auto value = CMQ_TRY(unsealed(name, stored, file_));
         if (name.table == table_of_sums) {
-            expected = CMQ_TRY(decoded_sum(value));
-        } else {
-            found.add(name, stored);
-            values_.emplace(name.key.minor, std::move(value));
+            found.hashes.stored_sum = CMQ_TRY(decoded_sum(value));
+            continue;
         }
+        ++rows_read_;
+        const auto before = found.sum.hash;
+        found.sum.add(name, stored);
+        found.hashes.of_blocks.at(name.key.minor % blocks_a_sum) = found.sum.hash - before;
+        if (name.key == wanted) found.wanted = std::move(value);
     }
     return found;
 }

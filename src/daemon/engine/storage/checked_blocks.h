@@ -1,12 +1,17 @@
-// engine/storage/checked_blocks.h: blocks of the checkpoint, read 64 at a time, and returned only
-// if they are what the last flush wrote.
+// engine/storage/checked_blocks.h: blocks of the checkpoint, returned only if they are what the
+// last flush wrote.
 //
 // Blocks are read long after the start. The CRC of a block also matches if the disk lost the last
 // write and returns the version before it. So for every 64 blocks of a queue the checkpoint has a
 // row with their sum. These rows are covered by a sum themselves, like all that is loaded at start
 // (row_seal.h).
+//
+// The first read of a block reads all 64, and remembers the hash of each. While their sum stays the
+// same, later reads compare just one block with its hash. Queues with delays or groups need that,
+// because they read their blocks in any order.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <filesystem>
 #include <map>
@@ -19,6 +24,8 @@
 
 namespace cmq::engine {
 
+inline constexpr std::uint64_t blocks_a_sum = 64;
+
 /// Returns the name of the row with the sum that covers this block.
 RowName sum_over(broker::Key block);
 std::string encoded(const RowSum& sum);
@@ -30,25 +37,37 @@ class CheckedBlocks {
 public:
     static Result<CheckedBlocks> prepare(store::Database& database, std::filesystem::path file);
 
-    /// errors  corrupt: this block, or one beside it, is missing, changed, or of another flush.
+    /// errors  corrupt: this block, or one read with it, is missing, changed, or of another flush.
     Result<std::string> read(broker::Key block);
     /// Checks all blocks.
     Status verify(store::Database& database);
 
-private:
-    CheckedBlocks(store::Statement version, store::Statement select, std::filesystem::path file)
-        : version_(std::move(version)), select_(std::move(select)), file_(std::move(file)) {}
+    std::uint64_t rows_read() const { return rows_read_; }  // of blocks, ever
 
-    Result<std::int64_t> version();
-    Status load(broker::Key sum);
-    Result<RowSum> read_rows(broker::Key sum, RowSum& expected);
+private:
+    /// What was read of the blocks under one sum.
+    struct Hashes {
+        RowSum stored_sum;
+        std::array<std::uint64_t, blocks_a_sum> of_blocks{};  // 0: not read, or missing
+    };
+    struct Found {
+        Hashes hashes;
+        RowSum sum;
+        std::optional<std::string> wanted;
+    };
+
+    CheckedBlocks(store::Statement select, std::filesystem::path file)
+        : select_(std::move(select)), file_(std::move(file)) {}
+
+    Result<Found> read_with_neighbours(broker::Key block);
+    Result<Found> read_rows(broker::Key wanted, std::uint64_t first, std::uint64_t last);
+    Result<Found> step_through(broker::Key wanted);
     tl::unexpected<Error> corrupt(const std::string& what) const;
 
-    store::Statement version_, select_;
+    store::Statement select_;
     std::filesystem::path file_;
-    std::optional<broker::Key> loaded_;            // the sum whose blocks are in `values_`
-    std::int64_t loaded_version_ = 0;              // of the database, when they were read
-    std::map<std::uint64_t, std::string> values_;  // by minor key
+    std::map<broker::Key, Hashes> checked_;  // by the key of their sum, which they add up to
+    std::uint64_t rows_read_ = 0;
 };
 
 }  // namespace cmq::engine
