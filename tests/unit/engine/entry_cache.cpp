@@ -69,8 +69,22 @@ TEST_SUITE("unit/engine") {
         cache.sealed(raft::Index{1});
         const auto once = cache.bytes();
         CHECK(once < 1'000);
-        REQUIRE(cache.add_cold(entry(2, {std::string(600, 'y')})));  // one of them has to go
-        CHECK(cache.bytes() <= once + 10);
+        const auto other = entry(2, {std::string(600, 'y')});
+        REQUIRE(cache.add_cold(other));  // one of them has to go
+        EntryCache with_one(1'000);
+        REQUIRE(with_one.add_cold(other));
+        CHECK(cache.bytes() == with_one.bytes());
+    }
+
+    SCENARIO("an entry from disk is indexed at once, and counts as much as an indexed one") {
+        const auto both = entry(1, {"a", "b"});
+        EntryCache cold(10'000), active(10'000);
+        REQUIRE(cold.add_cold(both));
+        active.add_active(both);
+        CHECK(text(active, 1, 1) == "b");
+        CHECK(cold.bytes() == active.bytes());
+        CHECK(text(cold, 1, 1) == "b");
+        CHECK(cold.bytes() == active.bytes());
     }
 
     SCENARIO("entries of the active segment stay, sealed ones go when others are used more") {

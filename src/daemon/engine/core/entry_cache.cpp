@@ -27,8 +27,15 @@ void EntryCache::add_body(const raft::Entry& entry) {
 }
 
 Status EntryCache::add_cold(const raft::Entry& entry) {
-    (void)CMQ_TRY(read_bodies(*entry.payload, newest_));
-    if (!lines_.contains(entry.index)) shrink(insert(entry, long_sealed).bytes);
+    auto bodies = CMQ_TRY(read_bodies(*entry.payload, newest_));
+    if (lines_.contains(entry.index)) return {};
+    auto& line = insert(entry, long_sealed);
+    line.bodies = std::move(bodies);
+    line.indexed = true;
+    const auto index_bytes = line.bodies.capacity() * sizeof(Carried);
+    line.bytes += index_bytes;
+    cold_.bytes += index_bytes;
+    shrink(line.bytes);
     return {};
 }
 
