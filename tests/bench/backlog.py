@@ -1,0 +1,130 @@
+"""Counts what one node spends to receive and delete a message behind backlogs of different sizes, with callgrind.
+
+Each backlog is filled at full speed. The node then starts again under callgrind, which counts a short stretch of
+consuming, and then the checkpoint that follows it. If `checkpoints` is above 1, a busy machine has stretched the
+run, and the column `serving` includes a checkpoint.
+"""
+
+import argparse
+import random
+import re
+import tempfile
+from pathlib import Path
+
+from counts import Broker, ProfiledProgram, Program, connect, wait_until
+
+WARM_UP, COUNTED = 4096, 1024  # messages
+CONNECTIONS = 32
+# The arguments that create the queue, and what a message has beside its body.
+KINDS = {
+    "standard": (["q"], lambda number, backlog: {}),
+    "fair": (["q", "--fair"], lambda number, backlog: {"MessageGroupId": str(random.randrange(backlog // 32))}),
+    "delayed": (["q"], lambda number, backlog: {"DelaySeconds": random.randint(1, 900)}),
+    "fifo": (["q.fifo"], lambda number, backlog: {"MessageGroupId": str(random.randrange(backlog // 4)),
+                                                  "MessageDeduplicationId": str(number)}),
+}
+
+
+class CountedProgram(ProfiledProgram):
+    def command(self, words):
+        command = super().command(words)
+        # A node verifies its log files after a start, whether or not anybody consumes.
+        options = "--instr-atstart=no", "--toggle-collect=*BackgroundWorker::scrub(*", "--collect-atstart=yes"
+        return [command[0], *options, *command[1:]] if words[0] == "serve" else command
+
+    def instructions(self, broker, dump):
+        self.control(broker, "--dump")
+        return int(re.search(r"(?m)^totals: (\d+)", (self.home / f"profile.{dump}").read_text())[1])
+
+
+def metric(api, name):
+    return int(re.search(rf"(?m)^{name} (\d+)", api.request("GET", "/metrics")[1])[1])
+
+
+def bytes_written(broker):
+    return int(re.search(r"wchar: (\d+)", Path(f"/proc/{broker.process.pid}/io").read_text())[1])
+
+
+def wait_for_checkpoint(broker):
+    """Watches the files, because a request would be counted."""
+    state = broker.data / "state/0001.db"
+    before = state.stat().st_mtime_ns
+    wait_until("a checkpoint is written",
+               lambda: state.stat().st_mtime_ns != before and Path(f"{state}-wal").stat().st_size == 0)
+
+
+def fill(program, kind, backlog):
+    (queue, *options), properties = KINDS[kind]
+    random.seed(1)
+    broker = Broker(program, "data")
+    api = broker.use()
+    program.run("clock", "freeze")
+    program.run("queue", "create", queue, "--visibility-timeout", "10m", *options)
+    clients = [connect("sqs", broker) for _ in range(CONNECTIONS)]
+    url = f"http://{api.host}/000000000000/{queue}"
+    for first in range(0, backlog, 10 * CONNECTIONS):
+        starts = range(first, backlog, 10)
+        for client, start in zip(clients, starts):
+            entries = [{"Id": str(number), "MessageBody": "x" * 100, **properties(number, backlog)}
+                       for number in range(start, min(start + 10, backlog))]
+            client.socket.sendall(client.request("SendMessageBatch", QueueUrl=url, Entries=entries))
+        for client, _ in zip(clients, starts):
+            if failed := client.read_answer().get("Failed"):
+                raise RuntimeError(f"the broker refused messages: {failed}")
+    program.run("clock", "advance", "16m")  # ends the delays and the deduplication
+    program.run("clock", "resume")
+    wait_for_checkpoint(broker)
+    if (ready := api("GetQueueAttributes", queueName=queue)["activeMsgNum"]) != backlog:
+        raise RuntimeError(f"{ready} of {backlog} messages are ready")
+    broker.stop()
+
+
+def consume(api, queue, left):
+    while left:
+        messages = api("BatchReceiveMessage", queueName=queue, numOfMsg=min(left, 16), pollingWaitSeconds=10)
+        handles = [message["receiptHandle"] for message in messages["msgInfoList"]]
+        api("BatchDeleteMessage", queueName=queue, receiptHandle=handles)
+        left -= len(handles)
+
+
+def count(program, kind):
+    """Returns the three costs for each message, and the number of checkpoints."""
+    queue = KINDS[kind][0][0]
+    broker = Broker(program, "data")
+    api = broker.use()
+    consume(api, queue, WARM_UP - 32)
+    program.control(broker, "--instr=on")
+    consume(api, queue, 32)  # Callgrind translates the code anew.
+    wait_for_checkpoint(broker)
+    checkpoints = metric(api, "cmq_flushes_total")
+    program.control(broker, "--zero")
+    consume(api, queue, COUNTED)
+    serving = program.instructions(broker, 1)
+    before = bytes_written(broker)
+    wait_for_checkpoint(broker)
+    written = bytes_written(broker) - before
+    costs = [total // COUNTED for total in (serving, program.instructions(broker, 2), written)]
+    return *costs, metric(api, "cmq_flushes_total") - checkpoints
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary")
+    parser.add_argument("--kind", action="append", choices=KINDS, help="count only this kind of queue")
+    parser.add_argument("--backlog", action="append", type=int, help="default: 32000, 320000 and 1000000")
+    options = parser.parse_args()
+    if min(options.backlog or [WARM_UP + COUNTED]) < WARM_UP + COUNTED:
+        parser.error(f"--backlog must be at least {WARM_UP + COUNTED}")
+    print("| queue | backlog | serving, instructions | checkpoint, instructions | checkpoint, bytes | checkpoints |")
+    print("|---|--:|--:|--:|--:|--:|")
+    for kind in options.kind or KINDS:
+        for backlog in options.backlog or (32_000, 320_000, 1_000_000):
+            with tempfile.TemporaryDirectory() as home:
+                with Program(options.binary, home) as program:
+                    fill(program, kind, backlog)
+                with CountedProgram(options.binary, home) as program:
+                    print(f"| {kind} |", *(f"{figure:,} |" for figure in (backlog, *count(program, kind))), flush=True)
+
+
+if __name__ == "__main__":
+    main()
