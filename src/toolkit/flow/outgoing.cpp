@@ -378,7 +378,8 @@ Status Outbox::settle_oldest() {
     auto ids = answer ? client::decode_message_ids(*answer)
                       : Result<std::vector<std::string>>(tl::unexpected(answer.error()));
     const bool is_stored = ids.has_value();
-    if (is_stored && batch.overtakes != 0 && last_group_ &&
+    const bool may_be_stored = is_stored || ids.error().code == Code::unknown_outcome;
+    if (may_be_stored && batch.overtakes != 0 && last_group_ &&
         !std::exchange(has_warned_of_order_, true))
         err_ << "cmq: warning: message " << batch.overtakes
              << " was sent again, so later messages may be stored before it; each group keeps its "
