@@ -45,12 +45,12 @@ def bytes_written(broker):
     return int(re.search(r"wchar: (\d+)", Path(f"/proc/{broker.process.pid}/io").read_text())[1])
 
 
-def wait_for_checkpoint(broker):
-    """Watches the files, because a request would be counted."""
+def next_checkpoint(broker):
+    """Returns a function that waits for it. That watches the files, because a request would be counted."""
     state = broker.data / "state/0001.db"
     before = state.stat().st_mtime_ns
-    wait_until("a checkpoint is written",
-               lambda: state.stat().st_mtime_ns != before and Path(f"{state}-wal").stat().st_size == 0)
+    return lambda: wait_until("a checkpoint is written",
+                              lambda: state.stat().st_mtime_ns != before and Path(f"{state}-wal").stat().st_size == 0)
 
 
 def fill(program, kind, backlog):
@@ -73,7 +73,7 @@ def fill(program, kind, backlog):
                 raise RuntimeError(f"the broker refused messages: {failed}")
     program.run("clock", "advance", "16m")  # ends the delays and the deduplication
     program.run("clock", "resume")
-    wait_for_checkpoint(broker)
+    next_checkpoint(broker)()
     if (ready := api("GetQueueAttributes", queueName=queue)["activeMsgNum"]) != backlog:
         raise RuntimeError(f"{ready} of {backlog} messages are ready")
     broker.stop()
@@ -95,13 +95,14 @@ def count(program, kind):
     consume(api, queue, WARM_UP - 32)
     program.control(broker, "--instr=on")
     consume(api, queue, 32)  # Callgrind translates the code anew.
-    wait_for_checkpoint(broker)
+    next_checkpoint(broker)()
     checkpoints = metric(api, "cmq_flushes_total")
     program.control(broker, "--zero")
     consume(api, queue, COUNTED)
+    wait_for_checkpoint = next_checkpoint(broker)  # On a busy machine it may come during the dump.
     serving = program.instructions(broker, 1)
     before = bytes_written(broker)
-    wait_for_checkpoint(broker)
+    wait_for_checkpoint()
     written = bytes_written(broker) - before
     costs = [total // COUNTED for total in (serving, program.instructions(broker, 2), written)]
     return *costs, metric(api, "cmq_flushes_total") - checkpoints
