@@ -156,7 +156,9 @@ void send_groups_at_random(std::uint64_t seed) {
     CHECK(sent.has_value() == (it.confirmed == bodies));
     if (!is_hopeless && (!fills || it.awaits_room)) CHECK(it.confirmed == valid);
     if (!fails_over && !throttles && !fills && valid == bodies) CHECK(stored == bodies);
-    if (!std::ranges::is_sorted(stored, {}, number))
+    auto known = stored;  // A message in doubt is reported as such, wherever it is stored.
+    for (const auto& body : it.in_doubt) std::erase(known, body);
+    if (!std::ranges::is_sorted(known, {}, number))
         CHECK(it.errors.str().find("later messages may be stored before it") != std::string::npos);
 }
 
