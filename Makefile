@@ -188,6 +188,7 @@ bench: $(BUILD)/cmq
 bench-cost: $(BUILD)/cmq
 	+@$(PYTHON) -B tests/bench/counts.py $< build/bench-cost $(ARGS)
 	+@PYTHON='$(PYTHON)' tests/bench/wakeups.sh $< $(filter --check,$(ARGS))
+	+@$(PYTHON) -B tests/bench/compaction.py $< $(filter --check,$(ARGS))
 bench-shards: $(BUILD)/cmq
 	+@tests/bench/shards.sh $<
 bench-catch-up: $(BUILD)/cmq

@@ -6,7 +6,7 @@
 # for DURATION (600) seconds. TMPDIR must be on the disk in question.
 #
 # With REWIND=1h, about 40 messages a second are kept in another queue. They lie in every part of the
-# log, so the nodes have to copy its segments instead of dropping them.
+# log, so the nodes have to copy them out of each segment before they drop it.
 set -euo pipefail
 cmq=$(readlink -f "$1")
 duration=${DURATION:-600}

@@ -27,6 +27,8 @@ const Located* find(const FileIndex& all, raft::Group group, raft::Index index) 
 
 /// Copied and synced per call of tidy_up. Takes some milliseconds, in which no entry can be read.
 constexpr std::uint64_t slice_bytes = 4 << 20;
+/// Read per call from a file to be thinned. Its caller rests after each.
+constexpr std::uint64_t thinned_slice_bytes_max = 1 << 20;
 /// A body file is rewritten if less than this percentage of it is live.
 constexpr std::uint64_t live_percent_min = 30;
 /// A sealed segment is kept, not copied, if live entries are this percentage of its file.
@@ -60,6 +62,11 @@ struct ArchiveFile {
     bool lacks_index = false;        // the index cannot be read, so the file is not settled
 
     bool is_sealed() const { return kind == Kind::sealed; }
+    /// Never with replaced entries: they would count again once the file that replaced them is
+    /// dropped.
+    bool is_worth_keeping(std::uint64_t alive) const {
+        return alive * 100 >= bytes * kept_percent_min && !is_cut(ranges);
+    }
     bool holds(raft::Group group, raft::Index wanted) const {
         const auto range = ranges.find(group);
         return range != ranges.end() && range->second.first <= wanted &&
@@ -116,7 +123,8 @@ struct Archive::Parts {
     Result<bool> tidy_up(const Wanted& wanted);
     Result<bool> drop_any(const Wanted& wanted);
     bool is_settled(const ArchiveFile& file) const;
-    std::uint64_t live_bytes(const ArchiveFile& file, const Wanted& wanted) const;
+    std::uint64_t live_bytes(const ArchiveFile& file, const Live& live) const;
+    bool is_segment_to_copy(const ArchiveFile& file, const Live& live) const;
     Result<bool> tidy_file(std::uint64_t number, ArchiveFile& file, const Wanted& wanted);
     Result<bool> keep(std::uint64_t number, ArchiveFile& file, std::uint64_t alive);
     Status begin_settling(std::uint64_t number, ArchiveFile& file);
@@ -140,6 +148,7 @@ struct Archive::Parts {
     std::map<std::uint64_t, ArchiveFile> all;
     Settled settled_up_to{};
     std::optional<Settling> settling;
+    std::uint64_t thinned_bytes = 0;       // read by the last call of tidy_up
     std::optional<raft::Index> unsettled;  // the entry that could not be read
     ScrubCursor scrubbed;
     std::optional<std::set<std::uint64_t>> listed;  // files that the active segment still names
@@ -316,16 +325,22 @@ Result<bool> Archive::tidy_up(Settled settled, const Live& live, Thinned* thinne
     return done;
 }
 
-std::uint64_t Archive::thinned_slice_bytes() const {
-    return parts_->settling && parts_->settling->thinned.lives ? slice_bytes : 0;
+std::uint64_t Archive::thinned_slice_bytes() const { return parts_->thinned_bytes; }
+
+std::set<std::uint64_t> Archive::segments_to_copy(const Live& live) const {
+    std::set<std::uint64_t> numbers;
+    for (const auto& [number, file] : parts_->all)
+        if (parts_->is_segment_to_copy(file, live)) numbers.insert(number);
+    return numbers;
 }
 
-void Archive::each_body_file(const std::function<void(std::uint64_t, const Range&)>& take) const {
+void Archive::each_file(const std::set<std::uint64_t>& segments,
+                        const std::function<void(std::uint64_t, const Range&)>& take) const {
     for (const auto group : {first_group, bodies_of(first_group)})
         for (const auto& [number, file] : parts_->all) {
+            if (file.is_sealed() && !segments.contains(number)) continue;
             const auto range = file.ranges.find(group);
-            if (!file.is_sealed() && range != file.ranges.end() && parts_->is_settled(file))
-                take(number, range->second);
+            if (range != file.ranges.end() && parts_->is_settled(file)) take(number, range->second);
         }
 }
 
@@ -390,12 +405,17 @@ Result<Archive::Usage> Archive::usage() {
 Result<bool> Archive::Parts::tidy_up(const Wanted& wanted) {
     settled_up_to.entries = std::max(settled_up_to.entries, wanted.settled.entries);
     settled_up_to.bodies = std::max(settled_up_to.bodies, wanted.settled.bodies);
+    thinned_bytes = 0;
     if (settling) {
         CMQ_TRY(whole_or_none(settle_slice(wanted)));
         return true;
     }
-    for (auto& [number, file] : all)
+    for (auto& [number, file] : all) {
+        // No newer file may go first: it could be one that replaces entries of this one.
+        if (number > wanted.settled.last_segment_to_copy && is_segment_to_copy(file, wanted.live))
+            break;
         if (CMQ_TRY(tidy_file(number, file, wanted))) return true;
+    }
     if (listed) CMQ_TRY(forget_gone(*std::exchange(listed, {})));
     return false;
 }
@@ -411,7 +431,7 @@ Result<bool> Archive::Parts::drop_any(const Wanted& wanted) {
             replaces = range.replaced_from != raft::Index{} && range.replaced_from <= older_end;
             if (!range.empty()) older_end = std::max(older_end, range.stripes.back().last);
         }
-        if (replaces || !is_settled(file) || live_bytes(file, wanted) > 0) continue;
+        if (replaces || !is_settled(file) || live_bytes(file, wanted.live) > 0) continue;
         CMQ_TRY(drop(number));
         return true;
     }
@@ -427,27 +447,32 @@ bool Archive::Parts::is_settled(const ArchiveFile& file) const {
     });
 }
 
-std::uint64_t Archive::Parts::live_bytes(const ArchiveFile& file, const Wanted& wanted) const {
+std::uint64_t Archive::Parts::live_bytes(const ArchiveFile& file, const Live& live) const {
     std::uint64_t sum = 0;
     for (const auto& [group, range] : file.ranges)
         for (const auto& stripe : range.stripes) {
             if (stripe.first > range.last) break;
             const auto last = std::min(stripe.last, range.last);
-            if (wanted.live(stripe.first, last)) sum += std::max<std::uint64_t>(stripe.bytes, 1);
+            if (live(stripe.first, last)) sum += std::max<std::uint64_t>(stripe.bytes, 1);
         }
     return sum;
+}
+
+bool Archive::Parts::is_segment_to_copy(const ArchiveFile& file, const Live& live) const {
+    if (!file.is_sealed() || file.lacks_index || !is_settled(file)) return false;
+    const auto alive = live_bytes(file, live);
+    return alive > 0 && !file.is_worth_keeping(alive);
 }
 
 Result<bool> Archive::Parts::tidy_file(std::uint64_t number, ArchiveFile& file,
                                        const Wanted& wanted) {
     if (!is_settled(file)) return false;
-    const auto alive = live_bytes(file, wanted);
+    const auto alive = live_bytes(file, wanted.live);
     if (alive == 0) {
         CMQ_TRY(drop(number));
         return true;
     }
-    const bool is_thinned =
-        !file.is_sealed() && wanted.thinned && wanted.thinned->files.contains(number);
+    const bool is_thinned = wanted.thinned && wanted.thinned->files.contains(number);
     if (!file.is_sealed() && !is_thinned && alive * 100 >= file.bytes * live_percent_min)
         return false;
     if (file.lacks_index) return false;
@@ -461,11 +486,10 @@ Result<bool> Archive::Parts::tidy_file(std::uint64_t number, ArchiveFile& file,
     return true;
 }
 
-/// Returns whether the segment stays in place. One with replaced entries never does: they would
-/// count again once the file that replaced them is dropped. Nor does one whose first or last row is
-/// not where the layout says; the copy then finds out whether that is damage.
+/// Returns whether the segment stays in place. It does not if its first or last row is not where
+/// the layout says; the copy then finds out whether that is damage.
 Result<bool> Archive::Parts::keep(std::uint64_t number, ArchiveFile& file, std::uint64_t alive) {
-    if (alive * 100 < file.bytes * kept_percent_min || is_cut(file.ranges)) return false;
+    if (!file.is_worth_keeping(alive)) return false;
     auto kept = CMQ_TRY(KeptSegment::of_sealed(files, directory, number, file.layout, file.ranges));
     if (alive * 100 < kept.file_bytes() * kept_percent_min) return false;
     if (!CMQ_TRY(kept.is_readable())) return false;
@@ -502,8 +526,9 @@ Status Archive::Parts::settle_slice(const Wanted& wanted) {
     auto& work = *settling;
     auto& file = all.at(work.number);
     CMQ_TRY(open_file(work.number, file));
+    const bool is_thinned = work.thinned.lives != nullptr;
     for (std::uint64_t read_bytes = 0; work.group != work.index.end();) {
-        if (read_bytes >= slice_bytes) return {};
+        if (read_bytes >= (is_thinned ? thinned_slice_bytes_max : slice_bytes)) return {};
         const auto& [group, entries] = *work.group;
         if (work.next == entries.size()) {
             ++work.group;
@@ -512,7 +537,6 @@ Status Archive::Parts::settle_slice(const Wanted& wanted) {
         }
         const auto& located = entries[work.next++];
         if (!wanted.live(located.index, located.index)) continue;
-        const bool is_thinned = work.thinned.lives != nullptr;
         if (is_thinned && !work.thinned.lives(located.index)) continue;
         const auto entry = entry_in(work.number, file, group, located);
         if (!entry && is_thinned && entry.error().code == Code::corrupt) {
@@ -525,6 +549,7 @@ Status Archive::Parts::settle_slice(const Wanted& wanted) {
         }
         read_bytes += located.length;
         if (is_thinned) {
+            thinned_bytes = read_bytes;
             CMQ_TRY(keep_remainder(group, located, *entry));
         } else {
             CMQ_TRY(work.writer.add(group, located, *entry->payload));
@@ -533,7 +558,7 @@ Status Archive::Parts::settle_slice(const Wanted& wanted) {
     }
     const auto number = work.number;
     CMQ_TRY(finish_settling());
-    if (wanted.thinned) wanted.thinned->files.erase(number);
+    if (is_thinned && wanted.thinned) wanted.thinned->files.erase(number);
     return {};
 }
 
@@ -548,8 +573,8 @@ Status Archive::Parts::keep_remainder(raft::Group group, const Located& located,
     return work.writer.add(group, changed, left);
 }
 
-/// Stops thinning a file in which an entry that is still needed is damaged. `scrub` will report the
-/// entry, and other nodes may have it.
+/// Stops thinning a file in which an entry that is still needed is damaged. `scrub`, or the whole
+/// copy of a sealed segment, will report the entry, and other nodes may have it.
 void Archive::Parts::leave_whole(const Wanted& wanted) {
     if (wanted.thinned) wanted.thinned->files.erase(settling->number);
     settling.reset();

@@ -51,8 +51,10 @@ public:
     struct Settled {
         raft::Index entries;  // up to here neither recovery nor a follower needs the log
         raft::Index bodies;   // for fetched bodies: up to here the state is in a checkpoint
+        /// A segment with a higher number is not copied yet, and all newer files wait behind it.
+        std::uint64_t last_segment_to_copy = UINT64_MAX;
     };
-    /// Body files to be rewritten with only a part of each entry.
+    /// Files of which only a part of each entry is to be copied.
     struct Thinned {
         std::set<std::uint64_t> files;           // tidy_up removes each number that it has tried
         std::function<bool(raft::Index)> lives;  // false: the entry is dropped unread
@@ -66,12 +68,16 @@ public:
     /// over. Neither loses an entry.
     Result<bool> tidy_up(Settled settled, const Live& live, Thinned* thinned = nullptr);
 
-    /// How much tidy_up has just copied, if it is in the middle of a file to be thinned; else 0.
+    /// How much the last call of tidy_up has read from a file to be thinned.
     std::uint64_t thinned_slice_bytes() const;
 
-    /// Passes `take` the ranges in each body file that can be tidied: first all those of entries,
-    /// then those of fetched bodies.
-    void each_body_file(const std::function<void(std::uint64_t number, const Range&)>& take) const;
+    /// The sealed segments that can be tidied, and would be copied instead of dropped or kept.
+    std::set<std::uint64_t> segments_to_copy(const Live& live) const;
+
+    /// Passes `take` the ranges in each body file that can be tidied, and in `segments`: first all
+    /// those of entries, then those of fetched bodies.
+    void each_file(const std::set<std::uint64_t>& segments,
+                   const std::function<void(std::uint64_t number, const Range&)>& take) const;
 
     /// Returns the bytes of a kept segment that are no part of any entry; 0 for other files.
     std::uint64_t overhead_bytes(std::uint64_t number) const;

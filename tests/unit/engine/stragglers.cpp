@@ -3,7 +3,9 @@
 #include <doctest/doctest.h>
 
 #include "engine/core/entry.h"
+#include "engine/storage/background_worker.h"
 #include "tests/support/disk.h"
+#include "tests/support/virtual_clock.h"
 #include "tests/unit/engine/world.h"
 
 using namespace cmq;
@@ -50,6 +52,54 @@ struct Sold {
     std::unique_ptr<CheckpointWriter> writer;
 };
 
+/// Two sealed segments of small commits, after a flush. Only the first stripe has a live message.
+struct AwaitedSearch {
+    AwaitedSearch() {
+        auto log = log::Log::open(disk, options, archive);
+        REQUIRE(log);
+        raft::Entry last{{}, {1}, raft::Kind::command, 0, make_blob(std::string(1'000, 'x'))};
+        while (sealed() < 2) {
+            last.index = raft::next(last.index);
+            last.chain = raft::chain_of(last.kind, *last.payload, last.chain);
+            log::Commit commit;
+            commit.entries.push_back(last);
+            auto done = (*log)->append(commit);
+            REQUIRE(done);
+            if (done->sealed) archive.adopt(std::move(done->sealed));
+        }
+        flush.durable_applied = last.index;
+        flush.live = {last.index.value / live_stripe + 1, {{0, {1}}}};
+        flush.thins = true;
+        run(flush);
+    }
+
+    void run(BackgroundJob job) {
+        REQUIRE(worker.run(std::move(job)));
+        for (int pieces = 0; pieces < 20; ++pieces) {
+            clock.pass(std::chrono::milliseconds(10));
+            REQUIRE(worker.work());
+        }
+    }
+    std::uint64_t sealed() { return archive.usage()->sealed_segments; }
+
+    support::Disk disk;
+    support::VirtualClock clock;
+    const log::Options options = [] {
+        log::Options chosen;
+        chosen.directory = "log";
+        chosen.segment_bytes = 2 << 20;
+        chosen.pool_files = 0;
+        return chosen;
+    }();
+    log::Archive archive{disk, options};
+    unsigned searches = 0;
+    BackgroundWorker worker{archive,
+                            clock,
+                            {options.segment_bytes, 1 << 20},
+                            {[](auto) {}, [this](auto) { ++searches; }, {}}};
+    Tidy flush{};
+};
+
 }  // namespace
 
 TEST_SUITE("unit/engine") {
@@ -85,6 +135,31 @@ TEST_SUITE("unit/engine") {
         const auto found = sold.find();
         REQUIRE_FALSE(found);
         CHECK(found.error().code == Code::corrupt);
+    }
+
+    SCENARIO("a segment that must be copied waits for the search, and newer files behind it") {
+        AwaitedSearch node;
+        node.run(node.flush);
+        REQUIRE(node.searches == 1);
+        REQUIRE(node.sealed() == 2);
+        bool is_whole = true;
+        SUBCASE("it is thinned with what was found") {
+            is_whole = false;
+            node.run(FoundLiving{{{1},
+                                  [](raft::Index index) { return index.value == 5; },
+                                  [](const raft::Entry& entry) { return *entry.payload; }},
+                                 [](auto, auto) {
+                                     return LiveSize{100, 1, 0};
+                                 }});
+        }
+        SUBCASE("it is copied whole if the search fails") { node.run(FoundLiving{{}, {}, true}); }
+        SUBCASE("it is copied whole once space is short") {
+            node.disk.fill(1 << 20);
+            node.run(node.flush);
+        }
+        CHECK(node.sealed() == 0);
+        CHECK(node.archive.read({5}));
+        CHECK(node.archive.read({6}).has_value() == is_whole);
     }
 
     SCENARIO("a broker that stops does not wait for a search") {

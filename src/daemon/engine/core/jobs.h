@@ -81,6 +81,7 @@ struct LiveSize {
 struct FoundLiving {
     log::Archive::Thinned thinned;
     std::function<LiveSize(raft::Index first, raft::Index last)> measure{};
+    bool has_failed = false;  // nothing is known, and no file is to be thinned
 };
 /// Which of the entries of these stripes, up to `last`, are in no sealed file?
 struct FindMissing {

@@ -179,8 +179,8 @@ Status BackgroundWorker::on(Tidy& job) {
 Status BackgroundWorker::on(FoundLiving& job) {
     if (!tidying_) return {};  // the group has another state by now
     auto& tidying = *tidying_;
-    tidying.finds_living = false;
-    tidying.stragglers.choose(archive_, job, circumstances());
+    tidying.finds_living = tidying.search_failed = job.has_failed;
+    if (!job.has_failed) tidying.stragglers.choose(archive_, job, circumstances());
     if (!tidying.tidy) tidying.tidy = std::exchange(tidying.done, {});
     if (tidying.tidy) tidying.tidy->thinned = std::move(job.thinned);
     return {};
@@ -277,14 +277,20 @@ Status BackgroundWorker::tidy() {
     if (tidy.keep_log_bytes > 0) last = std::min(last, archive_.behind(tidy.keep_log_bytes));
     if (tidy.needed_after) last = std::min(last, *tidy.needed_after);
     const auto live = [&](raft::Index from, raft::Index to) { return tidy.live.any(from, to); };
-    const auto more = archive_.tidy_up({last, tidy.durable_applied}, live, &tidy.thinned);
+    const auto given = circumstances();
+    // A segment waits to be thinned, unless its space is needed at once.
+    const bool waits = tidy.thins && !tidying.search_failed && !given.is_space_short;
+    const auto decided = tidying.stragglers.last_decided_segment();
+    const auto more = archive_.tidy_up({last, tidy.durable_applied, waits ? decided : UINT64_MAX},
+                                       live, &tidy.thinned);
     if (more && *more) {
-        const auto given = circumstances();
+        // The rest counts from the start of the slice, or a busy log could outrun its compaction.
         if (!given.is_space_short && !given.is_idle)
             tidy_from_ = given.now + pace_.rest_after(archive_.thinned_slice_bytes(), given.now);
         return {};
     }
     if (more) look_for_dead_bytes(tidy);
+    if (tidying.stragglers.last_decided_segment() != decided) return {};  // needed no search
     if (!more && more.error().code == Code::disk_full) {
         want_room();
         tidy_from_ = clock_.steady() + room_interval;

@@ -55,7 +55,8 @@ private:
     struct Tidying {
         std::optional<Tidy> tidy;
         Stragglers stragglers;
-        bool finds_living = false;   // the state writer searches, or has failed
+        bool finds_living = false;  // the state writer searches, or has failed
+        bool search_failed = false;
         std::optional<Tidy> done{};  // the latest that was completed
     };
 

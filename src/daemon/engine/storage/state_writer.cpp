@@ -53,13 +53,12 @@ Status StateWriter::on(TrackJob job) {
     return {};
 }
 
-/// If this fails, the files stay as they are until the next start.
+/// If this fails, no file is thinned until the next start. Segments wait for the answer.
 Status StateWriter::on(FindLiving wanted) {
     auto found = find_living(*store_.checkpoint, std::move(wanted), newest_, ports_.stops);
-    if (found)
-        ports_.background(*std::move(found));
-    else if (!ports_.stops())
-        log::error("files_not_thinned", {{"detail", found.error().message}});
+    if (!found && ports_.stops()) return {};
+    if (!found) log::error("files_not_thinned", {{"detail", found.error().message}});
+    ports_.background(found ? *std::move(found) : FoundLiving{{}, {}, true});
     return {};
 }
 

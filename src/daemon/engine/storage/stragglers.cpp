@@ -121,7 +121,7 @@ std::uint64_t Stragglers::File::estimate() const {
 void Stragglers::each_stripe(
     const log::Archive& archive,
     const std::function<void(std::uint64_t, const log::Stripe&)>& take) const {
-    archive.each_body_file([&](std::uint64_t number, const log::Range& range) {
+    archive.each_file(segments_, [&](std::uint64_t number, const log::Range& range) {
         for (const auto& stripe : range.stripes) {
             if (stripe.first > range.last) break;
             take(number, {stripe.first, std::min(stripe.last, range.last), stripe.bytes});
@@ -198,8 +198,9 @@ Stragglers::Ranking Stragglers::rank_suspects(log::Archive& archive, const Circu
         if (file.count == 0 || file.count > living_max || file.bytes <= segment_bytes_ / 1'024)
             continue;
         if (file.count == file.measured_count && !is_worth_rewriting(file, given)) continue;
-        const bool is_left_alone = file.is_dying && !given.is_idle;
-        if (!is_left_alone && !file.sample && samples++ < samples_max)
+        const bool is_copied_anyway = segments_.contains(number);
+        const bool is_left_alone = file.is_dying && !given.is_idle && !is_copied_anyway;
+        if (!is_left_alone && !file.sample && (is_copied_anyway || samples++ < samples_max))
             file.sample = sample_of(archive, file);
         if (is_left_alone || !file.sample) {
             next_look_ = given.now;
@@ -216,7 +217,20 @@ std::optional<FindLiving> Stragglers::look(log::Archive& archive, const Tidy& ti
     next_look_ = Steady::max();
     was_space_short_ = given.is_space_short;
     if (!tidy.thins) return {};
+    segments_ = archive.segments_to_copy(std::bind_front(&LiveStripes::any, &tidy.live));
     update(archive, tidy, given.now);
+    auto wanted = plan_search(archive, given);
+    if (!wanted) release_segments();
+    return wanted;
+}
+
+void Stragglers::release_segments() {
+    if (!segments_.empty()) decided_ = std::max(decided_, *segments_.rbegin());
+    segments_.clear();
+}
+
+std::optional<FindLiving> Stragglers::plan_search(log::Archive& archive,
+                                                  const Circumstances& given) {
     FindLiving wanted;
     std::uint64_t living = 0;
     bool gains = false;
@@ -267,12 +281,13 @@ void Stragglers::choose(const log::Archive& archive, FoundLiving& found,
     }
     std::uint64_t copied = 0;
     for (const auto& [share, number] : worth) {
-        if (copied >= copied_segments_max * segment_bytes_) break;
+        if (copied >= copied_segments_max * segment_bytes_ && !segments_.contains(number)) continue;
         auto& file = files_.at(number);
         copied += file.measured_bytes;
         file.rewritten_bytes = file.measured_bytes;
         found.thinned.files.insert(number);
     }
+    release_segments();
 }
 
 bool Stragglers::is_due(const Circumstances& given) const {

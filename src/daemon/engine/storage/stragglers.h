@@ -1,4 +1,4 @@
-// engine/storage/stragglers.h: rewrites body files that are partly dead, and keeps what is live.
+// engine/storage/stragglers.h: keeps only what is live of log files that are partly dead.
 //
 // One live message keeps its whole entry, and the 63 others of its stripe. So one message of a
 // thousand keeps a hundred times its size, and deleting one of two interleaved queues frees
@@ -8,6 +8,8 @@
 // out all other messages (engine/core/entry.h, remainder).
 //
 //     look --FindLiving--> state writer: find_living --FoundLiving--> choose --> tidy_up
+//
+// A sealed segment that has to be copied waits for a look, so that its first copy is thinned, too.
 //
 // A message that is gone never comes back, and one that is moved keeps its body where it is. So the
 // messages that are live in a checkpoint are all that anybody will ever ask of these files. A
@@ -47,6 +49,8 @@ public:
     void choose(const log::Archive& archive, FoundLiving& found, const Circumstances& given);
     /// Whether the log is idle, and another look at the same flush may find something.
     bool is_due(const Circumstances& given) const;
+    /// Up to this number, it is decided which sealed segments are thinned and which copied whole.
+    std::uint64_t last_decided_segment() const { return decided_; }
 
 private:
     /// From one entry of a file.
@@ -69,6 +73,8 @@ private:
     /// Files by their live share, the deadest first.
     using Ranking = std::multimap<double, std::uint64_t>;
 
+    std::optional<FindLiving> plan_search(log::Archive& archive, const Circumstances& given);
+    void release_segments();
     void update(const log::Archive& archive, const Tidy& tidy, Steady now);
     Sample sample_of(log::Archive& archive, const File& file) const;
     bool is_worth_rewriting(const File& file, const Circumstances& given) const;
@@ -80,9 +86,11 @@ private:
     std::map<std::uint64_t, File> files_;  // by number
     raft::Index flushed_{};                // as of which they were counted
     std::set<std::uint64_t> searched_;     // by the search that is under way
-    Steady next_search_{};                 // unless a file seems worth rewriting
-    Steady next_look_ = Steady::max();     // of an idle log
-    bool was_space_short_ = false;         // at the last look
+    std::set<std::uint64_t> segments_;     // sealed ones that wait for that search
+    std::uint64_t decided_ = 0;
+    Steady next_search_{};              // unless a file seems worth rewriting
+    Steady next_look_ = Steady::max();  // of an idle log
+    bool was_space_short_ = false;      // at the last look
 };
 
 /// Finds the live messages by reading all blocks.
