@@ -171,6 +171,12 @@ Result<LossForecast> forecast_loss(client::Client& client, const std::string& na
                        broker::subscription_table, changes.attributes);
 }
 
+LossForecast forecast_topic_loss(client::Client& client, const std::string& topic,
+                                 const broker::AttributeChanges& changes) {
+    const auto verdict = client.admin().peek_topic_change(topic, changes);
+    return verdict ? forecast_of(*verdict) : LossForecast{};
+}
+
 void LossCheck::describe(Arguments& arguments) {
     arguments.flag(
         "--refuse-loss", refuses,

@@ -22,6 +22,9 @@ Result<LossForecast> forecast_loss(client::Client& client, const std::string& na
                                    const broker::AttributeChanges& changes);
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
                                    const client::SubscribeOptions& changes);
+/// It is empty if the broker cannot tell: only later messages are at stake.
+LossForecast forecast_topic_loss(client::Client& client, const std::string& topic,
+                                 const broker::AttributeChanges& changes);
 
 struct LossCheck {
     bool refuses = false;

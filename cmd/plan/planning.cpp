@@ -550,6 +550,16 @@ private:
         return {};
     }
 
+    /// If so, the broker would compare a topic with sizes that the file is about to replace.
+    bool resizes_queue() const {
+        for (const auto& step : first_)
+            for (const auto& difference : step.differences)
+                if (step.action == Action::change &&
+                    (difference.key == "max_message_size" || difference.key == "sqs_sizes"))
+                    return true;
+        return false;
+    }
+
     Status add(const TopicWish& topic) {
         const auto present = CMQ_TRY(if_there(client_.topics().find(topic.name)));
         const bool is_new = !present;
@@ -577,6 +587,8 @@ private:
                 is_new ? create_with_sizes(given, create) : client.topics().set(topic.name, given));
         };
         then_.push_back({action, "topic", topic.name, std::move(all), run});
+        if (action == Action::change && !resizes_queue())
+            then_.back().loss = forecast_topic_loss(client_, topic.name, given);
         then_.back().adds.topics = is_new ? 1 : 0;
         require(then_.back(), broker::Verb::manage, topic.name);
         if (!is_new) then_.back().omitted = topic_defaults(given, after.attributes).keys;

@@ -4,6 +4,7 @@
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
+#include "cmd/plan/loss.h"
 
 namespace cmq::cmd {
 namespace {
@@ -110,7 +111,9 @@ struct TopicSet final : TopicCommand {
     Status run(Context& context) override {
         if (!attributes.are_given())
             return fail(Code::invalid, "nothing to change. See: cmq topic set --help");
-        return change(context, "change", "changed", [this](client::Client& client) {
+        return change(context, "change", "changed", [&](client::Client& client) -> Status {
+            const auto loss = forecast_topic_loss(client, topic, attributes.changes());
+            CMQ_TRY(LossCheck{}.report(topic, loss, context.err));
             return client.topics().set(topic, attributes.changes());
         });
     }

@@ -41,6 +41,23 @@ void check_no_loss(const Broker& own, std::vector<std::string> words) {
 }  // namespace
 
 TEST_SUITE("cli") {
+    SCENARIO("a topic warns when it begins to accept more than a subscribed queue takes") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q", "--max-message-size", "4KiB"}));
+        good(own.cmq({"topic", "create", "t", "--max-message-size", "2KiB"}));
+        good(own.cmq({"subscribe", "t", "s", "--to", "queue:q"}));
+        const std::string loss = "this may drop messages that are too large for the queue of 1 sub";
+        CHECK(good(own.cmq({"topic", "set", "t", "--max-message-size", "4KiB"})).err == "");
+        check_told(own.cmq({"topic", "set", "t", "--sqs-sizes", "on"}), 0, loss);
+        check_told(own.cmq({"topic", "set", "t", "--max-message-size", "8KiB"}), 0, loss);
+        CHECK(good(own.cmq({"topic", "set", "t", "--trace", "on"})).err == "");
+        const auto* one = "topics: {t: {max_message_size: 9KiB}}";
+        check_told(own.cmq({"apply", "-", "--refuse-loss"}, one), 0, loss);
+        const auto* both =
+            "{queues: {q: {max_message_size: 16KiB}}, topics: {t: {max_message_size: 16KiB}}}";
+        CHECK(good(own.cmq({"apply", "-"}, both)).err == "");
+    }
+
     SCENARIO("a shorter retention or rewind period says what it drops") {
         const Broker own;
         good(own.cmq({"queue", "create", "q", "--rewind", "4d"}));

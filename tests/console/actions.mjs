@@ -649,6 +649,12 @@ export const fullRunOnly = {
     await tab.go("/queues/jobs");
     await tab.button("Delete queue").click();
     await tab.shows(tab.dialog, "This may drop up to 400 messages bound for it.");
+    await tab.button("Cancel", tab.dialog).click();
+    await tab.go("/topics/news");
+    await tab.button("Edit").first().click();
+    await tab.fill({ "Maximum message size": "1MiB" });
+    await tab.button("Save", tab.dialog).click();
+    await tab.shows(tab.dialog, "This may drop messages that are too large for the queue of 2");
   },
 
   async "each repair does what its command does"(test) {

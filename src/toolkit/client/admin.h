@@ -63,12 +63,14 @@ public:
     Result<broker::Activity> activity();  // of all namespaces and shards, at one moment
     Result<broker::FlowList> flow();      // errors  invalid, exists: the broker is too old
 
-    // These return what Client::set_queue, Topics::set_subscription, or the deletion of a queue or
-    // subscription would lose. errors  invalid, exists: the broker is too old; ask `peek_loss`.
+    // These return what the change or deletion of a queue, subscription or topic would lose.
+    // errors  invalid, exists: the broker is too old; ask `peek_loss`.
     Result<broker::LossPeeked> peek_change(std::string_view queue,
                                            const broker::AttributeChanges& changes);
     Result<broker::LossPeeked> peek_change(std::string_view topic, std::string_view name,
                                            const SubscribeOptions& options);
+    Result<broker::LossPeeked> peek_topic_change(std::string_view topic,
+                                                 const broker::AttributeChanges& changes);
     Result<broker::LossPeeked> peek_deletion(std::string_view name);
     Result<broker::LossPeeked> peek_loss(
         std::string_view queue, std::vector<std::pair<std::string, std::string>> parameters);

@@ -152,6 +152,14 @@ Result<broker::LossPeeked> Admin::peek_change(std::string_view topic, std::strin
     return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
 }
 
+Result<broker::LossPeeked> Admin::peek_topic_change(std::string_view topic,
+                                                    const broker::AttributeChanges& changes) {
+    auto parameters = of_topic(topic);
+    add_topic_attributes(parameters, changes);
+    parameters.emplace_back("change", "SetTopicAttributes");
+    return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
+}
+
 Result<broker::LossPeeked> Admin::peek_deletion(std::string_view name) {
     const auto named = broker::subscription_in(name);
     auto parameters = named ? of_subscription(named->topic, named->name) : of_queue(name);

@@ -130,7 +130,7 @@ async function olderLossWarning(api, queueName, changes, signal) {
 }
 
 /** @param {{lossList: {certain: boolean, text: string}[]}} verdict @param {boolean} certain */
-function lossSentence({ lossList }, certain) {
+export function lossSentence({ lossList }, certain) {
   const texts = lossList.filter((loss) => loss.certain === certain).map((loss) => loss.text);
   return texts.length > 0 ? ` This ${certain ? "would" : "may"} drop ${texts.join(" and ")}.` : "";
 }

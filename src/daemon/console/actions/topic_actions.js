@@ -4,7 +4,7 @@ import { command } from "./command.js";
 import { openAction } from "./dialog.js";
 import { hasRoutingKeys } from "./message_actions.js";
 import { subscriptionParams, topicOf } from "./names.js";
-import { contentsOf } from "./queue_actions.js";
+import { contentsOf, lossSentence } from "./queue_actions.js";
 import { href, topicHref } from "./router.js";
 import { changedIn, fieldsOf, optionsOf, paramsOf, topicSettings } from "./settings.js";
 import { parseList } from "./values.js";
@@ -56,6 +56,12 @@ export function editTopic(context, topic) {
     fields: fieldsOf(topicSettings, topic),
     command: (values) =>
       command("topic set", [topicName], optionsOf(changedIn(topicSettings, topic, values), values)),
+    async warning(values, signal) {
+      const changes = paramsOf(changedIn(topicSettings, topic, values), values);
+      const params = { change: "SetTopicAttributes", topicName, ...changes };
+      const verdict = await context.api.readIfOffered("PeekChange", params, signal);
+      return verdict ? lossSentence(verdict, false).trim() : "";
+    },
     async run(values) {
       const changed = changedIn(topicSettings, topic, values);
       if (changed.length === 0) return "Nothing was changed.";
