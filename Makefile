@@ -187,6 +187,7 @@ bench: $(BUILD)/cmq
 	@tests/bench/nodes.sh $<
 bench-cost: $(BUILD)/cmq
 	+@$(PYTHON) -B tests/bench/counts.py $< build/bench-cost $(ARGS)
+	+@$(PYTHON) -B tests/bench/copies.py $< $(ARGS)
 	+@PYTHON='$(PYTHON)' tests/bench/wakeups.sh $< $(filter --check,$(ARGS))
 	+@$(PYTHON) -B tests/bench/compaction.py $< $(filter --check,$(ARGS))
 bench-shards: $(BUILD)/cmq

@@ -43,21 +43,25 @@ class ProfiledProgram(Program):
 class ProductionBroker(Broker):
     """Unlike a development broker, it verifies the signatures of SQS requests."""
 
-    def set_up(self):
+    def make_directory(self):
+        """Returns a pattern of the listeners that may take any free port."""
         self.program.run("init", self.data)
-        file = self.data / "cmq.yaml"
-        file.write_text(re.sub(r"(?m)^( *)#?((https|http|tcp|peer)_port):.*", r"\1\2: 0", file.read_text()))
+        return "https|http|tcp|peer"
+
+    def set_up(self):
+        listeners, file = self.make_directory(), self.data / "cmq.yaml"
+        file.write_text(re.sub(rf"(?m)^( *)#?(({listeners})_port):.*", r"\1\2: 0", file.read_text()))
         return "--config", file
 
     def has_spare_log_files(self):
         return sum(file.name.isdigit() for file in self.data.glob("**/pool/*")) >= 2
 
 
-def make_round_trips(client, bursts):
+def make_round_trips(client, bursts, burst=BURST, body=BODY):
     for _ in range(bursts):
-        client.ask([client.send(BODY) for _ in range(BURST)])
-        messages = [client.message_in(answer) for answer in client.ask([client.receive() for _ in range(BURST)])]
-        if any(body != BODY for body, _ in messages):
+        client.ask([client.send(body) for _ in range(burst)])
+        messages = [client.message_in(answer) for answer in client.ask([client.receive() for _ in range(burst)])]
+        if any(received != body for received, _ in messages):
             raise RuntimeError("a received body differs from the one sent")
         client.ask([client.delete(handle) for _, handle in messages])
 
