@@ -37,7 +37,7 @@ void answer(const tcp::Packet& packet) {
         require(end->committed.size() + end->rolled_back.size() <= 16);
         done.outcome = broker::Reply{broker::Deleted{end->committed}};
     }
-    check_reply(packet, tcp::encode(packet, done));
+    check_reply(packet, tcp::encode(packet, done).text);
 }
 
 }  // namespace

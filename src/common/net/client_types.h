@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/excerpts.h"
 #include "base/header_fields.h"
 
 namespace cmq::net {
@@ -48,6 +49,7 @@ struct Response {
     std::string instead{};
     std::shared_ptr<const ClientSession> session{};
     std::string fields{};  // more header fields, each with CR LF before it
+    Excerpts excerpts{};   // for packets: long parts of `body`
 };
 
 enum class Speaks { http, packets };

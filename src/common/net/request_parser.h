@@ -65,6 +65,8 @@ public:
             in.remove_prefix(head_bytes);
         }
         const auto part = in.substr(0, left_);
+        // A string that grew would be copied again. Untouched pages take no memory.
+        if (!part.empty() && part.size() < left_) body_.reserve(body_.size() + left_);
         body_.append(part);
         in.remove_prefix(part.size());
         left_ -= part.size();

@@ -132,6 +132,7 @@ public:
         out_.append(written);
         return *this;
     }
+    std::size_t size() const { return out_.size(); }
     void reserve(std::size_t bytes) { out_.reserve(bytes); }
     std::string take() { return std::move(out_); }
 

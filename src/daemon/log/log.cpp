@@ -21,7 +21,7 @@ constexpr std::uint64_t index_bytes_per_entry = 48;
 constexpr std::uint64_t toc_bytes_per_entry = 64;
 
 /// From this size on, the two copies that Rows::append_in_place saves outweigh its statements.
-constexpr std::uint64_t in_place_bytes_min = 128U << 10;
+constexpr std::uint64_t in_place_bytes_min = 64U << 10;
 
 /// An error after something was written must not be retried.
 template <class T>

@@ -179,11 +179,14 @@ std::uint64_t seconds_of(Stamp stamp) {
     return static_cast<std::uint64_t>(milliseconds_of(stamp) / 1'000);
 }
 
-void write_delivery(auto& out, const broker::Delivery& delivery, std::string_view body) {
-    out.number(1, delivery.id.value)
-        .number(3, delivery.handle.value)
-        .bytes(4, body)
-        .number(5, seconds_of(delivery.enqueued))
+constexpr std::uint32_t body_field = 4;
+
+void write_before_body(auto& out, const broker::Delivery& delivery) {
+    out.number(1, delivery.id.value).number(3, delivery.handle.value);
+}
+
+void write_after_body(auto& out, const broker::Delivery& delivery) {
+    out.number(5, seconds_of(delivery.enqueued))
         .number(6, seconds_of(delivery.next_visible))
         .number(7, seconds_of(delivery.first_received))
         .number(8, delivery.receives);
@@ -193,26 +196,41 @@ void write_delivery(auto& out, const broker::Delivery& delivery, std::string_vie
             .number(11, origin->receives);
 }
 
-/// Each body is copied only once.
-std::string encode(const Packet& asked, const broker::Received& received,
-                   const std::vector<broker::Body>& bodies) {
+/// A short body is copied once, and a long one not at all.
+EncodedReply encode(const Packet& asked, const broker::Received& received,
+                    const std::vector<broker::Body>& bodies) {
     constexpr std::uint32_t in_list = 1;
     const auto size_of = [&](std::size_t at) {
         ProtobufCounter counter;
-        write_delivery(counter, received.deliveries[at], bodies[at].text);
+        write_before_body(counter, received.deliveries[at]);
+        write_after_body(counter.bytes(body_field, bodies[at].text), received.deliveries[at]);
         return counter.size;
     };
     const bool is_batch = asked.command != command::receive;
     const auto count = is_batch ? received.deliveries.size() : 1;
-    std::size_t bytes = 0;
-    for (std::size_t at = 0; at < count; ++at) bytes += protobuf_size(in_list, size_of(at));
-    auto reply = reply_to(asked, 0, bytes);
+    const auto is_long = [&](std::size_t at) {
+        return bodies[at].text.size() >= excerpt_bytes_min;
+    };
+    std::size_t bytes = 0, long_bytes = 0;
+    for (std::size_t at = 0; at < count; ++at) {
+        bytes += protobuf_size(in_list, size_of(at));
+        if (is_long(at)) long_bytes += bodies[at].text.size();
+    }
+    auto reply = reply_to(asked, 0, bytes - long_bytes);
+    Excerpts excerpts;
     if (is_batch) reply.begin(field::all_received, bytes);
     for (std::size_t at = 0; at < count; ++at) {
         reply.begin(is_batch ? in_list : field::received, size_of(at));
-        write_delivery(reply, received.deliveries[at], bodies[at].text);
+        write_before_body(reply, received.deliveries[at]);
+        reply.begin(body_field, bodies[at].text.size());
+        if (is_long(at)) {
+            excerpts.push_back({reply.size(), bodies[at].owner, bodies[at].text});
+        } else {
+            reply.fields(bodies[at].text);
+        }
+        write_after_body(reply, received.deliveries[at]);
     }
-    return reply.take();
+    return {reply.take(), std::move(excerpts)};
 }
 
 std::string encode(const Packet& asked, const broker::Sent& sent) {
@@ -281,14 +299,15 @@ Decoded<Call> decode(const Packet& packet, broker::Namespace space) {
     return decoder(message, space);
 }
 
-std::string encode(const Packet& asked, const broker::Answer& answer) {
-    if (!answer.outcome) return encode_error(asked, wire_error(answer.outcome.error()));
-    if (const auto* sent = std::get_if<broker::Sent>(&*answer.outcome)) return encode(asked, *sent);
+EncodedReply encode(const Packet& asked, const broker::Answer& answer) {
+    if (!answer.outcome) return {encode_error(asked, wire_error(answer.outcome.error()))};
+    if (const auto* sent = std::get_if<broker::Sent>(&*answer.outcome))
+        return {encode(asked, *sent)};
     if (const auto* deleted = std::get_if<broker::Deleted>(&*answer.outcome))
-        return encode(asked, *deleted);
+        return {encode(asked, *deleted)};
     if (const auto* received = std::get_if<broker::Received>(&*answer.outcome))
         return encode(asked, *received, answer.bodies);
-    return encode_done(asked);
+    return {encode_done(asked)};
 }
 
 std::string encode_error(const Packet& asked, const WireError& error) {

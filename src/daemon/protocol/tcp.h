@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/excerpts.h"
 #include "protocol/http_actions.h"
 #include "wire/packets.h"
 
@@ -16,8 +17,13 @@ Decoded<Call> decode(const Packet& packet, broker::Namespace space);
 /// Returns the queue or topic that a request names; empty: none.
 std::string_view target_of(const Packet& packet);
 
+struct EncodedReply {
+    std::string text;
+    Excerpts excerpts{};  // long bodies
+};
+
 // Replies.
-std::string encode(const Packet& asked, const broker::Answer& answer);
+EncodedReply encode(const Packet& asked, const broker::Answer& answer);
 std::string encode_error(const Packet& asked, const WireError& error);
 std::string encode_error(const Packet& asked, int result, std::string_view message);
 std::string encode_done(const Packet& asked);                           // success, without a result

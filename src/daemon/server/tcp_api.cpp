@@ -44,8 +44,10 @@ public:
     }
 
     net::Response response(const broker::Answer& answer) const override {
-        auto response = packed(tcp::encode(packet, answer));
+        auto encoded = tcp::encode(packet, answer);
+        auto response = packed(std::move(encoded.text));
         if (answer.bodies.empty()) return response;
+        response.excerpts = std::move(encoded.excerpts);
         // Sent instead if the client has too many unread answers. The messages then go back.
         static const auto too_many = protocol::wire_error({broker::Reason::throttled, {}});
         static const auto message = too_many.message();

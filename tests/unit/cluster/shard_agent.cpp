@@ -53,7 +53,7 @@ struct Noted final : Surroundings {
     const LocalShard& local() const override { return shard; }
     void submit(engine::Request request, engine::Continuation done) override {
         if (const auto* proposal = std::get_if<engine::Proposal>(&request))
-            return proposed.push_back(proposal->command);
+            return proposed.push_back(std::string(proposal->command));
         describing = std::move(done);
     }
     void route(broker::Command, std::shared_ptr<const void>, engine::Continuation) override {

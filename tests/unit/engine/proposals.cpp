@@ -2,9 +2,11 @@
 
 #include <doctest/doctest.h>
 
+#include "broker/codec.h"
+
 using namespace cmq;
 using namespace cmq::engine;
-using namespace std::chrono_literals;
+using namespace std::literals;
 
 TEST_SUITE("unit/engine") {
     TEST_CASE("a Fifo keeps its order while it grows, shrinks and empties") {
@@ -25,14 +27,47 @@ TEST_SUITE("unit/engine") {
         }
     }
 
+    TEST_CASE("a long command becomes an entry where it lies, and all commands keep their order") {
+        // The last sizes are on both sides of a length that takes one more byte.
+        constexpr std::size_t longer_head = 2 << 20;
+        const std::vector<std::size_t> sizes{
+            10, 65'536, 10, 10, 5'000, 65'536, 1'000'000, 10, longer_head + 1, longer_head - 50};
+        Proposals proposals;
+        std::vector<std::string> commands;
+        std::vector<const void*> places;
+        for (const auto size : sizes) {
+            const std::string body(size, static_cast<char>('a' + commands.size()));
+            const broker::Command command{{}, broker::Send{"q", 0, {}, {body}}};
+            broker::encode(command, commands.emplace_back());
+            auto encoded = std::get<Proposal>(request_of(command, {})).command;
+            places.push_back(std::string_view(encoded).data());
+            proposals.add(std::move(encoded), {}, 0, {});
+        }
+        std::vector<std::size_t> counts;
+        for (std::size_t at = 0; proposals.has_pending();) {
+            const auto format = broker::latest_format;
+            const auto payload =
+                proposals.next_entry({at + 1}, {1}, {stamp_of(5), format}, 256 << 10);
+            const auto entry = read_entry(*payload, format);
+            REQUIRE(entry);
+            CHECK(entry->stamp == stamp_of(5));
+            CHECK(payload->capacity() < payload->size() + 4'096);
+            if (sizes[at] >= 65'536 && at + 1 < sizes.size())
+                CHECK(static_cast<const void*>(entry->commands.front().data()) == places[at]);
+            for (const auto command : entry->commands) CHECK((command == commands.at(at++)));
+            counts.push_back(entry->commands.size());
+        }
+        CHECK(counts == std::vector<std::size_t>{1, 3, 1, 1, 1, 1, 1, 1});
+    }
+
     SCENARIO("while the log waits for room clients are answered, and what the node wants stays") {
         Proposals proposals;
         int sent = 0, received = 0, own = 0;
         const auto counts = [](int& count) { return [&count](const broker::Answer&) { ++count; }; };
         const Steady now{};
-        proposals.add("send", {counts(sent), {}, 1}, 0, now);
-        proposals.add("receive", {{}, Waiter{{}, {}, {}, {}, counts(received)}, 0}, 0, now);
-        proposals.add("set the time", {counts(own), {}, 0}, 0, now);
+        proposals.add("send"s, {counts(sent), {}, 1}, 0, now);
+        proposals.add("receive"s, {{}, Waiter{{}, {}, {}, {}, counts(received)}, 0}, 0, now);
+        proposals.add("set the time"s, {counts(own), {}, 0}, 0, now);
 
         const bool lacks_copies = false;
         CHECK(proposals.take_hopeless(lacks_copies, true, now).empty());

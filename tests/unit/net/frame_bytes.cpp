@@ -101,10 +101,10 @@ TEST_SUITE("unit/net") {
               FrameQueue::Pushed::to_write);
         CHECK(queue.push({make_blob("next")}) == FrameQueue::Pushed::behind);
         const auto first = queue.front();
-        CHECK(first.size() == FrameQueue::gathered_bytes);
+        CHECK(first.substr(frame_head_bytes) == "head");
         queue.written(first.size());
         const auto second = queue.front();
-        CHECK(second.data() > large->data());
+        CHECK(second.data() == large->data());
         CHECK(second.data() + second.size() == large->data() + large->size());
         queue.written(second.size());
         CHECK(queue.front() == framed("next"));

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "base/bytes.h"
+#include "tests/support/await.h"
 #include "tests/unit/net/server_fixture.h"
 
 namespace {
@@ -43,6 +44,36 @@ std::future<bool> answer_at_length(ServerFixture& server) {
 }  // namespace
 
 TEST_SUITE("unit/net") {
+    SCENARIO("excerpts arrive in their places, and are not kept for a client that does not read") {
+        Server::Options options;
+        options.speaks = Speaks::packets;
+        ServerFixture tcp(options);
+        auto client = tcp.client();
+        client.write(packet_of("fits") + packet_of("fills the socket") + packet_of("waits"));
+        const std::vector asked{tcp.next(), tcp.next(), tcp.next()};
+        const std::vector sizes{excerpt_bytes_min, large_answer_bytes / 2, excerpt_bytes_min};
+        std::string expected;
+        for (std::size_t at = 0; at < asked.size(); ++at) {
+            std::string bytes;
+            while (bytes.size() < 2 * sizes[at]) bytes += std::to_string(bytes.size());
+            const auto first = bytes.substr(0, sizes[at]), second = bytes.substr(sizes[at]);
+            expected += packet_of("<" + first + "|" + second + ">");
+
+            auto response = text("<|>");
+            response.known = true;
+            response.close = at + 1 == asked.size();
+            auto owner = make_blob(std::move(bytes));
+            const std::weak_ptr<const std::string> kept = owner;
+            const std::string_view all = *owner;
+            response.excerpts = {{1, owner, all.substr(0, sizes[at])},
+                                 {2, owner, all.substr(sizes[at])}};
+            owner.reset();
+            asked[at].answer.send(std::move(response));
+            support::await("the excerpts to be released", [&] { return kept.expired(); });
+        }
+        CHECK((client.read_all() == expected));
+    }
+
     // All clients run side by side, because each needs seconds.
     SCENARIO("slow clients are served for as long as they make progress, stalled ones are not") {
         ServerFixture http(impatient(Speaks::http)), tcp(impatient(Speaks::packets));

@@ -54,6 +54,26 @@ TEST_SUITE("unit/protocol") {
         CHECK(tcp::read(form)->body == "Action=ListQueue");
     }
 
+    TEST_CASE("a reply refers to its long bodies, and copies the others") {
+        const auto entry = make_blob(std::string(excerpt_bytes_min, 'a') + "bc");
+        const std::string_view all = *entry;
+        const std::vector<broker::Body> bodies{
+            {entry, all}, {entry, all.substr(3)}, {entry, all.substr(2)}};
+        const broker::Answer answer{
+            broker::Reply{broker::Received{std::vector<broker::Delivery>(bodies.size())}}, bodies};
+        for (const std::uint32_t count : {1u, 3u}) {
+            const auto packet = tcp::begin(5) + tcp::ask_receive("q", count, 0s);
+            const auto [text, excerpts] = tcp::encode(*tcp::read(packet), answer);
+            REQUIRE(excerpts.size() == (count == 1 ? 1 : 2));
+            CHECK((excerpts.front().bytes.data() == all.data()));
+            const auto whole = whole_text(text, excerpts);
+            const auto received = tcp::received_in(whole);
+            REQUIRE(received.size() == count);
+            for (std::size_t at = 0; at < count; ++at)
+                CHECK((received[at].body == bodies[at].text));
+        }
+    }
+
     TEST_CASE("a client reads messages, what was not deleted, and who is asked") {
         const auto one = bytes_of("080310ff071800d2010c08c1843d18c2843d22026869");
         CHECK(tcp::read_reply(one)->number == 3);
@@ -65,7 +85,7 @@ TEST_SUITE("unit/protocol") {
         const std::vector<std::uint64_t> handles{11, 12};
         const auto packet = tcp::begin(5) + tcp::ask_remove("q", handles);
         const broker::Answer in_part{broker::Reply{broker::Deleted{{12}}}, {}};
-        const auto reply = tcp::encode(*tcp::read(packet), in_part);
+        const auto reply = tcp::encode(*tcp::read(packet), in_part).text;
         CHECK(tcp::read_reply(reply)->result == 10150);
         CHECK(tcp::not_deleted_in(reply) == std::vector<std::uint64_t>{12});
         CHECK_FALSE(tcp::read_reply(tcp::check_back("q", broker::MessageId{5})));

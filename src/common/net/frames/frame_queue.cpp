@@ -58,8 +58,8 @@ std::string_view FrameQueue::front() {
     while (gathered_.size() + frame_head_bytes <= gathered_bytes) {
         if (outgoing_.empty() && (!gathered_.empty() || !fetch())) break;
         auto& part = outgoing_.front();
-        if (gathered_.empty() && !part.headed && part.rest().size() >= gathered_bytes)
-            return part.rest();
+        if (!part.headed && part.rest().size() >= gathered_bytes)
+            return gathered_.empty() ? part.rest() : gathered_;
         gather(part);
         if (!part.headed && part.rest().empty()) outgoing_.pop_front();
     }

@@ -61,6 +61,15 @@ private:
                               on_written(failure);
                           });
     }
+    std::size_t write_at_once(const std::vector<std::string_view>& parts) override {
+        std::vector<asio::const_buffer> buffers;
+        buffers.reserve(parts.size());
+        for (const auto part : parts) buffers.emplace_back(part.data(), part.size());
+        // Asio's own condition would limit each system call to 64 KiB.
+        const auto all = [](Failure failure, std::size_t) { return failure ? 0 : SIZE_MAX; };
+        Failure ignored;
+        return asio::write(socket_, buffers, all, ignored);
+    }
     void shut_down_send() override {
         Failure ignored;  // the peer may have closed it already
         socket_.shutdown(tcp::socket::shutdown_send, ignored);

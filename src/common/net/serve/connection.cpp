@@ -71,8 +71,8 @@ std::string_view protocol_of(std::string_view greeting) {
 /// Assigning an empty string would keep the memory, and idle connections must be small.
 void release(std::string& text) { std::string().swap(text); }
 
-void append(std::string& bytes, const Pending& pending, std::string_view date,
-            const std::string& alt_svc) {
+void append_http_head(std::string& bytes, const Pending& pending, std::string_view date,
+                      const std::string& alt_svc) {
     const auto& response = std::get<Pending::Ready>(pending.state);
     if (pending.status == 200) {
         bytes.append("HTTP/1.1 200 OK\r\nDate: ");
@@ -82,13 +82,24 @@ void append(std::string& bytes, const Pending& pending, std::string_view date,
     }
     bytes.append(date);
     bytes.append("\r\nContent-Type: ").append(response.content_type);
-    bytes.append("\r\nContent-Length: ").append(std::to_string(response.body.size()));
+    bytes.append("\r\nContent-Length: ").append(std::to_string(response.size()));
     bytes.append(response.fields);
     if (pending.has_alt_svc) bytes.append("\r\nAlt-Svc: ").append(alt_svc);
     if (!pending.keep_alive) bytes.append("\r\nConnection: close");
     if (pending.keep_alive && pending.http_1_0) bytes.append("\r\nConnection: keep-alive");
     bytes.append("\r\n\r\n");
-    if (!pending.head_only) bytes.append(response.body);
+}
+
+/// A long body becomes an excerpt itself.
+void append_response_body(std::string& bytes, Excerpts& excerpts, Pending::Ready& response) {
+    if (!response.excerpts && response.body.size() >= excerpt_bytes_min) {
+        const auto body = make_blob(std::move(response.body));
+        return excerpts.push_back({bytes.size(), body, *body});
+    }
+    if (response.excerpts)
+        for (auto& each : *response.excerpts)
+            excerpts.push_back({bytes.size() + each.at, std::move(each.owner), each.bytes});
+    bytes.append(response.body);
 }
 
 /// Whether the client asked for `port`, by the Host field of its request.
@@ -99,9 +110,9 @@ bool names_port(const Request& request, std::uint16_t port) {
     return host.ends_with(':' + std::to_string(port));
 }
 
-void append_packet(std::string& bytes, std::string_view body) {
-    const auto length = static_cast<std::uint32_t>(PacketParser::head_bytes + body.size());
-    Encoder(bytes).raw({"\0\0", 2}).u32(length).raw(body);
+void append_packet_head(std::string& bytes, std::size_t body_bytes) {
+    const auto length = static_cast<std::uint32_t>(PacketParser::head_bytes + body_bytes);
+    Encoder(bytes).raw({"\0\0", 2}).u32(length);
 }
 
 /// An answer that ends its connection does not count: nothing follows it.
@@ -381,8 +392,10 @@ void Connection::complete(Pending& pending, Response&& response, Pending::Writte
         if (!known_) listener_->offer(guest_.place);  // It must not keep a valid client out.
     }
     // Short responses are always sent: a client that misses a confirmation repeats its request.
-    const bool is_short = response.body.size() <= listener_->limits.free_bytes;
-    if (!hold_answers(response.body.size()) && !is_short) {
+    const auto bytes = whole_size(response.body, response.excerpts);
+    const bool is_short = bytes <= listener_->limits.free_bytes;
+    if (!hold_answers(bytes) && !is_short) {
+        response.excerpts.clear();
         if (written) std::exchange(written, {})(false);
         if (!speaks_http()) response.body = std::exchange(response.instead, {});
         if (!speaks_http() && response.body.empty()) return close();
@@ -390,14 +403,14 @@ void Connection::complete(Pending& pending, Response&& response, Pending::Writte
             response = {503, "application/json",
                         "{\"error\":\"too many unread answers, read them or try again\"}", true};
     }
+    // An excerpt keeps more memory alive than the budget counts, so it must not wait for a client.
+    if (!response.excerpts.empty() && (!out_.empty() || is_delayed_))
+        response.body = whole_text(response.body, std::exchange(response.excerpts, {}));
     if (response.close) take_no_more();
     pending_.answer(pending, std::move(response), std::move(written));
-    if (!processing_) flush_soon();
-}
-
-/// The answers of one commit wait in a row on the loop. Behind them, one write takes them all.
-void Connection::flush_soon() {
+    if (processing_) return;
     if (pending_.size() == 1) return flush();
+    // The answers of one commit wait in a row on the loop. Behind them, one write takes them all.
     if (writing_ || std::exchange(flushing_, true)) return;
     boost::asio::post(io_, [self = shared_from_this()] {
         self->flushing_ = false;
@@ -411,30 +424,40 @@ void Connection::flush() {
     const auto share = share_.lock();
     if (!share) return;  // the loop ends
     out_.clear();
+    Excerpts excerpts;
     std::string_view date;
     if (!ended_ &&
         pending_.has_next()) {  // a buffer that grew would copy the first responses again
         const auto head = speaks_http() ? typical_http_head_bytes : PacketParser::head_bytes;
-        out_.reserve(pending_.ready_bytes() + pending_.ready_count() * head);
+        const auto count = pending_.ready_count();
+        out_.reserve(std::min(pending_.ready_bytes(), count * excerpt_bytes_min) + count * head);
         if (speaks_http()) date = share->date();
     }
     while (!ended_ && pending_.has_next()) {
         const auto next = pending_.next();
         auto& ready = *next->ready();
-        speaks_http() ? append(out_, *next, date, listener_->alt_svc)
-                      : append_packet(out_, ready.body);
+        speaks_http() ? append_http_head(out_, *next, date, listener_->alt_svc)
+                      : append_packet_head(out_, ready.size());
+        if (!next->head_only) append_response_body(out_, excerpts, ready);
         if (ready.written && to_tell_.empty()) to_tell_.reserve(1 + pending_.ready_count());
         if (ready.written) to_tell_.push_back(std::move(ready.written));
         ended_ = speaks_http() && !next->keep_alive;
     }
     if (last_ && !ended_ && pending_.empty() && known_ && !listener_->farewell.empty()) {
-        append_packet(out_, listener_->farewell);
+        append_packet_head(out_, listener_->farewell.size());
+        out_ += listener_->farewell;
         ended_ = surplus_ = true;
     }
-    if (!out_.empty()) write();
+    if (!out_.empty()) write(excerpts);
 }
 
-void Connection::write() {
+/// Of the excerpts of `out_`, it copies only what the socket does not take at once.
+void Connection::write(const Excerpts& excerpts) {
+    if (!excerpts.empty()) {
+        const auto taken = write_at_once(parts_in_order(out_, excerpts));
+        listener_->bytes_out.fetch_add(taken, std::memory_order_relaxed);
+        out_ = whole_text(out_, excerpts, taken);
+    }
     writing_ = is_draining_ = true;
     progress_at_ = write_since_ = now();
     begin_write(out_);

@@ -55,6 +55,8 @@ protected:
     virtual void shut_down_send() = 0;                     // the client will read end of file
     virtual void shut_down() = 0;
     virtual bool secure() const = 0;
+    /// Returns how many bytes the socket took without waiting. A failure shows in the next write.
+    virtual std::size_t write_at_once(const std::vector<std::string_view>&) { return 0; }
 
     /// Responds to a request that cannot be read. The connection takes no more requests.
     void refuse(int status, std::string what);
@@ -71,9 +73,8 @@ private:
     bool take_over(Request& request);
     bool hold_answers(std::size_t more);
     void take_turn();
-    void flush_soon();
     void flush();
-    void write();
+    void write(const Excerpts& excerpts = {});
     void end();
     void abandon();
     bool idle() const { return pending_.empty() && !writing_; }

@@ -22,7 +22,6 @@ Fault fault(int status, std::string what) { return ParseFault{status, std::move(
 
 constexpr std::size_t chunk_line_max = 1'024;  // a size, and extensions, which are ignored
 constexpr std::size_t method_bytes_max = 32;
-constexpr std::size_t body_reserve = 64 << 10;  // more is reserved only as the body arrives
 
 constexpr std::array<bool, 256> byte_set(std::string_view members) {
     std::array<bool, 256> set{};
@@ -266,9 +265,8 @@ Fault HttpParser::begin_body(const BodyFields& fields) {
 
 void HttpParser::read_counted(std::string_view& in) {
     const auto taken = std::min<std::size_t>(left_, in.size());
-    const bool is_first = request_->body.empty();
-    request_->body.reserve(is_first ? std::min<std::size_t>(left_, body_reserve)
-                                    : request_->body.size() + left_);
+    // A string that grew would be copied again. Untouched pages take no memory.
+    if (taken > 0) request_->body.reserve(request_->body.size() + left_);
     request_->body.append(in, 0, taken);
     in.remove_prefix(taken);
     left_ -= taken;

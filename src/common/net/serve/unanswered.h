@@ -29,10 +29,16 @@ struct Pending {
             : content_type(response.content_type),
               fields(std::move(response.fields)),
               body(std::move(response.body)),
-              written(std::move(when_written)) {}
+              written(std::move(when_written)) {
+            if (!response.excerpts.empty())
+                excerpts = std::make_unique<Excerpts>(std::move(response.excerpts));
+        }
+
+        std::size_t size() const { return excerpts ? whole_size(body, *excerpts) : body.size(); }
 
         std::string_view content_type;
         std::string fields, body;
+        std::unique_ptr<Excerpts> excerpts;  // null: none
         Written written;
     };
 
@@ -72,9 +78,9 @@ public:
     }
     void answer(Pending& pending, Response&& response, Pending::Written&& written) {
         asked_bytes_ -= pending.bytes;
-        ready_bytes_ += response.body.size();
         pending.status = response.status;
-        pending.state.emplace<Pending::Ready>(std::move(response), std::move(written));
+        ready_bytes_ +=
+            pending.state.emplace<Pending::Ready>(std::move(response), std::move(written)).size();
         ++answered_;
         if (order_ == Order::of_requests) return;
         auto& first_waiting = row_[taken_ + answered_ - 1];
@@ -86,7 +92,7 @@ public:
     /// Returns the request whose response is written next. Requires `has_next`.
     std::shared_ptr<Pending> next() {
         auto next = std::move(row_[taken_++]);
-        ready_bytes_ -= next->ready()->body.size();
+        ready_bytes_ -= next->ready()->size();
         --answered_;
         if (taken_ >= size()) {
             row_.erase(row_.begin(), row_.begin() + taken_);

@@ -138,8 +138,6 @@ void set_up_server(SSL_CTX* context, PeerTls* node) {
     SSL_CTX_set_alpn_select_cb(context, choose_http_1_1, nullptr);
 }
 
-constexpr std::size_t read_ahead_bytes = 128 << 10;  // in one system call: several records
-
 using Protocols = std::vector<std::string>;
 using Verification = std::unique_ptr<X509_STORE_CTX, Free<X509_STORE_CTX_free>>;
 
@@ -175,7 +173,6 @@ void set_up_peer(SSL_CTX* context) {
     SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
     SSL_CTX_set_num_tickets(context, 0);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-    SSL_CTX_set_default_read_buffer_len(context, read_ahead_bytes);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
                        accept_expired_authority);
     SSL_CTX_set_alpn_select_cb(context, choose_protocol, nullptr);

@@ -18,6 +18,7 @@ namespace {
 using tcp = boost::asio::ip::tcp;
 
 constexpr std::size_t record_bytes = 16 << 10;
+constexpr long read_ahead_bytes = 128 << 10;  // in one system call: several records
 
 /// The write function of a BIO that appends to a string.
 int append(BIO* bio, const char* bytes, int count) {
@@ -52,8 +53,12 @@ TlsSocket::TlsSocket(tcp::socket socket, Session session)
     socket_.set_option(tcp::socket::keep_alive(true), ignored);
     socket_.non_blocking(true, ignored);
     auto* in = BIO_new_socket(socket_.native_handle(), BIO_NOCLOSE);
-    CMQ_CHECK(in != nullptr);
-    SSL_set0_rbio(session_.get(), in);
+    auto* buffer = BIO_new(BIO_f_buffer());
+    CMQ_CHECK(in != nullptr && buffer != nullptr);
+    CMQ_CHECK(BIO_set_read_buffer_size(buffer, read_ahead_bytes) == 1);
+    // OpenSSL's own read-ahead would move the rest of its buffer to the front after each record.
+    SSL_set_read_ahead(session_.get(), 0);
+    SSL_set0_rbio(session_.get(), BIO_push(buffer, in));
     SSL_set0_wbio(session_.get(), appending_to(out_));
 }
 
@@ -98,6 +103,10 @@ TlsSocket::Outcome TlsSocket::read(std::span<char> room) {
     const auto outcome = after(SSL_read(session_.get(), room.data(), count));
     if (outcome.wants == Wants::end) flush();  // an alert, if OpenSSL made one
     return outcome;
+}
+
+bool TlsSocket::has_read_ahead() const {
+    return SSL_has_pending(session_.get()) == 1 || BIO_pending(SSL_get_rbio(session_.get())) > 0;
 }
 
 TlsSocket::Outcome TlsSocket::write(std::string_view bytes) {

@@ -1,7 +1,7 @@
 // net/tls/tls_socket.h: one end of TLS on a socket that does not block. Inside of net.
 //
-// It reads straight from the socket, and gathers what it has encrypted, so that many records cost
-// one system call, and wake up the other end once.
+// It reads ahead, and gathers what it has encrypted, so that many records cost one system call, and
+// wake up the other end once.
 #pragma once
 
 #include <boost/asio/ip/tcp.hpp>
@@ -31,7 +31,7 @@ public:
 
     Outcome shake_hands();
     Outcome read(std::span<char> room);
-    bool has_read_ahead() const { return SSL_has_pending(session_.get()) == 1; }
+    bool has_read_ahead() const;
     Outcome write(std::string_view bytes);  // encrypts some of them, one record
     Outcome flush();                        // sends what is encrypted
     std::size_t unsent() const { return out_.size() - sent_; }

@@ -10,6 +10,17 @@ EntryWriter::EntryWriter(Stamp stamp, broker::FormatVersion format) {
 
 void EntryWriter::add(std::string_view command) { Encoder(payload_).text(command); }
 
+std::size_t EntryWriter::head_bytes_for(std::size_t first_command_bytes) {
+    EntryWriter writer({}, {});
+    Encoder(writer.payload_).varint(first_command_bytes);
+    return writer.payload_.size();
+}
+
+void EntryWriter::begin_with(std::string&& buffer, std::size_t headroom) {
+    Encoder(payload_).varint(buffer.size() - headroom);
+    payload_ = std::move(buffer.replace(0, headroom, payload_));
+}
+
 Status check_format(std::string_view payload, broker::FormatVersion newest) {
     const broker::FormatVersion found{Decoder(payload).u8()};
     if (found > newest) return tl::unexpected(broker::too_new(found, newest));

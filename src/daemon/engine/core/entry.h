@@ -32,6 +32,10 @@ public:
     EntryWriter(Stamp stamp, broker::FormatVersion format);
     void reserve(std::size_t more) { payload_.reserve(payload_.size() + more); }
     void add(std::string_view command);
+    /// Adds the first command, which follows `headroom` unused bytes in `buffer`. If that is
+    /// `head_bytes_for` the command, the buffer becomes the entry and nothing is copied.
+    void begin_with(std::string&& buffer, std::size_t headroom);
+    static std::size_t head_bytes_for(std::size_t first_command_bytes);
     std::string take() && { return std::move(payload_); }
 
 private:

@@ -3,8 +3,28 @@
 #include <utility>
 
 #include "broker/codec.h"
+#include "engine/core/entry.h"
 
 namespace cmq::engine {
+namespace {
+
+/// A command of this size begins an entry, which costs less than a copy of the command.
+constexpr std::size_t own_entry_bytes_min = 48 << 10;
+
+EncodedCommand with_entry_room(const broker::Command& command, std::size_t expected_bytes) {
+    constexpr std::size_t room_behind = 1 << 10;
+    EncodedCommand encoded;
+    encoded.headroom = EntryWriter::head_bytes_for(expected_bytes);
+    encoded.buffer.reserve(encoded.headroom + expected_bytes + room_behind);
+    encoded.buffer.resize(encoded.headroom);
+    broker::encode(command, encoded.buffer);
+    // Long properties make it grow to twice its size, which the cache of entries would keep.
+    if (encoded.buffer.capacity() - encoded.buffer.size() > 2 * room_behind)
+        encoded.buffer.shrink_to_fit();
+    return encoded;
+}
+
+}  // namespace
 
 Request request_of(const broker::Command& command, std::optional<std::chrono::seconds> wait) {
     if (const auto* receive = std::get_if<broker::Receive>(&command.action))
@@ -25,8 +45,12 @@ Request request_of(const broker::Command& command, std::optional<std::chrono::se
     // A job that has run must be able to end, so its report is not refused for lack of room.
     proposal.stores =
         !bodies.empty() && !holds<broker::DeleteMessages, broker::ChangeVisibility>(command.action);
-    proposal.command.reserve(bytes);
-    broker::encode(command, proposal.command);
+    if (bytes >= own_entry_bytes_min) {
+        proposal.command = with_entry_room(command, bytes);
+    } else {
+        proposal.command.buffer.reserve(bytes);
+        broker::encode(command, proposal.command.buffer);
+    }
     return proposal;
 }
 

@@ -38,9 +38,22 @@ public:
     virtual std::optional<Receiver> receiver() const { return std::nullopt; }
 };
 
-/// A command for the log, encoded (broker/codec.h).
+/// An encoded command (broker/codec.h). A long one has room for the head of an entry before it, and
+/// for some short commands behind it, so that its memory can become the entry.
+struct EncodedCommand {
+    EncodedCommand() = default;
+    EncodedCommand(std::string&& command) : buffer(std::move(command)) {}
+
+    operator std::string_view() const { return {buffer.data() + headroom, size()}; }
+    std::size_t size() const { return buffer.size() - headroom; }
+
+    std::string buffer;
+    std::size_t headroom = 0;
+};
+
+/// A command for the log.
 struct Proposal {
-    std::string command;
+    EncodedCommand command;
     bool stores = false;             // sends bodies: refused when the disk is nearly full
     const Permit* permit = nullptr;  // of its Submit, for when it is held again
 };

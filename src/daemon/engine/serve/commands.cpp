@@ -92,7 +92,7 @@ void Commands::submit(Look look, Continuation done) {
     });
 }
 
-void Commands::enqueue(std::string&& command, Origin&& origin) {
+void Commands::enqueue(EncodedCommand&& command, Origin&& origin) {
     const auto fan_out = group_.state.fan_out_of(command);
     proposals_.add(std::move(command), std::move(origin), fan_out, group_.now());
 }

@@ -35,7 +35,7 @@ public:
 
     /// Queues a command, without the checks of `submit`; `propose` takes it at the end of this
     /// turn. This node leads.
-    void enqueue(std::string&& command, Origin&& origin);
+    void enqueue(EncodedCommand&& command, Origin&& origin);
     /// `command` may point into `origin`.
     void enqueue(const broker::Command& command, Origin&& origin);
     void abandon(Ticket receive) { proposals_.abandon(receive); }

@@ -16,7 +16,7 @@ constexpr std::chrono::seconds patience{1};
 
 }  // namespace
 
-void Proposals::add(std::string&& command, Origin&& origin, std::uint64_t fan_out, Steady now) {
+void Proposals::add(EncodedCommand&& command, Origin&& origin, std::uint64_t fan_out, Steady now) {
     if (origin.done || origin.waiter) commits_.came(now);
     const auto weight = command.size() + length_bytes + copy_weight * fan_out;
     pending_bytes_ += weight;
@@ -40,21 +40,28 @@ void Proposals::abandon(Ticket receive) {
 
 Blob Proposals::next_entry(raft::Index index, raft::Term term, EntryWriter writer,
                            std::size_t most) {
+    // The memory of a long command becomes the entry. Others join it while they fit in there.
+    const auto& first = pending_.front();
+    const bool is_in_place = first.command.headroom > 0;
+    const auto room = is_in_place ? first.command.buffer.capacity() - first.command.headroom : most;
     std::size_t count = 0, weight = 0, bytes = 0;
     for (const auto& next : pending_) {
-        const bool stands_apart = next.origin.is_alone || pending_.front().origin.is_alone;
+        const bool stands_apart = next.origin.is_alone || first.origin.is_alone ||
+                                  next.command.headroom > 0 ||
+                                  bytes + next.command.size() + length_bytes > room;
         if (count > 0 && (stands_apart || weight + next.weight > most)) break;
         ++count;
         weight += next.weight;
         bytes += next.command.size() + length_bytes;
     }
     // An entry that grew would be copied again and again, and keep up to twice its size in caches.
-    writer.reserve(bytes);
+    if (!is_in_place) writer.reserve(bytes);
     Batch batch{index, term, {}};
     batch.origins.reserve(count);
     for (; count > 0; --count, pending_.pop_front()) {
-        const auto command = std::move(pending_.front().command);
-        writer.add(command);
+        auto command = std::move(pending_.front().command);
+        command.headroom > 0 ? writer.begin_with(std::move(command.buffer), command.headroom)
+                             : writer.add(command);
         batch.origins.push_back(std::move(pending_.front().origin));
     }
     pending_bytes_ -= weight;

@@ -31,7 +31,7 @@ enum class Deferral : std::uint8_t { none, one_commit, longest };
 class Proposals {
 public:
     struct Pending {
-        std::string command;
+        EncodedCommand command;
         Origin origin;
         std::size_t weight = 0;  // its bytes, and more where applying it takes longer
     };
@@ -43,7 +43,7 @@ public:
     };
 
     /// `fan_out`: how many messages the command puts into queues of subscriptions.
-    void add(std::string&& command, Origin&& origin, std::uint64_t fan_out, Steady now);
+    void add(EncodedCommand&& command, Origin&& origin, std::uint64_t fan_out, Steady now);
     void add_first(std::string command);
     /// A receive that is not applied yet loses its Waiter::done: nobody waits for the answer.
     void abandon(Ticket receive);
