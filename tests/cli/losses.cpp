@@ -50,7 +50,8 @@ TEST_SUITE("cli") {
         CHECK(good(own.cmq({"topic", "set", "t", "--max-message-size", "4KiB"})).err == "");
         check_told(own.cmq({"topic", "set", "t", "--sqs-sizes", "on"}), 0, loss);
         check_told(own.cmq({"topic", "set", "t", "--max-message-size", "8KiB"}), 0, loss);
-        CHECK(good(own.cmq({"topic", "set", "t", "--trace", "on"})).err == "");
+        for (const auto* trace : {"on", "off"})
+            CHECK(good(own.cmq({"topic", "set", "t", "--trace", trace})).err == "");
         const auto* one = "topics: {t: {max_message_size: 9KiB}}";
         check_told(own.cmq({"apply", "-", "--refuse-loss"}, one), 0, loss);
         const auto* both =

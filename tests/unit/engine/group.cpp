@@ -71,12 +71,20 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("a commit has as many entries as what waits needs, up to what a commit takes") {
+        std::size_t body_bytes = 40'000;
+        std::string expected = "2 4 2 ";  // the first does not wait for the disk
+        GIVEN("commands that share entries") {}
+        GIVEN("commands that become entries of their own") {
+            body_bytes = 60'000;
+            expected = "5 16 16 3 ";
+        }
         World world;
         world.put(broker::CreateQueue{"orders", {}});
         world.settle();
         world.put(one("keeps the disk busy"));
         std::vector<Ticket> sends;
-        for (int at = 0; at < 40; ++at) sends.push_back(world.put(one(std::string(60'000, 'x'))));
+        for (int at = 0; at < 40; ++at)
+            sends.push_back(world.put(one(std::string(body_bytes, 'x'))));
         world.write_one();
         std::string entries;
         for (; !world.writes.empty(); world.write_one()) {
@@ -88,7 +96,7 @@ TEST_SUITE("unit/engine") {
             CHECK(bytes <= raft::Options{}.append_bytes_max);  // a follower writes it at once, too
             entries += std::to_string(world.writes.front().commit.entries.size()) + ' ';
         }
-        CHECK(entries == "2 4 4 1 ");  // the first did not wait for the disk
+        CHECK(entries == expected);
         for (const auto send : sends) CHECK(world.answer(send).outcome);
     }
 
