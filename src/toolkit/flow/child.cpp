@@ -79,7 +79,7 @@ std::vector<char*> pointers_to(std::vector<std::string>& texts) {
 [[gnu::noinline]] pid_t spawn_program(char* const* arguments, char* const* settings,
                                       const std::function<bool()>& prepare, int failure) {
     // NOLINTBEGIN(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork)
-    const auto id = ::vfork();
+    const auto id = ::vfork();  // NOLINT(bugprone-unsafe-functions): see above
     if (id == 0) become_program(arguments, settings, prepare, failure);
     // NOLINTEND(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork)
     return id;
