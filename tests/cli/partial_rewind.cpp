@@ -57,10 +57,10 @@ TEST_SUITE("cli") {
                  "create q --rewind 1h; use 3; cmq clock advance 30m",
                  "create q --rewind 1h; use 3; cmq clock advance 2h",
                  "create q --rewind 0s; use 3",
-                 "create q --rewind 0s; seq 3 | cmq send q --lines; cmq clock advance 2h;"
-                 "cmq queue set q --rewind 3h; cmq receive q --count 3",
-                 "create q; seq 3 | cmq send q --lines; cmq clock advance 2h; cmq receive q "
-                 "--count 3",
+                 ("create q --rewind 0s; seq 3 | cmq send q --lines; cmq clock advance 2h;"
+                  "cmq queue set q --rewind 3h; cmq receive q --count 3"),
+                 ("create q; seq 3 | cmq send q --lines; cmq clock advance 2h;"
+                  "cmq receive q --count 3"),
                  "create q --rewind 1d; use 3; cmq clock advance 2h; cmq queue set q --rewind 1h",
                  "create q --rewind 1d; use 3; cmq clock advance 2h; cmq queue set q --rewind 3h",
                  "create q --rewind 1d; use 3; cmq queue set q --rewind 0s",
