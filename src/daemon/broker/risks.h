@@ -119,9 +119,14 @@ constexpr Risk risk_of(
     return loses_nothing("it touches no message");
 }
 
+template <class Request>
+concept DeclaresRisk = requires(const Request& request) {
+    risk_of(request);
+};
+
 template <class... Requests>
 constexpr bool declare_risks(const std::variant<Requests...>*) {
-    return (requires(const Requests& request) { risk_of(request); } && ...);
+    return (DeclaresRisk<Requests> && ...);
 }
 static_assert(declare_risks(static_cast<AnyAction*>(nullptr)), "declare what the command can lose");
 
