@@ -470,7 +470,7 @@ class Alerts(unittest.TestCase):
         ("CmqQueueNotServed", {'cmq_findings finding="no-consumer"': 1}),
         ("CmqQueueNotServed", {'cmq_findings finding="consumers-behind"': 1}),
         ("CmqDeadLetters", {'cmq_findings finding="dead-letters"': 1}),
-        ("CmqMessagesExpire", {'cmq_findings finding="messages-expire"': 1}),
+        ("CmqMessagesExpire", {'cmq_findings finding="messages-expire",severity="suggestion"': 1}),
         ("CmqMessagesDropped", {'cmq_findings finding="messages-dropped"': 1}),
         ("CmqNoProgress", {'cmq_findings finding="no-progress",severity="suggestion"': 1}),
         ("CmqRequestsRefused", {'cmq_findings finding="requests-refused",severity="suggestion"': 1}),
