@@ -109,7 +109,7 @@ RefusalAdvice advice_on_limit(const Report& report, const RecentRefusal& refusal
     const auto reason = refusal.reason;
     const auto* undecided = report.find(queue.space, Type::transactions, queue.name);
     const auto wanted = queue.messages + refusal.size + (undecided ? undecided->messages : 0);
-    const auto consume = report.command("receive", queue, "--drain --exec PROGRAM");
+    const auto consume = report.consume(queue);
     const auto is_missing = [](const broker::NodeView& node) {
         return node.duty == broker::Duty::replica && !node.in_sync;
     };

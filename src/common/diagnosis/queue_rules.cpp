@@ -145,7 +145,7 @@ Advice obstacle_at(const Report& report, const QueueFacts& link) {
         return {failure,
                 report.set(*target, "--delay 0s") + "   # gives up the delay for all senders"};
     if (was_full || cause == Error::Cause::missing) return {};
-    return {failure, report.command("receive", *target, "--drain --exec PROGRAM")};
+    return {failure, report.consume(*target)};
 }
 
 Advice failure_of(const Report& report, const QueueFacts& link) {
@@ -258,9 +258,9 @@ Advice advice_on_backlog(const Report& report, const QueueFacts& queue) {
     if (queue.push != QueueFacts::Push::none)
         return {"the endpoint does not keep up",
                 report.set(queue, "--parallel 64") + "   # gives up their order"};
-    return {"its consumers are too slow or keep failing, or one holds up a group",
-            report.command("receive", queue, "--drain --exec PROGRAM") +
-                "   # one more; see: " + report.command("queue consumers", queue)};
+    return {
+        "its consumers are too slow or keep failing, or one holds up a group",
+        report.consume(queue) + "   # one more; see: " + report.command("queue consumers", queue)};
 }
 
 void check_consumers(Report& report, const QueueFacts& queue) {
@@ -287,8 +287,7 @@ void check_consumers(Report& report, const QueueFacts& queue) {
     } else if (is_received && !has_consumer && queue.waited >= idle) {
         report.add(queue, {"no-consumer", "nobody receives from \"" + queue.name + "\": " + backlog,
                            "they take up space, and expire unless the retention is forever",
-                           report.command("receive", queue, "--drain --exec PROGRAM") +
-                               "   # or start its usual consumer"});
+                           report.consume(queue) + "   # or start its usual consumer"});
     } else if (queue.waited >= std::max(idle, backlog_age) && !is_catching_up(queue)) {
         const auto [why, remedy] = advice_on_backlog(report, queue);
         report.add(queue, {"consumers-behind", title_of(queue) + " holds " + backlog, why, remedy});
@@ -359,7 +358,7 @@ Advice advice_on_expiry(const Report& report, const QueueFacts& queue,
         return {"they are not delivered fast enough", report.command("subscription show", queue)};
     return {takes_messages_of(queue, queue.oldest) ? "its consumers are too slow"
                                                    : "no consumer has processed one of them lately",
-            report.command("receive", queue, "--drain --exec PROGRAM")};
+            report.consume(queue)};
 }
 
 void check_expiry(Report& report, const QueueFacts& queue) {

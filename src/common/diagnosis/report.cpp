@@ -82,9 +82,15 @@ std::string Report::create(broker::Namespace space, const std::string& name) con
     return command("queue create", {.space = space, .name = name}, "--retention forever");
 }
 
+std::string Report::consume(const QueueFacts& queue) const {
+    // Such a name needs the `--` for itself.
+    if (queue.name.starts_with('-')) return command("receive", queue, "--drain --exec PROGRAM");
+    return command("receive", queue, "--drain") + " -- PROGRAM";
+}
+
 std::string Report::enlarge(const QueueFacts& queue) const {
     constexpr std::uint64_t least = 100, most = broker::max_messages.most;
-    if (queue.messages_max >= most) return command("receive", queue, "--drain --exec PROGRAM");
+    if (queue.messages_max >= most) return consume(queue);
     const auto limit = std::clamp(2 * std::max(queue.messages, queue.messages_max), least, most);
     return set(queue, "--max-messages " + (may_see(queue) ? std::to_string(limit) : "N"));
 }

@@ -37,6 +37,7 @@ public:
                         const std::string& options = {}) const;
     std::string set(const QueueFacts& queue, const std::string& options) const;
     std::string create(broker::Namespace space, const std::string& name) const;
+    std::string consume(const QueueFacts& queue) const;
     std::string enlarge(const QueueFacts& queue) const;
     std::string set_quota(broker::Namespace space, const std::string& options) const;
 

@@ -145,7 +145,7 @@ struct Case {
 inline void as_it_is(Site&) {}
 
 inline std::vector<Case> about_queues() {
-    const std::string drain = "cmq receive q --drain --exec PROGRAM";
+    const std::string drain = "cmq receive q --drain -- PROGRAM";
     const std::string dead_letters =
         "cmq queue create q-dead --retention forever && cmq queue set q --dead-letter=q-dead "
         "--max-receives 10";
