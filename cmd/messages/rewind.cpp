@@ -154,7 +154,8 @@ private:
     }
 
     tl::unexpected<Error> explain_refusal(client::Client& client, const Error& error) const {
-        auto explained_error = explained(client, "rewind", queue, error);
+        auto explained_error =
+            explained(client, "rewind", queue, api::about(error, Error::Subject::queue, queue));
         if (api::is(error, broker::Reason::rewind_time) ||
             api::is(error, broker::Reason::message_missing))
             explained_error.value().message +=

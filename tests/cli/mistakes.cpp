@@ -1,10 +1,12 @@
 // Errors of the command line name what was typed, before any request is sent.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <regex>
 #include <set>
 
+#include "api/errors.h"
 #include "tests/cli/listed.h"
 #include "tests/support/file_broker.h"
 
@@ -42,6 +44,34 @@ std::string texts_in(const std::string& source) {
         }
     }
     return texts;
+}
+
+/// Returns the options that have an entry in the --help of `command`.
+std::set<std::string> options_shown_by(Words command) {
+    command.insert(command.begin(), cmq_binary());
+    command.emplace_back("--help");
+    return found_in(run(command).out, R"(\n +(?:-\w, )?--([a-z][a-z0-9-]*))");
+}
+
+/// Returns what `text` advises in vain. An option belongs to the command before it in its clause.
+std::string wrong_advice_in(const std::string& text) {
+    static const auto commands = listed_commands();
+    std::string wrong;
+    for (const auto& clause : found_in(text, R"((cmq [^;]*|--[a-z-]+))")) {
+        const auto command = std::ranges::find_if(commands, [&clause](const Words& words) {
+            std::string start = "cmq ";
+            for (const auto& word : words) start += word + ' ';
+            return (clause + ' ').starts_with(start);
+        });
+        if (command == commands.end()) {
+            wrong += clause + ';';
+            continue;
+        }
+        const auto shown = options_shown_by(*command);
+        for (const auto& option : found_in(clause, R"( --([a-z0-9-]+))"))
+            if (!shown.contains(option)) wrong += "--" + option + ';';
+    }
+    return wrong;
 }
 
 }  // namespace
@@ -153,6 +183,38 @@ TEST_SUITE("cli") {
                 CHECK_MESSAGE((known.contains(option) || option == "version"), option);
             for (const auto& command : found_in(texts, R"((?:: |`|see |run )cmq ([a-z]+))"))
                 CHECK_MESSAGE(commands.contains(command), command);
+        }
+    }
+
+    TEST_CASE("each row of the error table advises only what --help shows") {
+        CHECK(
+            wrong_advice_in("give --drain; see: cmq queue; run: cmq receive q --drain --exec x") ==
+            "--drain;cmq queue;--exec;");
+        for (const auto& row : cmq::api::error_table()) {
+            auto text = std::string(row.sentence.empty() ? row.text : row.sentence);
+            text.append("; ").append(row.remedy).append("; ").append(row.console);
+            CAPTURE(text);
+            CHECK((row.remedy.empty() || !row.sentence.empty()));  // It would not be shown.
+            for (const auto* kind : {"queue", "topic"}) {
+                const auto said = std::regex_replace(text, std::regex("KIND"), kind);
+                CHECK(wrong_advice_in(said) == "");
+            }
+        }
+    }
+
+    TEST_CASE("findings and the details of errors advise only options that --help shows") {
+        auto shown = options_shown_by({});
+        for (const auto& words : listed_commands()) shown.merge(options_shown_by(words));
+        for (const auto* folder : {"src/common/api", "src/common/diagnosis", "src/common/wire"}) {
+            for (const auto& entry : std::filesystem::recursive_directory_iterator(folder)) {
+                if (entry.is_directory()) continue;
+                CAPTURE(entry.path().string());
+                const auto texts = texts_in(read_file(entry.path()));
+                auto advised = found_in(texts, R"([\s`;(]--([a-z][a-z0-9-]*\w)(?![\w-]))");
+                // Only --exec can give a program to a queue whose name begins with a hyphen.
+                if (entry.path().filename() == "report.cpp") advised.erase("exec");
+                for (const auto& option : advised) CHECK_MESSAGE(shown.contains(option), option);
+            }
         }
     }
 

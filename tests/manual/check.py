@@ -1,6 +1,6 @@
 """Checks the manual, and prints what is wrong with it.
 
-    check.py links    every link in a Markdown file has a target, and the indexes list every page
+    check.py links    every link in a Markdown file has a target, the indexes list every page, and backticks pair up
     check.py pages    the installed pages render without warnings, and every name that is used or was released exists
 """
 
@@ -56,6 +56,9 @@ def link_problems():
         listed = {index, *(target for _, target, _ in links(index))}
         yield from (f"{index.relative_to(ROOT)} does not list {page.name}" for page in PAGES if page not in listed)
     for page in PAGES:
+        for span in re.findall(r"`[^`]*`", prose(page)):
+            if span[1].isspace() or span[-2].isspace():
+                yield f"man/{page.name} has nested or unpaired backticks: {span}"
         if not re.match(r"# .+\n\n[^\[\n]+\.\n\n", page.read_text()):
             yield f"man/{page.name} does not begin with a title and a summary of one line, without links"
 

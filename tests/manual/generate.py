@@ -30,9 +30,14 @@ UNSAMPLED = {
 
 
 def escaped(text):
-    """Returns plain text as the Markdown of a table cell, with options and variables as code."""
-    text = re.sub(r"[\\*<|]", r"\\\g<0>", " ".join(text.split()))
-    return re.sub(r"(?<![\w`-])(--[a-z][a-z-]*|CMQ_[A-Z_]+)(?![\w`])", r"`\1`", text)
+    """Returns plain text as the Markdown of a table cell.
+
+    Options, variables and what is in backticks become code.
+    """
+    parts = re.split(r"(`[^`]*`|(?<![\w-])(?:--[a-z][a-z-]*|CMQ_[A-Z_]+)(?!\w))", " ".join(text.split()))
+    parts[::2] = [re.sub(r"[\\*<]", r"\\\g<0>", plain) for plain in parts[::2]]
+    parts[1::2] = [code(span.strip("`")) for span in parts[1::2]]
+    return "".join(parts).replace("|", "\\|")
 
 
 def code(text):
@@ -113,7 +118,8 @@ def error_rows():
 
 def cmq_errors():
     for *numbers, text, sentence, remedy, _ in sorted(error_rows()):
-        yield *numbers, escaped(text.replace("%s", "NAME")), escaped("; ".join(filter(None, [sentence, remedy])))
+        cells = text.replace("%s", "NAME"), "; ".join(filter(None, [sentence, remedy]))
+        yield *numbers, *(escaped(re.sub(r"(?<=: )cmq .*", r"`\g<0>`", cell)) for cell in cells)
 
 
 def console_sentences():
