@@ -264,7 +264,7 @@ private:
     Status check_fixed(config::Place place, const std::string& what, std::optional<bool> wanted,
                        bool present) const {
         if (wanted.value_or(present && !resets_) == present) return {};
-        const auto* advice = wanted ? "take another name" : "add it to the file";
+        const auto* advice = wanted ? "choose another name" : "add it to the file";
         return wanted_.wrong(
             place, Error{Code::exists, what + " is " + (present ? "true" : "false") +
                                            " on the broker, and cannot be changed; " + advice});

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <limits>
 #include <string>
-#include <tuple>
 
 #include "api/limits.h"
 #include "base/clock.h"
@@ -100,15 +99,20 @@ struct QueueCreate final : Command {
                    const broker::AttributeChanges& given, const Form& form) const {
         auto wanted = present.attributes;
         (void)change(broker::queue_table, wanted, given);  // as parsed, all are in range
-        const auto order = [](const broker::Attributes& of) {
-            return std::tuple(of.fifo, of.priorities, of.fair);
+        const auto kind = [](const broker::Attributes& of) {
+            return std::string(of.fifo   ? "a FIFO queue"
+                               : of.fair ? "a fair queue"
+                                         : "a standard queue") +
+                   (of.priorities ? " with priorities" : "");
         };
+        if (kind(wanted) != kind(present.attributes))
+            return fail(Code::exists, "queue \"" + queue + "\" already exists as " +
+                                          kind(present.attributes) +
+                                          ", which cannot be changed; choose another name");
         CMQ_TRY(check_same("queue \"" + queue + '"',
                            settings_of(present.attributes, present.transactions),
                            settings_of(wanted, changed(present.transactions, given)),
-                           order(wanted) != order(present.attributes)
-                               ? "That cannot be changed; choose another name"
-                               : "To change it: cmq queue set " + queue));
+                           "To change it: cmq queue set " + queue));
         print(context.out, "unchanged " + queue, queue_record(queue, present.id), form);
         return {};
     }

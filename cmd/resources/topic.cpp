@@ -84,14 +84,15 @@ struct TopicCreate final : TopicCommand {
     /// A script may create its topics each time that it runs.
     Status compare(Context& context, const client::TopicDetails& present,
                    const broker::AttributeChanges& given, const Form& form) const {
+        if (by_routing_key && !present.by_routing_key)
+            return fail(Code::exists, "topic \"" + topic +
+                                          "\" already exists and filters by tag, which cannot be "
+                                          "changed; choose another name");
         auto wanted = present;
-        wanted.by_routing_key = by_routing_key || present.by_routing_key;
         // As parsed, all are in range.
         (void)broker::change(broker::topic_table, wanted.attributes, given);
         CMQ_TRY(check_same("topic \"" + topic + '"', settings_of(present), settings_of(wanted),
-                           wanted.by_routing_key != present.by_routing_key
-                               ? "That cannot be changed; choose another name"
-                               : "To change it: cmq topic set " + topic));
+                           "To change it: cmq topic set " + topic));
         print(context.out, "unchanged " + topic, topic_record(topic), form);
         return {};
     }

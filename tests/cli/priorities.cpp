@@ -81,7 +81,8 @@ TEST_SUITE("cli") {
         good({"queue", "create", "plain"});
         const auto changed = broker().cmq({"queue", "create", "plain", "--priorities"});
         CHECK(changed.status == 7);
-        CHECK(changed.err.find("cannot be changed") != std::string::npos);
+        CHECK(changed.err.find("as a standard queue, which cannot be changed") !=
+              std::string::npos);
         CHECK(broker().cmq({"queue", "create", "strict.fifo", "--fair"}).status == 2);
     }
 

@@ -64,7 +64,7 @@ TEST_SUITE("cli") {
         CHECK(good({"topic", "create", "again"}).out == "unchanged again\n");
         const auto other = broker().cmq({"topic", "create", "again", "--by-routing-key"});
         CHECK(other.status == 7);
-        CHECK(other.err.find("with by_routing_key false, not true") != std::string::npos);
+        CHECK(other.err.find("already exists and filters by tag") != std::string::npos);
         good({"subscribe", "again", "some", "--to", "queue:copies", "--tag", "a"});
         CHECK(good({"subscribe", "again", "some", "--tag", "a"}).out == "unchanged again.some\n");
         CHECK(broker().cmq({"subscribe", "again", "some", "--tag", "b"}).status == 7);
