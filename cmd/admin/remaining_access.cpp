@@ -85,11 +85,13 @@ private:
     void add_key(const broker::KeyView& view, const std::string& relation) {
         const auto& key = view.key;
         if (!works(key)) return;
+        const bool is_own = key.id == revoked_.key.id || key.parent == revoked_.key.id;
         items_.push_back({"key " + key.id + (key.name.empty() ? "" : " (" + key.name + ')') + ' ' +
                               relation + (relation.empty() ? "works" : ", and works") +
                               (key.expires ? " until " + to_rfc3339(*key.expires) : ""),
                           "cmq key disable " + shell_word(key.id) + " --namespace " +
-                              shell_word(view.namespace_name)});
+                              shell_word(view.namespace_name),
+                          is_own && revoked_.key.expires.has_value()});
     }
 
     void add_rotated_keys(bool only_wider) {
@@ -258,11 +260,13 @@ void report_remaining_access(const client::Options& connection, const broker::Ke
     if (!found) found = search_access(connection, &changed.view);
     for (const auto& link : changed.links)
         found->items.push_back(link_access(link, changed.view.namespace_name));
+    if (std::ranges::all_of(found->items, &RemainingAccess::Item::expires_with_key))
+        found->items.clear();
     const auto key = "the key " + printable(changed.view.key.id);
     if (!found->items.empty())
         err << "cmq: warning: this access of " << key << " remains; each command ends one item:\n";
-    for (const auto& [what, command] : found->items)
-        err << "  " << printable(what) << "\n    " << printable(command) << '\n';
+    for (const auto& item : found->items)
+        err << "  " << printable(item.what) << "\n    " << printable(item.command) << '\n';
     for (const auto shard : changed.unlisted_shards)
         err << "cmq: warning: shard " << shard.value << " did not list what was set up there with "
             << key << '\n';

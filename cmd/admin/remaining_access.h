@@ -14,6 +14,7 @@ namespace cmq::cmd {
 struct RemainingAccess {
     struct Item {
         std::string what, command;  // the command ends the access
+        bool expires_with_key = false;
     };
     std::vector<Item> items{};
     Status search{};  // an error: the list may be incomplete
@@ -25,7 +26,8 @@ std::optional<RemainingAccess> access_after_own_revocation(const client::Options
                                                            const std::string& id);
 
 /// Call after a key was disabled or deleted, or got an expiry or other rights. Prints nothing if
-/// no access is known to remain. A failed search is a warning, since the revocation is in force.
+/// no access is known to outlive the key. A failed search is a warning, since the revocation is in
+/// force.
 void report_remaining_access(const client::Options& connection, const broker::KeyChanged& changed,
                              std::ostream& err, std::optional<RemainingAccess> found = {});
 

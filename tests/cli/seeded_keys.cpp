@@ -386,6 +386,18 @@ TEST_SUITE("cli") {
         }
     }
 
+    SCENARIO("revoking: an expiry warns only if some access outlives the key") {
+        const SeededBroker site("");
+        const auto key = site.make("create --role admin --namespace team");
+        site.out(as_key(key) + "cmq key create --ttl 1h");
+        const auto warning = [&] {
+            return good(site.person.shell("cmq key set --expires 90d " + key)).err;
+        };
+        CHECK(warning() == "");
+        site.out(as_key(key) + "cmq schedule add tick x --to q --every 1h");
+        CHECK(has(warning(), "cmq schedule remove tick"));
+    }
+
     SCENARIO("revoking: a file, narrower rights and a deleted namespace list what remains") {
         const SeededBroker site(key_entry("app", "A1"));
         site.out(as_key("A1") +
