@@ -19,17 +19,18 @@
 namespace cmq::cmd {
 namespace {
 
-/// Returns the id of the node with this id or number.
+/// Returns the node with this id or number.
 /// errors  not_found: lists the nodes; invalid: a number with more than one incarnation.
-Result<std::string> find_node(client::Client& client, const std::string& name) {
+Result<client::ClusterNode> find_node(client::Client& client, const std::string& name) {
     const auto cluster = CMQ_TRY(client.admin().cluster());
     std::vector<std::string> all, named;
     for (const auto& node : cluster.nodes) {
-        if (node.id == name) return name;
+        if (node.id == name) return node;
         all.push_back(node.id);
         if (std::to_string(node.number) == name) named.push_back(node.id);
     }
-    if (named.size() == 1) return named.front();
+    if (named.size() == 1)
+        return *std::ranges::find(cluster.nodes, named.front(), &client::ClusterNode::id);
     if (named.empty())
         return fail(Code::not_found, "the cluster has no node \"" + name +
                                          "\"; its nodes are: " + joined(all, ", "));
@@ -320,7 +321,8 @@ struct ClusterRemove final : Command {
         arguments.about(
             "The node no longer counts as a replica, and can return only by joining as a new node. "
             "It may be the leader. Do not stop it first: it shuts down once it is removed or, if "
-            "it is down, when it next starts. Its clients fail over to their other endpoints.\n\n"
+            "it is down, when it next starts. Its clients fail over to their other endpoints. A "
+            "continuous backup does not shut down: stop `cmq backup --follow` first.\n\n"
             "The removal is refused (exit status 7) if the remaining nodes would have no quorum. "
             "The error lists the nodes that are down; start or remove those first. A removal that "
             "would leave all replicas in one zone asks for confirmation; without a terminal it "
@@ -333,7 +335,8 @@ struct ClusterRemove final : Command {
 
     Status run(Context& context) override {
         auto client = CMQ_TRY(context.connect());
-        const auto id = CMQ_TRY(find_node(client, node));
+        const auto found = CMQ_TRY(find_node(client, node));
+        const auto& id = found.id;
         using Zones = client::Admin::Zones;
         const auto removal = CMQ_TRY(
             client.admin().remove_node(id, is_sure ? Zones::may_be_one : Zones::keep_apart));
@@ -343,9 +346,12 @@ struct ClusterRemove final : Command {
         }
         context.out << "removed " << id << '\n';
         context.err
-            << "cmq: that node stops by itself; take its address out of the endpoints of "
-               "all clients. The cluster no longer needs its data directory\n"
-               "cmq: that directory still has the CA's key and has seen every client key; "
+            << (broker::is_following_node(found)
+                    ? "cmq: that node is a continuous backup. Stop its cmq backup --follow: with a "
+                      "valid key, it joins again. Its directory can still be restored\n"
+                    : "cmq: that node stops by itself; take its address out of the endpoints of "
+                      "all clients. The cluster no longer needs its data directory\n")
+            << "cmq: that directory still has the CA's key and has seen every client key; "
                "unless you erase it, rotate both: cmq cluster rotate start, cmq key rotate\n";
         return {};
     }
@@ -374,7 +380,7 @@ struct ClusterTransfer final : Command {
 
     Status run(Context& context) override {
         auto client = CMQ_TRY(context.connect());
-        const auto id = node ? CMQ_TRY(find_node(client, *node)) : std::string();
+        const auto id = node ? CMQ_TRY(find_node(client, *node)).id : std::string();
         CMQ_TRY(client.admin().transfer_lead(id));
         context.out << "transferred" << (id.empty() ? "" : " to ") << id << '\n';
         return {};
@@ -398,7 +404,7 @@ struct ClusterDrain final : Command {
 
     Status run(Context& context) override {
         auto client = CMQ_TRY(context.connect());
-        const auto id = CMQ_TRY(find_node(client, node));
+        const auto id = CMQ_TRY(find_node(client, node)).id;
         CMQ_TRY(client.admin().drain_node(id));
         context.out << "drained " << id << '\n';
         return {};

@@ -173,7 +173,11 @@ TEST_SUITE("cluster") {
         CHECK(as_checked(said) == Contains("finish this rotation, and then rotate again"));
         const auto rest = good(broker.cmq({"key", "disable", "ann"})).err;
         CHECK(as_checked(rest) == Contains("continuous backups, even once removed"));
-        followed.on_call.cure("backup-key-revoked");
+        const auto advice =
+            good(followed.on_call.shell(followed.on_call.await_finding("backup-key-revoked"))).err;
+        CHECK(as_checked(advice) == Contains("Stop its cmq backup --follow"));
+        CHECK(as_checked(advice) != Contains("stops by itself"));
+        followed.on_call.await_end("backup-key-revoked");
         const auto root_key_after = [&](const std::string& step) {
             const auto done = good(broker.cmq({"cluster", "rotate", step, "-o", "json"}));
             CHECK(as_checked(done.err) != Contains("backup"));
