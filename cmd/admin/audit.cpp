@@ -5,6 +5,7 @@
 #include "cli/text.h"
 #include "cmd/admin/key_names.h"
 #include "cmd/commands.h"
+#include "config/times.h"
 
 namespace cmq::cmd {
 namespace {
@@ -63,10 +64,10 @@ struct ShowAudit final : Command {
         for (const auto* filter : {&space, &key, &action, &target})
             if (*filter == "") return fail(Code::invalid, "an option has an empty value");
         const auto form = CMQ_TRY(context.form());
-        const auto ago = config::parse_seconds(since.value_or(""));
+        const auto ago = config::parse_time_ago(since.value_or(""));
         if (since && !ago)
-            from =
-                CMQ_TRY(parse_time("--since", *since, context.err, ", or a duration such as 10m"));
+            from = CMQ_TRY(
+                config::parse_time("--since", *since, context.err, ", or a duration such as 10m"));
         auto client = CMQ_TRY(context.connect());
         if (key) {
             // A namespace also has records of operators, whose keys are in another one.

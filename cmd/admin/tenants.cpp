@@ -18,6 +18,7 @@
 #include "config/files.h"
 #include "config/invitation.h"
 #include "config/lookalikes.h"
+#include "config/times.h"
 
 namespace cmq::cmd {
 namespace {
@@ -560,9 +561,9 @@ struct KeyTerms {
         if (!expires) return std::nullopt;
         if (*expires == "never") return Stamp{};
         const auto duration = config::parse_seconds(*expires);
-        const auto time =
-            duration ? Result<Stamp>(now + *duration)
-                     : parse_time("--expires", *expires, err, ", a duration such as 90d, or never");
+        const auto time = duration ? Result<Stamp>(now + *duration)
+                                   : config::parse_time("--expires", *expires, err,
+                                                        ", a duration such as 90d, or never");
         if (!time) return tl::unexpected(time.error());
         if (*time <= now)
             return fail(Code::invalid, "--expires: " + *expires +

@@ -6,23 +6,16 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
+#include "config/times.h"
 #include "wire/sqs_message.h"
 
 namespace cmq::cmd {
 namespace {
 
-constexpr std::uint64_t unix_seconds_max = 100'000'000'000;
 constexpr std::uint64_t message_id_min = 1ull << 53;  // ids start there
 
 bool is_message_id(const std::string& text) {
     return parse_digits(text).value_or(0) >= message_id_min;
-}
-
-Result<Stamp> parse_moment(const std::string& text, std::ostream& err) {
-    const auto seconds = parse_digits(text);
-    if (seconds && *seconds <= unix_seconds_max) return Stamp{std::chrono::seconds{*seconds}};
-    return parse_time("--to", text, err,
-                      ", a time ago (10m), Unix seconds, a message id or oldest");
 }
 
 Record rewind_record(const std::string& queue, const client::RewindPeeked& peeked) {
@@ -70,10 +63,12 @@ struct Rewind final : Command {
         const auto form = CMQ_TRY(context.form());
         if (const auto id = amazon::parse_message_id(to); id && id->value >= message_id_min)
             to = id->digits();
-        const auto ago = config::parse_duration(to);
+        const auto ago = config::parse_time_ago(to);
         std::variant<Stamp, std::string> target = to;
         if (!ago && to != "oldest" && !is_message_id(to))
-            target = CMQ_TRY(parse_moment(to, context.err));
+            target = CMQ_TRY(
+                config::parse_time("--to", to, context.err,
+                                   ", a time ago (10m), Unix seconds, a message id or oldest"));
         auto client = CMQ_TRY(context.connect());
         settings_ = CMQ_TRY(explain(client, "rewind", queue, client.queue(queue))).attributes;
         if (ago) target = client.broker_time() - *ago;

@@ -23,6 +23,7 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
+#include "config/times.h"
 #include "flow/outgoing.h"
 #include "flow/queue_watch.h"
 #include "flow/results.h"
@@ -548,15 +549,6 @@ private:
     }
 };
 
-Result<Stamp> parse_delivery_time(const std::string& text, std::ostream& err) {
-    // Smaller numbers are probably meant as a delay, larger ones as milliseconds.
-    constexpr broker::Range unix_seconds{1'000'000'000, 100'000'000'000, 0};
-    if (const auto number = static_cast<std::int64_t>(parse_digits(text).value_or(0));
-        unix_seconds.holds(number))
-        return Stamp{std::chrono::seconds{number}};
-    return parse_time("--at", text, err, ", or Unix seconds; for a duration use --delay");
-}
-
 struct Send : Putting {
     std::optional<std::string> at;
     bool wants_results = false;
@@ -663,7 +655,9 @@ struct Send : Putting {
     }
 
     Status run(Context& context) override {
-        if (at) common.at = CMQ_TRY(parse_delivery_time(*at, context.err));
+        if (at)
+            common.at = CMQ_TRY(config::parse_time(
+                "--at", *at, context.err, ", or Unix seconds; for a duration use --delay"));
         if (wants_results && common.in_transaction)
             return fail(Code::invalid, "give --results or --transaction, not both");
         if (!common.ticket.empty() && !broker::is_ticket_name(common.ticket))

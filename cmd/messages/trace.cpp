@@ -8,6 +8,7 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
+#include "config/times.h"
 #include "wire/sqs_message.h"
 
 namespace cmq::cmd {
@@ -66,10 +67,10 @@ struct Trace final : Command {
                         id ? "give the id of a message or --queue, not both"
                            : "give the id of a message, or --queue. See: cmq trace --help");
         const auto form = CMQ_TRY(context.form());
-        const auto ago = config::parse_seconds(since);
-        const auto start =
-            ago ? Stamp{}
-                : CMQ_TRY(parse_time("--since", since, context.err, ", or a duration such as 10m"));
+        const auto ago = config::parse_time_ago(since);
+        const auto start = ago ? Stamp{}
+                               : CMQ_TRY(config::parse_time("--since", since, context.err,
+                                                            ", or a duration such as 10m"));
         auto client = CMQ_TRY(context.connect());
         const auto from = id ? Stamp{} : ago ? client.broker_time() - *ago : start;
         const auto most = static_cast<std::uint32_t>(broker::track_page.most);
@@ -119,7 +120,7 @@ private:
         return fail(Code::empty,
                     "nothing is known of \"" + queue + '"' +
                         (is_off ? "; --trace is off there: cmq queue set " + queue + " --trace on"
-                                : (config::parse_seconds(since) ? " in the last " : " since ") +
+                                : (config::parse_duration(since) ? " in the last " : " since ") +
                                       since + "; see --since"));
     }
 };

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "config/times.h"
 #include "net/addresses.h"
 #include "node/config/server.h"
 #include "node/identity/backup_secrets.h"
@@ -33,8 +34,8 @@ struct RestoreRun : RestoreOptions {
             return fail(Code::invalid, "--data is missing: the directory of the new broker");
         auto latest = Stamp::max();
         if (!until.empty()) {
-            latest = CMQ_TRY(parse_time("--to-time", until, context.err));
-            if (until.find(':') == std::string::npos)
+            latest = CMQ_TRY(config::parse_time("--to-time", until, context.err));
+            if (until.find(':') == std::string::npos && !config::parse_absolute_time(until))
                 return fail(Code::invalid,
                             "--to-time: a date alone leaves out the backups of the day itself; add "
                             "a time of day, such as " +

@@ -10,6 +10,7 @@
 #include "cli/text.h"
 #include "config/files.h"
 #include "config/lookalikes.h"
+#include "config/times.h"
 #include "config/variables.h"
 
 namespace cmq::cmd {
@@ -326,7 +327,7 @@ void KeyWish::describe(Arguments& arguments) {
     };
     // A duration would change the key with every run.
     option("--expires").assign = [this](const std::string& text) -> Status {
-        expires = parse_rfc3339(text).value_or(Stamp{});
+        expires = config::parse_absolute_time(text).value_or(Stamp{});
         if (expires != Stamp{} || text == "never") return {};
         return fail(Code::invalid,
                     in_quotes(text) + " is not a time such as 2030-01-31T12:00:00Z, or never");

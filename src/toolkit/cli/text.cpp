@@ -1,11 +1,8 @@
 #include "cli/text.h"
 
 #include <algorithm>
-#include <ctime>
-#include <ostream>
 #include <utility>
 
-#include "base/clock.h"
 #include "base/text.h"
 
 namespace cmq::cmd {
@@ -64,22 +61,6 @@ std::optional<std::string> shortest_that_begins_with(std::string_view small,
     return best;
 }
 
-std::chrono::seconds utc_offset_at(Stamp time) {
-    const std::time_t seconds = milliseconds_of(time) / 1'000;
-    std::tm parts{};
-    ::tzset();
-    return std::chrono::seconds{::localtime_r(&seconds, &parts) ? parts.tm_gmtoff : 0};
-}
-
-/// Returns the local date that `word` names, or else `word`.
-std::string date_named(const std::string& word) {
-    const auto now = SystemClock().wall();
-    for (const auto& [name, days] : {std::pair{"yesterday", -1}, {"today", 0}, {"tomorrow", 1}})
-        if (equal_ignoring_case(word, name))
-            return to_rfc3339(now + utc_offset_at(now) + std::chrono::days{days}).substr(0, 10);
-    return word;
-}
-
 }  // namespace
 
 std::string in_quotes(std::string_view text) { return '"' + std::string(text) + '"'; }
@@ -130,33 +111,6 @@ std::optional<std::string> nearest(std::string_view word, const Words& candidate
         best_distance = away;
     }
     return best;
-}
-
-Result<Stamp> parse_time(std::string_view option, const std::string& text, std::ostream& err,
-                         std::string_view hint) {
-    if (auto time = parse_rfc3339(text)) return time;
-    const auto subject = std::string(option) + ": " + in_quotes(text);
-    const auto blank = text.find(' ');
-    const bool is_day = blank == std::string::npos;
-    const auto hours = is_day ? "00:00" : text.substr(blank + 1);
-    const auto as_utc = parse_rfc3339(date_named(text.substr(0, blank)) +
-                                      (hours.find(':') == 1 ? "T0" : "T") + hours + 'Z');
-    if (!as_utc)
-        return fail(Code::invalid, subject +
-                                       " is not a time, either local (today, yesterday 14:30, "
-                                       "2026-11-23 14:30) or with its zone (2026-11-23T10:00:00Z)" +
-                                       std::string(hint));
-    // The offsets of the day before and the day after differ if the clocks change in between.
-    const auto first = *as_utc - utc_offset_at(*as_utc - std::chrono::days{1});
-    const auto second = *as_utc - utc_offset_at(*as_utc + std::chrono::days{1});
-    const auto fits = [&](Stamp time) { return time + utc_offset_at(time) == *as_utc; };
-    if (!is_day && first != second && fits(first) == fits(second))
-        return fail(Code::invalid, subject + (fits(first) ? " occurs twice" : " does not exist") +
-                                       " in the local zone, because the clocks change; write " +
-                                       to_rfc3339(first) + " or " + to_rfc3339(second));
-    const auto time = fits(second) && !fits(first) ? second : first;
-    err << "cmq: " << subject << " is " << to_rfc3339(time) << '\n';
-    return time;
 }
 
 }  // namespace cmq::cmd

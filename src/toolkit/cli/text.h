@@ -2,14 +2,10 @@
 #pragma once
 
 #include <cstddef>
-#include <iosfwd>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
-
-#include "base/ids.h"
-#include "base/result.h"
 
 namespace cmq::cmd {
 
@@ -31,13 +27,5 @@ std::string wrapped(std::string_view text, std::size_t indent);
 /// Returns the candidate that `word` most likely stands for: the shortest one that begins with it,
 /// else the one with the fewest typing errors. Returns nothing when none is close.
 std::optional<std::string> nearest(std::string_view word, const Words& candidates);
-
-/// Reads the value of `option`: a time as in RFC 3339, or a local one, which is a date, `today`,
-/// `yesterday` or `tomorrow` with an optional time of day. Tells `err` what a local time stands
-/// for. errors  invalid: daylight saving skips or repeats the time; or it is none, and then the
-/// message
-///         ends with `hint`.
-Result<Stamp> parse_time(std::string_view option, const std::string& text, std::ostream& err,
-                         std::string_view hint = {});
 
 }  // namespace cmq::cmd

@@ -9,7 +9,7 @@ import { isNamedTicket, isSqsId, splitSubscription, subscriptionParams } from ".
 import { heldBy } from "./rates.js";
 import { href, queueHref } from "./router.js";
 import * as settings from "./settings.js";
-import { formatDuration, parseDuration, secondsIn } from "./values.js";
+import { formatDuration, parseDuration, parseTime, parseTimeAgo } from "./values.js";
 import { badge, button } from "./widgets.js";
 
 /** @import { Params } from "./signing.js" */
@@ -299,24 +299,12 @@ export function deleteQueue(context, queue) {
 }
 
 /**
- * Turns a local time, or "3m 20s ago", into what `cmq rewind --to` takes in any zone.
+ * Turns a local time into what `cmq rewind --to` takes in any zone.
  * @param {string} text
  */
 function portableTime(text) {
-  if (/^(\d+[dhms] ?)+(ago)?$/.test(text)) return text.replace(/ |ago/g, "");
-  const [, day, clock] = /^(\S+?)(?:[ T](\d\d?:\d\d(?::\d\d(?:\.\d+)?)?))?$/.exec(text) ?? [];
-  const dayMs = 86_400_000;
-  const offsetAt = (/** @type {number} */ ms) => -60_000 * new Date(ms).getTimezoneOffset();
-  const iso = (/** @type {number} */ ms) => new Date(ms).toISOString();
-  const back = ["today", "yesterday"].indexOf(day?.toLowerCase());
-  const date = back < 0 ? day : iso(Date.now() + offsetAt(Date.now()) - back * dayMs).slice(0, 10);
-  const asUtc = Date.parse(`${date}T${clock?.replace(/^\d:/, "0$&") ?? "00:00"}Z`);
-  if (!(asUtc > 0) || iso(asUtc).slice(0, 10) !== date) return text;
-  const both = [...new Set([-dayMs, dayMs].map((ms) => asUtc - offsetAt(asUtc + ms)))];
-  const fitting = both.filter((ms) => ms + offsetAt(ms) === asUtc);
-  if (clock && fitting.length !== 1)
-    throw new Error(`The clocks change at that time. Write ${both.map(iso).join(" or ")}.`);
-  return iso(fitting[0] ?? both[0]);
+  const ms = parseTime(text);
+  return ms === undefined ? text : new Date(ms).toISOString();
 }
 
 /**
@@ -327,14 +315,14 @@ function portableTime(text) {
  */
 function rewindTarget(text, queue, now) {
   if (/^\d{16,19}$/.test(text) || isSqsId(text)) return { startMessageId: text };
-  if (/^[1-9]\d{0,10}$/.test(text)) return { startConsumeTime: Number(text) * 1000 };
-  const ago = text === "oldest" ? queue.rewindSeconds : secondsIn(text);
+  const periodMs = queue.rewindSeconds * 1000;
+  const ago = text === "oldest" ? periodMs : parseTimeAgo(text);
   // The start of the rewind period moves on while the request is under way.
-  const marginMs = ago === queue.rewindSeconds ? 1000 : 0;
+  const marginMs = ago === periodMs ? 1000 : 0;
   if (ago !== undefined)
-    return { startConsumeTime: now - ago * 1000 + marginMs, oldest: text === "oldest" };
-  const isTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i.test(text);
-  if (isTime && Date.parse(text) > 0) return { startConsumeTime: Date.parse(text) };
+    return { startConsumeTime: now - ago + marginMs, oldest: text === "oldest" };
+  const startConsumeTime = parseTime(text) ?? 0;
+  if (startConsumeTime > 0) return { startConsumeTime };
   throw new Error(
     "Write a duration such as 10m, a time such as 2030-01-31 09:00:00, a message id, or oldest.",
   );
@@ -349,7 +337,7 @@ export function rewindQueue(context, queue) {
     "To keep more in future, edit the queue's rewind period.";
   /** @param {string} to @param {AbortSignal} signal */
   const peek = (to, signal) => {
-    const target = rewindTarget(portableTime(to), queue, api.now());
+    const target = rewindTarget(to, queue, api.now());
     return api.read("PeekRewind", { queueName, ...target }, signal).catch((error) => {
       throw [10680, 10681].includes(error.number) ? new Error(explain(error) + reach()) : error;
     });

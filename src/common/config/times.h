@@ -1,0 +1,34 @@
+// config/times.h: the one reader of times that people write, on the command line and in files.
+//
+// The console has its counterpart in data/values.js; tests/console/times.json holds the cases of
+// both. A schedule's zone is read by the broker (schedule/next_run.h).
+#pragma once
+
+#include <chrono>
+#include <iosfwd>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/clock.h"
+#include "base/result.h"
+
+namespace cmq::config {
+
+/// Reads a time that is the same on every machine: one with `Z`, `UTC` or an offset, or Unix
+/// seconds.
+std::optional<Stamp> parse_absolute_time(std::string_view text);
+
+/// Reads how long ago something was: `10m`, `3m 20s ago`.
+std::optional<std::chrono::milliseconds> parse_time_ago(std::string_view text);
+
+/// Reads the value of `option`: an absolute time, or a local one, which is a date, `today`,
+/// `yesterday` or `tomorrow` with an optional time of day. Tells `err` what a local time stands
+/// for, and warns there if the zone in TZ cannot be loaded.
+///
+/// errors  invalid: daylight saving skips or repeats the time; or the text is not a time, and then
+///         the message ends with `hint`.
+Result<Stamp> parse_time(std::string_view option, const std::string& text, std::ostream& err,
+                         std::string_view hint = {}, Stamp now = SystemClock().wall());
+
+}  // namespace cmq::config
