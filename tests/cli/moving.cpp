@@ -322,6 +322,49 @@ TEST_SUITE("cli") {
         CHECK(two.received() == lines);
     }
 
+    TEST_CASE("a stopped copy stores nothing twice, however late it is resumed") {
+        const Two two;
+        std::string queue = "orders";
+        SUBCASE("in a standard queue") {}
+        SUBCASE("in a FIFO queue") {
+            queue += ".fifo";
+            for (const auto* broker : {&two.here, &two.other})
+                good(*broker, {"queue", "create", queue});
+        }
+        // The quota refuses the long messages, while short ones behind them are on their way.
+        const std::map<int, std::size_t> sizes{{5, 20'000}, {9, 60'000}, {12, 60'000}};
+        std::string lines;
+        for (int at = 0; at < 40; ++at) {
+            const std::string body(sizes.contains(at) ? sizes.at(at) : 1, 'x');
+            lines += Json{{"body", body}, {"group", std::to_string(at)}}.dump() + '\n';
+        }
+        good(two.here, {"send", queue, "--ndjson"}, lines);
+        std::string place = "0";
+        std::uint64_t copied = 0;
+        for (const std::string quota : {"16KiB", "48KiB", "unlimited"}) {
+            good(two.other, {"namespace", "set", "default", "--max-bytes", quota});
+            good(two.other, {"clock", "advance", "10m"});
+            const auto copy = two.here.cmq(
+                {"queue", "copy", queue, "--to-context", "other", "--from", place, "-o", "json"});
+            REQUIRE_MESSAGE(copy.status == (quota == "unlimited" ? 0 : 10), copy.err);
+            const auto report = Json::parse(copy.out);
+            copied += report["copied"].get<std::uint64_t>();
+            if (copy.status != 0) place = report["next"].get<std::string>();
+        }
+        CHECK(copied == 40);
+        std::istringstream groups(
+            good(two.other, {"receive", queue, "--drain", "-o", "template={group}"}).out);
+        std::map<int, int> copies;
+        for (int group = 0; groups >> group;) ++copies[group];
+        CHECK(copies.size() == 40);
+        for (const auto& one : copies) CHECK_MESSAGE(one.second == 1, "group ", one.first);
+        for (const auto* wrong : {"", "1.", "1.2.", "1.2.3", "1.2.4-3", "1.2.3-", "1.2.3-4-5"})
+            CHECK_MESSAGE(
+                two.here.cmq({"queue", "copy", queue, "--to-context", "other", "--from", wrong})
+                        .status == 2,
+                wrong);
+    }
+
     TEST_CASE("an interrupted move hides and loses nothing, though its target is dead") {
         Two two;
         const auto lines = numbers(5000);

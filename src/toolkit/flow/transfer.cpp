@@ -323,15 +323,35 @@ Transferred transfer_messages(Ends& ends, client::Client renewer, const Environm
 }
 
 Result<Place> Place::parse(const std::string& text) {
-    const auto dot = std::min(text.find('.'), text.size());
-    const auto first = parse_digits(text.substr(0, dot));
-    const auto earlier = dot == text.size() ? random_number() : parse_digits(text.substr(dot + 1));
-    if (!first || !earlier)
-        return fail(
-            Code::invalid,
-            "--from: \"" + text +
-                "\" is neither a sequence number nor a position printed by an earlier copy");
-    return Place{*first, *earlier};
+    const auto wrong =
+        fail(Code::invalid,
+             "--from: \"" + text +
+                 "\" is neither a sequence number nor a position printed by an earlier copy");
+    const auto parts = split(text, '.');
+    const auto first = parse_digits(parts[0]);
+    const auto earlier = parts.size() == 1 ? random_number() : parse_digits(parts[1]);
+    if (!first || !earlier) return wrong;
+    Place place{*first, *earlier};
+    for (std::size_t at = 2; at < parts.size(); ++at) {
+        const auto ends = split(parts[at], '-');
+        if (ends.size() != 2) return wrong;
+        const auto from = parse_digits(ends[0]), to = parse_digits(ends[1]);
+        if (!from || !to || *from > *to) return wrong;
+        place.stored.push_back({*from, *to});
+    }
+    return place;
+}
+
+std::string Place::text() const {
+    auto all = std::to_string(sequence) + '.' + std::to_string(run);
+    for (const auto& [first, last] : stored)
+        if (last >= sequence) all += '.' + std::to_string(first) + '-' + std::to_string(last);
+    return all;
+}
+
+bool Place::skips(std::uint64_t number) const {
+    return std::ranges::any_of(
+        stored, [number](Range range) { return range.first <= number && number <= range.last; });
 }
 
 Copying::Copying(Ends& ends, const Environment& environment, std::ostream& err)
@@ -339,7 +359,7 @@ Copying::Copying(Ends& ends, const Environment& environment, std::ostream& err)
       environment_(environment),
       outbox_(ends.target, ends.as_target("copy messages to", environment.interrupt), ends.pace(),
               err, [this](auto messages, auto) {
-                  for (const auto& message : messages) unstored_.erase(message.origin);
+                  for (const auto& message : messages) note_stored(message);
               }) {
     if (ends.from.attributes.fifo && ends.to.attributes.fifo && ends.from.delayed > 0)
         err << "cmq: warning: in a FIFO queue, the queue's delay replaces the remaining delay of "
@@ -358,15 +378,28 @@ Copying::Copied Copying::run(Place place) {
         place.sequence = std::min(place.sequence, message.sequence);
         is_stopped = true;
     }
+    place.stored.insert(place.stored.end(), stored_late_.begin(), stored_late_.end());
     if (!is_read || !*is_read || is_stopped) copied.rest = place;
     return copied;
+}
+
+/// Messages are settled in order, so a range grows until it meets one that was not stored.
+void Copying::note_stored(const OutgoingMessage& message) {
+    const auto sequence = unstored_.extract(message.origin).mapped().sequence;
+    if (outbox_.stopped_at() == 0) return;
+    const auto is_gap = [&](const auto& entry) {
+        return stored_late_.back().last < entry.second.sequence && entry.second.sequence < sequence;
+    };
+    if (stored_late_.empty() || std::ranges::any_of(unstored_, is_gap))
+        stored_late_.push_back({sequence, sequence});
+    stored_late_.back().last = sequence;
 }
 
 /// Copies from `place` on, and advances it. False: it was interrupted.
 Result<bool> Copying::copy(Place& place) {
     const auto& queue = ends_.queue;
     const auto all = ends_.from.undeleted();
-    for (std::uint64_t read = 0; !environment_.interrupt.happened();) {
+    for (std::uint64_t read = 0, skipped = 0; !environment_.interrupt.happened();) {
         const auto page =
             explain(ends_.source, "copy", queue,
                     ends_.source.peek(queue, {peeked_at_once, "undeleted", place.sequence}));
@@ -382,7 +415,13 @@ Result<bool> Copying::copy(Place& place) {
             }
             ++read;
             place.sequence = message.sequence + 1;
-            CMQ_TRY(outbox_.add(copy_of(message, ends_.source.broker_time(), place.run)));
+            if (place.skips(message.sequence)) {
+                ++skipped;
+                continue;
+            }
+            auto made = copy_of(message, ends_.source.broker_time(), place.run);
+            made.part = skipped;  // The batches around a skipped one keep their deduplication ids.
+            CMQ_TRY(outbox_.add(std::move(made)));
         }
         environment_.progress.show(outbox_.sent(), share_of(read, all));
         if (read == all || !page->next) {

@@ -10,6 +10,7 @@
 #include <optional>
 #include <ostream>
 #include <string>
+#include <vector>
 
 #include "cli/arguments.h"
 #include "client/client.h"
@@ -75,12 +76,20 @@ Transferred transfer_messages(Ends& ends, client::Client renewer, const Environm
 /// Where a copy begins: "960.17" is a sequence number, and the number of the run that it continues.
 /// It sends the same batches with the same deduplication ids as that run, so that those without an
 /// answer are not stored twice. A new run copies everything once more.
+///
+/// "960.17.961-975" also skips messages that were stored behind the one that failed. Their
+/// deduplication ids would not do: the broker forgets them after five minutes.
 struct Place {
+    struct Range {
+        std::uint64_t first = 0, last = 0;
+    };
     std::uint64_t sequence = 0;
     std::uint64_t run = random_number();
+    std::vector<Range> stored{};
 
     static Result<Place> parse(const std::string& text);
-    std::string text() const { return std::to_string(sequence) + '.' + std::to_string(run); }
+    std::string text() const;
+    bool skips(std::uint64_t number) const;
 };
 
 /// Copies the messages that were undeleted at the start, without receiving them.
@@ -102,6 +111,7 @@ public:
 private:
     Result<bool> copy(Place& place);
     OutgoingMessage copy_of(const client::PeekedMessage& message, Stamp now, std::uint64_t run);
+    void note_stored(const OutgoingMessage& message);
 
     Ends& ends_;
     Environment environment_;
@@ -109,6 +119,7 @@ private:
         std::uint64_t id = 0, sequence = 0;
     };
     std::map<std::string, Unstored> unstored_;  // by OutgoingMessage::origin
+    std::vector<Place::Range> stored_late_;     // after the copy had stopped
     Outbox outbox_;
 };
 
