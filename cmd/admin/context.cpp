@@ -74,6 +74,28 @@ void warn_if_denied(const fs::path& file, std::ostream& err) {
     err << '\n';
 }
 
+/// Reads until the text holds a whole invitation, so that nobody has to end the input.
+Result<config::Invitation> read_invitation(const Context& context, Deadline end) {
+    constexpr std::size_t text_bytes_max = 1U << 20U;
+    RecordReader input(context.in, Records::text_lines, end);
+    std::string text;
+    while (text.size() < text_bytes_max) {
+        const auto line = CMQ_TRY(input.next());
+        if (!line) break;
+        const bool is_first = text.empty();
+        text += *line + '\n';
+        // The rest of a paste is read, too, or the shell would run it.
+        if (!is_first && input.has_more_now()) continue;
+        if (auto whole = config::decode_invitation(text)) return whole;
+        if (context.can_ask() && !input.has_more_now() && !input.is_ended())
+            context.err << "cmq: no whole invitation yet; paste the rest and press Enter, or "
+                           "press Ctrl-D\n";
+    }
+    auto found = config::decode_invitation(text);
+    if (!found) return fail_in("standard input", found.error());
+    return found;
+}
+
 struct ContextAdd final : Command {
     ContextAdd() : Command("context add", "Save a broker's address and key under a name") {}
     std::string name;
@@ -140,17 +162,14 @@ private:
             if (const auto limit = CMQ_TRY(context.timeout()))
                 end = std::chrono::steady_clock::now() + *limit;
         if (context.can_ask()) context.err << "Paste the invitation: " << std::flush;
-        RecordReader input(context.in, Records::text_lines, end);
-        const auto line = CMQ_TRY(input.next());
-        auto given = config::decode_invitation(line.value_or(""));
-        if (!given) return fail_in("standard input", given.error());
+        auto given = CMQ_TRY(read_invitation(context, end));
         if (context.has_given(setting::endpoint))
-            given->endpoints =
+            given.endpoints =
                 CMQ_TRY(context.settings(config::ContextFrom::flag)).value(setting::endpoint);
-        CMQ_TRY(client::parse_endpoints(given->endpoints));
-        authority_ = given->authority;
-        return config::NamedContext{name, given->endpoints, {}, given->secret_id,
-                                    {},   given->secret_key};
+        CMQ_TRY(client::parse_endpoints(given.endpoints));
+        authority_ = given.authority;
+        return config::NamedContext{name, given.endpoints, {}, given.secret_id,
+                                    {},   given.secret_key};
     }
 
     Result<config::NamedContext> from_settings(const Context& context) {

@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <map>
 #include <mutex>
@@ -17,6 +18,40 @@ namespace {
 
 constexpr std::size_t invitation_bytes_max = 64U << 10U;  // Linux limits a variable to 128 KiB.
 
+/// Drops all that mail and chat put into a text: line breaks, quote marks, invisible characters.
+std::string base64url_letters_in(std::string_view text) {
+    constexpr std::string_view hex = "0123456789ABCDEF";
+    std::string bytes;  // without the escapes of quoted-printable, such as =C2=A0
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        const auto next = text.substr(at + 1, 2);
+        const bool is_escape =
+            text[at] == '=' && next.size() == 2 && next.find_first_not_of(hex) == next.npos;
+        bytes += is_escape ? static_cast<char>(parse_hex(next).value_or(0)) : text[at];
+        if (is_escape) at += 2;
+    }
+    std::string letters;
+    for (std::size_t at = 0; at < bytes.size(); ++at) {
+        const char c = bytes[at];
+        const auto wide = std::string_view(bytes).substr(at, 3);
+        if (wide >= "\u2010" && wide <= "\u2015") letters += '-';  // typographic hyphens, dashes
+        if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+            c == '-' || c == '_')
+            letters += c;
+    }
+    return letters;
+}
+
+/// Returns the longest beginning of `bytes` that has this checksum; empty if none has.
+std::string_view checked_part(std::string_view bytes, std::uint64_t checksum) {
+    std::size_t size = 0;
+    std::uint32_t crc = 0;
+    for (std::size_t at = 0; at < bytes.size(); ++at) {
+        crc = crc32c(bytes.substr(at, 1), crc);
+        if (crc == checksum) size = at + 1;
+    }
+    return bytes.substr(0, size);
+}
+
 }  // namespace
 
 std::string encode_invitation(const Invitation& invitation) {
@@ -26,21 +61,31 @@ std::string encode_invitation(const Invitation& invitation) {
            base64url_encode(std::to_string(crc32c(fields)) + fields);
 }
 
-Result<Invitation> decode_invitation(std::string_view line) {
-    line = trimmed(line);
-    if (!line.starts_with(invitation_prefix))
+Result<Invitation> decode_invitation(std::string_view text) {
+    const auto letters = base64url_letters_in(text), small = lower(letters);
+    auto at = small.find(invitation_prefix);
+    if (at == std::string::npos)
         return fail(Code::invalid, "not an invitation; cmq key create --invite prints one");
-    if (line.size() > invitation_bytes_max)
+    if (letters.size() - at > invitation_bytes_max)
         return fail(Code::invalid, "the invitation is larger than 64 KiB");
-    const auto bytes = base64url_decode(line.substr(invitation_prefix.size())).value_or("");
-    auto fields = split(bytes, '\0');
-    fields.resize(5);
-    Invitation invitation{std::string(fields[1]), std::string(fields[2]), std::string(fields[3]),
+    while (at != std::string::npos) {
+        const auto begin = at + invitation_prefix.size();
+        at = small.find(invitation_prefix, begin);
+        auto encoded = letters.substr(begin, at - begin);
+        encoded.resize((encoded.size() + 3) / 4 * 4, 'A');
+        const auto bytes = base64url_decode(encoded).value_or("");
+        const auto digits = std::min(bytes.find('\0'), bytes.size());
+        const auto checksum = parse_digits(bytes.substr(0, digits));
+        if (!checksum) continue;  // A sentence mentions the prefix.
+        const auto fields =
+            split(checked_part(std::string_view(bytes).substr(digits), *checksum), '\0');
+        // A later invitation, as in a quoted mail, must not stand in for a damaged one.
+        if (fields.size() != 5 || fields[1].empty() || fields[2].empty() || fields[3].empty())
+            break;
+        return Invitation{std::string(fields[1]), std::string(fields[2]), std::string(fields[3]),
                           std::string(fields[4])};
-    if (encode_invitation(invitation) != line || fields[1].empty() || fields[2].empty() ||
-        fields[3].empty())
-        return fail(Code::invalid, "the invitation is incomplete or damaged; copy the whole line");
-    return invitation;
+    }
+    return fail(Code::invalid, "the invitation is incomplete or damaged; copy all of it");
 }
 
 Result<std::string> authority_for_invitation(const std::filesystem::path& ca_file) {

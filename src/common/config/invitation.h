@@ -22,8 +22,9 @@ struct Invitation {
 };
 
 std::string encode_invitation(const Invitation& invitation);
-/// errors  invalid: not an invitation, damaged, or above 64 KiB. No error quotes `line`.
-Result<Invitation> decode_invitation(std::string_view line);
+/// Finds the first invitation in pasted text. Its checksum shows where it ends, and that it is
+/// whole. errors  invalid: there is none, it is damaged, or above 64 KiB. No error quotes `text`.
+Result<Invitation> decode_invitation(std::string_view text);
 
 /// Returns the certificates of a PEM file, without any private key beside them.
 /// errors  as read_text; invalid: there are none, or more than 32 KiB.
