@@ -21,6 +21,7 @@
 #include "cmd/commands.h"
 #include "config/contexts.h"
 #include "config/files.h"
+#include "config/modes.h"
 #include "diagnosis/diagnosis.h"
 #include "launch/announcing.h"
 #include "launch/restart_advice.h"
@@ -106,18 +107,23 @@ void check_variables(const config::Contexts& contexts, Findings& findings) {
                             "unset CMQ_ENDPOINT"});
 }
 
+std::string remedy_for_contexts(const fs::path& file) {
+    std::error_code none;
+    if (!fs::exists(file, none) || config::check_private(file))
+        return "${EDITOR:-vi} " + shell_quoted(file.string());
+    if (config::probe_modes(file) == config::Modes::ignored)
+        return "export XDG_CONFIG_HOME=DIRECTORY   # on a file system that does not ignore chmod";
+    return "chmod 600 " + shell_quoted(file.string());
+}
+
 void check_user_file(const Commands& commands, Findings& findings) {
     check_names(commands, findings);
     const auto file = config::user_file(config::surroundings_of_process());
     if (!file) return;  // no home, no contexts
-    std::error_code none;
-    const bool is_open = fs::exists(*file, none) && !config::check_private(*file);
     const auto contexts = config::read_contexts(*file);
     if (!contexts)
         findings.push_back({"contexts-unreadable", contexts.error().message,
-                            "no command uses a context until then",
-                            is_open ? "chmod 600 " + shell_quoted(file->string())
-                                    : "${EDITOR:-vi} " + shell_quoted(file->string())});
+                            "no command uses a context until then", remedy_for_contexts(*file)});
     check_variables(contexts.value_or(config::Contexts{}), findings);
 }
 
@@ -234,7 +240,8 @@ Status check_data(const fs::path& data, Findings& findings) {
                             "a broker that runs as this user cannot start there",
                             "sudo chown -R " + std::to_string(::geteuid()) + ' ' +
                                 shell_quoted(data.string()) + " && chmod u+rwx " +
-                                shell_quoted(data.string())});
+                                shell_quoted(data.string()) +
+                                "   # if that has no effect, change the options of the mount"});
     if (CMQ_TRY(cluster::DirectoryLock::holder(*files, data))) return {};  // ask the broker
     check_ports(data, *files, findings);
     return check_room(data, *files, findings);

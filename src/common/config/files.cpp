@@ -17,6 +17,7 @@
 #include "base/descriptor.h"
 #include "base/text.h"
 #include "base/text_input.h"
+#include "config/modes.h"
 #include "store/files.h"
 
 namespace cmq::config {
@@ -185,9 +186,8 @@ Status check_own(const fs::path& path) {
                            !has_volume_group(path, about.st_gid);
     if (is_shared || (about.st_mode & S_IWOTH) != 0)
         return fail(Code::invalid, "others may write " + name +
-                                       ", and so choose its keys; if you trust what is in it, "
-                                       "run: chmod go-w " +
-                                       shell_word(name));
+                                       ", and so choose its keys; if you trust what is in it, " +
+                                       chmod_advice("go-w", path));
     return {};
 }
 
@@ -257,9 +257,9 @@ Status check_private(const fs::path& file) {
         if (has_volume_group(file, about.st_gid)) forbidden = 007;
     }
     if ((about.st_mode & forbidden) != 0 && S_ISREG(about.st_mode))
-        return fail(Code::invalid,
-                    file.string() + " holds secrets and others may read it; run: chmod 600 " +
-                        shell_word(file.string()) + ", or in Kubernetes: defaultMode: 0440");
+        return fail(Code::invalid, file.string() + " holds secrets and others may read it; " +
+                                       chmod_advice("600", file) +
+                                       ", or in Kubernetes: defaultMode: 0440");
     return check_own(file);
 }
 

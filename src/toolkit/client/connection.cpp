@@ -22,6 +22,7 @@
 #include "client/packet_connection.h"
 #include "client/requests.h"
 #include "client/server_trust.h"
+#include "net/proxy_variables.h"
 #include "net/resolver.h"
 #include "wire/packets.h"
 
@@ -226,6 +227,7 @@ struct Connection::Parts {
     net::Resolved addresses(const Limit& limit) const;
     Result<Answer> post_packet(net::HttpClient::Request request, const Limit& limit);
     bool is_kept() const;
+    Result<Answer> noting_proxy(Result<Answer> answer) const;
     tl::unexpected<Error> failure(httplib::Error error, Breaker::By ended_by,
                                   Time::duration taken) const;
     std::string tls_reason(bool is_late) const;
@@ -285,7 +287,8 @@ Status Connection::Parts::secure() {
 }
 
 Result<Connection::Answer> Connection::post(const std::string& form, const Limit& limit) {
-    if (parts_->packets) return parts_->post_packet(request_to(endpoint(), form), limit);
+    if (parts_->packets)
+        return parts_->noting_proxy(parts_->post_packet(request_to(endpoint(), form), limit));
     return parts_->post(parts_->endpoint.path, "application/x-www-form-urlencoded", form, limit);
 }
 
@@ -423,16 +426,27 @@ Result<Connection::Answer> Connection::Parts::exchange(httplib::Request request,
     used_at = Time::clock::now();
     if (ended_by != Breaker::By::itself) http->stop();
     if (too_large) return fail(Code::internal, endpoint.url() + " answered more than 32 MiB");
-    if (!error) return tl::unexpected(error.error());
+    if (!error) return noting_proxy(tl::unexpected(error.error()));
     const bool is_empty = ended_by == Breaker::By::time && !breaker.has_closed() &&
                           limit.moment.count() > 0 && *error == httplib::Error::Read;
     if (is_empty) return fail(Code::empty, "no message");
-    if (*error != httplib::Error::Success) return failure(*error, ended_by, used_at - begin);
+    if (*error != httplib::Error::Success)
+        return noting_proxy(failure(*error, ended_by, used_at - begin));
     has_answered = true;
     answer.status = response.status;
     answer.date = parse_http_date(response.get_header_value("Date"));
     if (response.has_header("Alt-Svc"))
         offer = offered_by(endpoint, response.get_header_value("Alt-Svc"));
+    return answer;
+}
+
+Result<Connection::Answer> Connection::Parts::noting_proxy(Result<Answer> answer) const {
+    if (answer || answer.error().cause != Error::Cause::no_listener) return answer;
+    const auto scheme = endpoint.secure ? net::Scheme::https : net::Scheme::http;
+    const auto variable = net::proxy_variable_for({scheme, endpoint.host, endpoint.port});
+    if (!variable.empty())
+        answer.error().message +=
+            "; cmq ignores " + variable + ", and needs a direct route or a tunnel";
     return answer;
 }
 

@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -26,6 +27,7 @@
 #include "base/signals.h"
 #include "base/text.h"
 #include "cli/text.h"
+#include "config/modes.h"
 #include "flow/process_tree.h"
 
 namespace cmq::cmd {
@@ -35,6 +37,13 @@ bool is_file(const std::string& file) {
     return ::access(file.c_str(), F_OK) == 0 && ::access((file + "/.").c_str(), F_OK) != 0;
 }
 bool can_run(const std::string& file) { return ::access(file.c_str(), X_OK) == 0 && is_file(file); }
+
+std::string how_to_make_executable(const std::string& file) {
+    struct statvfs mount {};
+    if (::statvfs(file.c_str(), &mount) == 0 && (mount.f_flag & ST_NOEXEC) != 0)
+        return "move it to another file system, because this one is mounted with noexec";
+    return config::chmod_advice("+x", file);
+}
 
 tl::unexpected<Error> cannot(const std::string& what) {
     return fail(Code::io, "cannot " + what + ": " + std::strerror(errno));
@@ -249,8 +258,8 @@ Status check_program(const std::string& name) {
     if (name.find('/') != name.npos) {
         if (can_run(name)) return {};
         if (is_file(name))
-            return fail(Code::invalid, in_quotes(name) + " is not executable; run: chmod +x " +
-                                           shell_quoted(name));
+            return fail(Code::invalid,
+                        in_quotes(name) + " is not executable; " + how_to_make_executable(name));
     } else if (!name.empty()) {
         const char* path = std::getenv("PATH");
         std::string_view folders = path ? path : "/bin:/usr/bin";

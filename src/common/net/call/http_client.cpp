@@ -21,6 +21,7 @@
 #include "base/text.h"
 #include "net/call/status_reader.h"
 #include "net/loops_parts.h"
+#include "net/proxy_variables.h"
 #include "net/request_parser.h"
 
 namespace cmq::net {
@@ -172,6 +173,7 @@ struct HttpClient::Parts : std::enable_shared_from_this<Parts> {
     void reached(const HttpLinkPointer& fresh);
     void opened();
     void ready();
+    void not_reached(std::string why);
     void not_connected(const std::string& why, Unreachable policy,
                        Error::Cause cause = Error::Cause::no_listener);
     void read();
@@ -310,7 +312,7 @@ void HttpClient::Parts::connect() {
     rest_timer.expires_after(options.connect_time);
     rest_timer.async_wait([self = shared_from_this(), fresh = link](auto cancelled) {
         if (!cancelled && fresh == self->link && self->state == State::connecting)
-            self->not_connected("timed out", self->options.unreachable);
+            self->not_reached("timed out");
     });
     if (!options.proxy || options.refuses)
         return look_up(endpoint.host, [this](const auto& found) { resolved(found); });
@@ -329,7 +331,7 @@ void HttpClient::Parts::look_up(const std::string& host,
         [self = shared_from_this(), fresh = link, next = std::move(next)](const auto& found) {
             if (fresh != self->link) return;
             if (found) return next(*found);
-            self->not_connected(found.error().message, self->options.unreachable);
+            self->not_reached(found.error().message);
         });
 }
 
@@ -361,17 +363,18 @@ void HttpClient::Parts::try_address(const HttpLinkPointer& fresh, std::size_t nu
         if (!cancelled && number + 1 < count) fresh->socket.close(ignored);
     });
     const auto port = options.proxy ? options.proxy->endpoint.port : endpoint.port;
-    fresh->socket.async_connect({fresh->addresses[number], port}, [self = shared_from_this(), fresh,
-                                                                   count, number](auto failed) {
-        fresh->turn.cancel();
-        if (fresh != self->link) return;
-        if (!failed && fresh->socket.is_open()) return self->connected(fresh);
-        if (number + 1 == count)
-            return self->not_connected(failed.message(), self->options.unreachable);
-        boost::system::error_code ignored;
-        fresh->socket.close(ignored);
-        self->try_address(fresh, number + 1);
-    });
+    fresh->socket.async_connect({fresh->addresses[number], port},
+                                [self = shared_from_this(), fresh, count, number](auto failed) {
+                                    fresh->turn.cancel();
+                                    if (fresh != self->link) return;
+                                    if (!failed && fresh->socket.is_open())
+                                        return self->connected(fresh);
+                                    if (number + 1 == count)
+                                        return self->not_reached(failed.message());
+                                    boost::system::error_code ignored;
+                                    fresh->socket.close(ignored);
+                                    self->try_address(fresh, number + 1);
+                                });
 }
 
 void HttpClient::Parts::connected(const HttpLinkPointer& fresh) {
@@ -454,6 +457,14 @@ void HttpClient::Parts::ready() {
     state = State::open;
     rest_timer.cancel();
     flush();
+}
+
+/// Only pushes can use a proxy, and only they need nothing but the status.
+void HttpClient::Parts::not_reached(std::string why) {
+    if (needs_only_status() && !options.proxy)
+        if (const auto variable = proxy_variable_for(endpoint); !variable.empty())
+            why += "; the broker ignores " + variable + ": set push.proxy in its cmq.yaml";
+    not_connected(why, options.unreachable);
 }
 
 void HttpClient::Parts::not_connected(const std::string& why, Unreachable policy,
