@@ -48,7 +48,7 @@ struct ShowAudit final : Command {
             .placeholder("NAME");
         arguments
             .option("--since", since,
-                    "how far back to look: a duration, or a time such as yesterday 14:30")
+                    "how far back to look: a duration, or a time such as 'yesterday 14:30'")
             .placeholder("TIME");
         arguments.option("--count", count, "show at most this many of the latest records",
                          count_within(audit_lines));

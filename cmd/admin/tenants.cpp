@@ -14,6 +14,7 @@
 #include "cmd/admin/key_names.h"
 #include "cmd/admin/remaining_access.h"
 #include "cmd/commands.h"
+#include "cmd/messages/misreading.h"
 #include "cmd/plan/plan.h"
 #include "config/files.h"
 #include "config/invitation.h"
@@ -535,7 +536,7 @@ struct KeyTerms {
             .one_of({"admin", "operator"});
         arguments
             .option("--expires", expires,
-                    "when the key stops working: a local time (2030-01-31 12:00), an RFC 3339 "
+                    "when the key stops working: a local time ('2030-01-31 12:00'), an RFC 3339 "
                     "time, a duration from now, or never")
             .placeholder("WHEN");
     }
@@ -783,6 +784,7 @@ struct KeyCreate final : Command {
             return fail(Code::invalid, "give either --ttl or --expires, not both");
         if (key.lifetime && !key.name.empty())
             return fail(Code::invalid, "give either --ttl or --name, not both");
+        warn_of_unquoted_time(context, "--expires", "description", key.description);
         if (!key.space && !key.lifetime) key.space = context.worker_namespace();
         auto client = CMQ_TRY(context.connect());
         CMQ_TRY(terms.add_to(key, client.broker_time(), context.err));

@@ -16,6 +16,7 @@
 #include "cli/outcome_text.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
+#include "cmd/messages/misreading.h"
 #include "flow/selection.h"
 #include "wire/sqs_message.h"
 
@@ -420,6 +421,8 @@ struct EditBody final : Command {
                            old_sha256->find_first_not_of("0123456789abcdef") != std::string::npos))
             return fail(Code::invalid, "--if-sha256: " + in_quotes(*old_sha256) +
                                            " is not 64 lower-case hex digits");
+        warn_of_file_as_body(context, body, "- < FILE");
+        warn_of_dash_as_body(context, body);
         if (body == "-") body = CMQ_TRY(read_all(context.in, broker::max_message_bytes.most));
         auto client = CMQ_TRY(context.connect());
         const auto old = CMQ_TRY(find(client));

@@ -526,9 +526,10 @@ struct Subscribe : Taking {
             const auto subscribed = cmd::subscribe(client, topic, *name, options);
             if (!subscribed && subscribed.error().code == Code::exists)
                 if (const auto present = client.topics().subscription(topic, *name))
-                    return compare(context, *present, options);
+                    return compare(context, client, *present, options);
             if (!subscribed) return subscribed;
             context.out << "subscribed " << topic << '.' << *name << '\n';
+            if (options.to.empty()) warn_of_unfed_queue(context, client, *name);
             return {};
         }
         live_ = CMQ_TRY(LiveSubscription::begin(client, topic, std::move(options)));
@@ -546,8 +547,21 @@ struct Subscribe : Taking {
     void each_round(client::Client& client) override { live_->renew(client); }
 
 private:
+    /// NAME is easily taken for the target. A key that may not see the queue gets no warning.
+    void warn_of_unfed_queue(const Context& context, client::Client& client,
+                             const std::string& subscription) const {
+        const client::SkippingFaults skipping(client);
+        if (!client.queue(subscription)) return;
+        context.err
+            << "cmq: warning: the queue " << in_quotes(subscription)
+            << " gets nothing from this subscription; to deliver there: cmq subscription set "
+            << topic << ' ' << subscription << " --to queue:" << subscription
+            << context.namespace_option() << '\n';
+    }
+
     /// A script may subscribe each time that it runs.
-    Status compare(Context& context, const client::SubscriptionDetails& present,
+    Status compare(Context& context, client::Client& client,
+                   const client::SubscriptionDetails& present,
                    client::SubscribeOptions options) const {
         if (given.bindings.empty()) options.bindings.clear();  // `#` was not asked for
         const auto full_name = topic + '.' + *name;
@@ -563,6 +577,7 @@ private:
                                           "\" exists already, and may have another secret. " +
                                           advice);
         context.out << "unchanged " << full_name << '\n';
+        if (present.to.empty()) warn_of_unfed_queue(context, client, present.name);
         return {};
     }
 

@@ -43,7 +43,7 @@ struct Rewind final : Command {
         arguments
             .option("--to", to,
                     "time to rewind to: a duration such as 10m (ago), a local time (today, "
-                    "yesterday 14:30, 2026-11-23 14:30), 2026-11-23T10:00:00Z, Unix seconds, a "
+                    "'yesterday 14:30', '2026-11-23 14:30'), 2026-11-23T10:00:00Z, Unix seconds, a "
                     "message id, or oldest for all that is kept")
             .placeholder("TIME")
             .is_required = true;

@@ -23,6 +23,7 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
+#include "cmd/messages/misreading.h"
 #include "config/times.h"
 #include "flow/outgoing.h"
 #include "flow/queue_watch.h"
@@ -205,6 +206,11 @@ struct Putting : Command {
                         << (body == "-0" ? "body" : "name")
                         << ", not as an option; for input that is separated by NUL, use --null\n";
         CMQ_TRY(check(context));
+        if (body) {
+            warn_of_file_as_body(context, *body, "--file FILE");
+            warn_of_dash_as_body(context, *body);
+            warn_of_unquoted_time(context, "--at", "body", *body);
+        }
         add_trace();
         CMQ_TRY(split_types(common.attributes));
         auto form = CMQ_TRY(context.form());
@@ -567,7 +573,7 @@ struct Send : Putting {
                          seconds_within(broker::delay));
         arguments
             .option("--at", at,
-                    "deliver at this time, up to a year ahead: local (tomorrow 09:00), RFC 3339 "
+                    "deliver at this time, up to a year ahead: local ('tomorrow 09:00'), RFC 3339 "
                     "(2030-01-31T09:00:00+01:00) or Unix seconds; a time in the past means at once")
             .placeholder("TIME");
         arguments.flag(
@@ -864,6 +870,7 @@ struct TopicMatch final : Command {
     }
 
     Status run(Context& context) override {
+        warn_of_file_as_body(context, body, "\"$(cat FILE)\"");
         CMQ_TRY(split_types(message.attributes));
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());

@@ -38,9 +38,9 @@ struct Trace final : Command {
             .placeholder("QUEUE")
             .offers(Offer::queue);
         arguments
-            .option(
-                "--since", since,
-                "with --queue: how far back to look: a duration, or a time such as yesterday 14:30")
+            .option("--since", since,
+                    "with --queue: how far back to look: a duration, or a time such as 'yesterday "
+                    "14:30'")
             .placeholder("TIME");
         arguments.option("--count", count, "show at most this many of the latest events",
                          count_within(broker::track_page));

@@ -7,6 +7,7 @@
 #include "cli/interrupt.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
+#include "cmd/messages/misreading.h"
 
 namespace cmq::cmd {
 namespace {
@@ -56,6 +57,8 @@ struct ScheduleAdd final : Command {
                                            : "give either --every or --cron, not both");
         if (!schedule.time_zone.empty() && schedule.cron.empty())
             return fail(Code::invalid, "--time-zone is for --cron");
+        warn_of_file_as_body(context, schedule.body, "- < FILE");
+        warn_of_dash_as_body(context, schedule.body);
         if (schedule.body == "-")
             schedule.body = CMQ_TRY(read_all(context.in, broker::schedule_body_bytes_max));
         if (schedule.body.size() > broker::schedule_body_bytes_max)

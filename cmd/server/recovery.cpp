@@ -124,7 +124,7 @@ struct Restore final : Command, RestoreOptions {
             .offers(Offer::directory);
         arguments
             .option("--to-time", until,
-                    "use the latest backup taken at or before this time, such as yesterday 14:30 "
+                    "use the latest backup taken at or before this time, such as 'yesterday 14:30' "
                     "(local) or 2026-11-23T10:00:00Z")
             .placeholder("TIME")
             .never_empty();

@@ -260,6 +260,7 @@ int run_command(Command& command, const Words& words, Context& context) {
         return report(context, {Code::invalid,
                                 parsed.error().message + "; see: cmq " + command.path + " --help"});
     context.take(arguments);
+    context.words = words;
     const auto ran = command.run(context);
     const auto flushed = context.flush();
     if (!ran)
@@ -355,7 +356,8 @@ Result<client::Signer> read_key_again(const GivenSettings& given, const config::
 bool has_invitation(const Command& command, const Words& words) {
     return command.path == "context add" && std::ranges::any_of(words, [](std::string_view word) {
                if (word.starts_with("--invite=")) word.remove_prefix(word.find('=') + 1);
-               return word.starts_with(config::invitation_prefix) &&
+               return (word.starts_with(config::invitation_prefix) ||
+                       config::decode_invitation(word)) &&
                       !config::check_context_name(word);
            });
 }

@@ -64,6 +64,7 @@ public:
     const Commands& commands;               // all there are
     int status = 0;                         // exit status of a command that ended without an error
     HowToRestart how_to_restart = nullptr;  // set by run_command_line
+    Words words;                            // as typed, without the name of the command
 
     Result<config::Settings> settings(
         config::ContextFrom from = config::ContextFrom::anywhere) const;

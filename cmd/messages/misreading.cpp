@@ -1,0 +1,79 @@
+#include "cmd/messages/misreading.h"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "base/text.h"
+#include "cli/text.h"
+
+namespace cmq::cmd {
+namespace {
+
+bool follows_end_of_options(const Words& words, const std::string& word) {
+    return std::find(std::ranges::find(words, "--"), words.end(), word) != words.end();
+}
+
+/// Returns the file that other tools would read for `body`; empty if there is none.
+std::string file_named_by(const std::string& body) {
+    if (body == "@-") return "/dev/stdin";
+    if (body.starts_with('@')) return body.substr(1);
+    if (body.starts_with("file:///")) return {};  // A real URL is a likely body.
+    if (body.starts_with("file://") || body.starts_with("fileb://"))
+        return body.substr(body.find('/') + 2);
+    return {};
+}
+
+bool looks_like_day(const std::string& word) {
+    const auto name = lower(word);
+    return name == "today" || name == "tomorrow" || name == "yesterday" ||
+           parse_rfc3339(word + "T00:00:00Z").has_value();
+}
+
+/// 9:00, 09:00:00+01:00, 9am.
+bool looks_like_time_of_day(const std::string& word) {
+    const auto digits = word.find_first_not_of("0123456789");
+    if (digits != 1 && digits != 2) return false;
+    const auto rest = lower(word.substr(digits));
+    return rest == "am" || rest == "pm" ||
+           (rest.starts_with(':') && parse_digits(rest.substr(1, 2)).has_value() &&
+            rest.find(' ') == std::string::npos);
+}
+
+}  // namespace
+
+void warn_of_file_as_body(const Context& context, const std::string& body, std::string how) {
+    const auto file = file_named_by(body);
+    if (file.empty() || follows_end_of_options(context.words, body)) return;
+    std::error_code missing;
+    const auto status = std::filesystem::status(file, missing);
+    if (!std::filesystem::exists(status) || std::filesystem::is_directory(status)) return;
+    how.replace(how.find("FILE"), 4, shell_word(file));
+    context.err << "cmq: warning: the body is the text " << printable(in_quotes(body))
+                << "; for the file's contents, write " << printable(how) << '\n';
+}
+
+void warn_of_dash_as_body(const Context& context, const std::string& body) {
+    if (body == "-" && follows_end_of_options(context.words, body))
+        context.err << "cmq: warning: \"-\" reads all of standard input, even after --; to pass "
+                       "any text as the body, pipe it in: printf %s \"$text\" | cmq ... -\n";
+}
+
+void warn_of_unquoted_time(const Context& context, const std::string& option, std::string_view name,
+                           const std::string& value) {
+    const auto& words = context.words;
+    if (!looks_like_time_of_day(value)) return;
+    for (std::size_t at = 1; at < words.size(); ++at) {
+        auto day = words[at - 1];
+        if (day.starts_with(option + '='))
+            day.erase(0, option.size() + 1);
+        else if (at == 1 || words[at - 2] != option)
+            continue;
+        if (words[at] == value && looks_like_day(day))
+            context.err << "cmq: warning: " << printable(in_quotes(value)) << " is taken as the "
+                        << name << ", not as the time of day; to give both to " << option
+                        << ", quote them: " << option << ' '
+                        << printable(shell_quoted(day + ' ' + value)) << '\n';
+    }
+}
+
+}  // namespace cmq::cmd
