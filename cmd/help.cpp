@@ -53,9 +53,7 @@ struct Help final : Command {
             context.out << group_help(context.commands, group, color);
             return {};
         }
-        auto text = "there is no command \"" + group + '"';
-        if (const auto meant = nearest(group, paths)) text += "; did you mean \"" + *meant + "\"?";
-        return fail(Code::invalid, text);
+        return fail(Code::invalid, "there is no command " + in_quotes(group));
     }
 };
 

@@ -153,7 +153,8 @@ struct ByHandleOrSelection {
         if (action.handles.empty())
             return fail(Code::invalid,
                         "HANDLE... is missing: receipt handle, as printed by cmq receive --no-ack "
-                        "-o json; or select messages with --id or --match");
+                        "-o json; or select messages with --id or --match. To delete a whole "
+                        "queue, see: cmq queue delete --help");
         if (is_dry) return fail(Code::invalid, "--dry-run needs --id or --match");
         return action.run(context, by_handle);
     }

@@ -134,23 +134,19 @@ TEST_SUITE("cli") {
         CHECK(said({"queue", "show", "abc"}).find("Did you mean") == std::string::npos);
         CHECK(said({"queue", "create", "q", "--delay", "1s"}).find("did you mean") ==
               std::string::npos);
-        CHECK(
-            said({"queue", "create", "q", "--retain", "1d"}).find("did you mean \"--retention\"") ==
-            std::string::npos);
-        CHECK(
-            said({"queue", "create", "q", "--reten", "1d"}).find("did you mean \"--retention\"") !=
-            std::string::npos);
+        CHECK(said({"queue", "create", "q", "--retire", "1d"}).find("--retention") ==
+              std::string::npos);
+        CHECK(said({"queue", "create", "q", "--reten", "1d"})
+                  .find("try: cmq queue create q --retention 1d") != std::string::npos);
         CHECK(said({"queue", "create", "q", "--hepl"}).find("did you mean") == std::string::npos);
     }
 
     TEST_CASE("an argument that is typed as an option is named") {
         CHECK(broker()
                   .cmq({"queue", "drain", "a", "--to", "b"})
-                  .err.find("there is no option \"--to\"; TO is an argument, so leave out the "
-                            "option name") != std::string::npos);
-        CHECK(broker()
-                  .cmq({"send", "--queue", "a"})
-                  .err.find("QUEUE is an argument, so leave out the option name") !=
+                  .err.find("there is no option \"--to\"; try: cmq queue drain a b") !=
+              std::string::npos);
+        CHECK(broker().cmq({"send", "--queue", "a"}).err.find("try: cmq send a") !=
               std::string::npos);
     }
 
@@ -219,9 +215,9 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("the second word of a command alone leads to it") {
-        CHECK(broker().cmq({"peek", "orders"}).err.find("did you mean \"queue peek\"") !=
+        CHECK(broker().cmq({"peek", "orders"}).err.find("try: cmq queue peek orders") !=
               std::string::npos);
-        CHECK(broker().cmq({"ls"}).err.find("did you mean \"queue list\"") != std::string::npos);
+        CHECK(broker().cmq({"ls"}).err.find("try: cmq queue list") != std::string::npos);
         CHECK(broker().cmq({"queue", "prge"}).err.find("did you mean \"queue purge\"") !=
               std::string::npos);
         CHECK(broker().cmq({"queue", "rename"}).err.find("did you mean") == std::string::npos);
@@ -234,7 +230,7 @@ TEST_SUITE("cli") {
 
     TEST_CASE("an option that there is not is named, with or without a command") {
         for (const auto& [word, name] : std::vector<std::pair<std::string, std::string>>{
-                 {"-v", "-v"}, {"--foo", "--foo"}, {"--foo=bar", "--foo"}}) {
+                 {"-z", "-z"}, {"--foo", "--foo"}, {"--foo=bar", "--foo"}}) {
             CAPTURE(word);
             const auto wrong = broker().cmq({"--color", "never", word});
             CHECK(wrong.status == 2);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <map>
 #include <sstream>
 
 #include "base/text.h"
@@ -218,22 +217,6 @@ Error Sorting::wrong_option(const std::string& word) {
     return {Code::invalid, argument.name + " requires a value: " + argument.value};
 }
 
-/// Returns the one of `ours` that parallel, xargs or other workers call `name`.
-std::optional<std::string> option_by_another_name(const std::string& name, const Words& ours) {
-    static const std::map<std::string, Words> others{
-        {"--parallel", {"-j", "-P", "--jobs", "--max-procs", "--workers", "--concurrency"}},
-        {"--arg", {"-I", "--replace"}},
-        {"--keep-together", {"--group", "--ungroup", "--line-buffer", "--lb"}},
-        {"--log", {"--joblog"}},
-        {"--results", {"-k", "--keep-order"}},
-        {"--attempts", {"--retries"}},
-        {"--max-receives", {"--retries", "--attempts"}}};
-    const auto bare = name.substr(0, name.find_first_of("0123456789{"));  // -j4, -I{}
-    for (const auto& [own, theirs] : others)
-        if (std::ranges::count(theirs, bare) > 0 && std::ranges::count(ours, own) > 0) return own;
-    return {};
-}
-
 Error Sorting::no_such_option(const std::string& word) {
     const auto name = word.substr(0, word.find('='));
     Words names;
@@ -245,8 +228,7 @@ Error Sorting::no_such_option(const std::string& word) {
         return slot.argument->kind == Argument::Kind::positional &&
                "--" + slot.argument->name == name;
     });
-    auto meant = option_by_another_name(name, names);
-    if (!meant) meant = nearest(name, names);
+    const auto meant = nearest(name.size() == 2 ? '-' + name : name, names);  // -l begins --lines
     if (argument != slots_.end()) {
         text +=
             "; " + label_of(*argument->argument) + " is an argument, so leave out the option name";

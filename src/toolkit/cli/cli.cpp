@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "cli/arguments.h"
 #include "cli/errors.h"
+#include "cli/habits/correction.h"
 #include "cli/help.h"
 #include "cli/screen.h"
 #include "cli/temporary_broker.h"
@@ -72,10 +73,9 @@ Error no_command(const Words& words) {
     const auto general = before_command();
     for (std::size_t at = 0; at < words.size(); at += words_of_option(general, words[at]))
         if (!find_option(general, words[at]) && words[at] != "--")
-            return {Code::invalid, "there is no option " +
-                                       in_quotes(words[at].substr(0, words[at].find('='))) +
-                                       "; see: cmq --help"};
-    return {Code::invalid, "a command is missing; see: cmq --help"};
+            return {Code::invalid,
+                    "there is no option " + in_quotes(words[at].substr(0, words[at].find('=')))};
+    return {Code::invalid, "a command is missing"};
 }
 
 struct Match {
@@ -103,79 +103,92 @@ Match find_command(const Commands& commands, const Words& words, std::size_t fro
     return best;
 }
 
-/// `peek` stands for `queue peek`.
-std::optional<std::string> command_ending_with(const Commands& commands, const std::string& word) {
-    for (const auto& command : commands)
-        if (command->path.ends_with(' ' + word)) return command->path;
-    return {};
+bool is_group(const Commands& commands, const std::string& word) {
+    return std::any_of(commands.begin(), commands.end(),
+                       [&](const auto& command) { return command->path.starts_with(word + ' '); });
 }
 
-/// Finds the command that other programs call by this name. The one with the nearest spelling could
-/// be destructive.
-std::optional<std::string> by_another_name(const Commands& commands, const std::string& typed) {
-    static const std::multimap<std::string, std::string> others{
-        {"nack", "release"},
-        {"rm", "delete"},
-        {"rm", "remove"},
-        {"del", "delete"},
-        {"del", "remove"},
-        {"drop", "delete"},
-        {"ls", "list"},
-        {"ls", "queue list"},
-        {"new", "create"},
-        {"consume", "receive"},
-        {"work", "receive"},
-        {"worker", "receive"},
-        {"run", "receive"},
-        {"exec", "receive"},
-        {"submit", "send"},
-        {"enqueue", "send"},
-        {"retry", "queue redrive"},
-        {"retry", "redrive"},
-        {"requeue", "queue redrive"},
-        {"requeue", "redrive"},
-        {"get", "receive"},
-        {"pop", "receive"},
-        {"put", "send"},
-        {"push", "send"},
-        {"info", "show"},
-        {"info", "queue show"},
-        {"describe", "show"},
-        {"status", "cluster status"},
-        {"unsubscribe", "subscription delete"},
-        {"abort", "rollback"},
-        {"stats", "top"},
-        {"move", "queue drain"}};
-    const auto blank = typed.rfind(' ');
-    const auto begin = blank == typed.npos ? 0 : blank + 1;
-    const auto [from, to] = others.equal_range(typed.substr(begin));
-    for (auto at = from; at != to; ++at)
+Syntax syntax_of(Command& command) {
+    Syntax syntax{command.path};
+    const auto arguments = describe(command);
+    for (const auto& one : arguments.all()) {
+        const bool is_argument = one.kind == Argument::Kind::positional;
+        syntax.takes_program |= one.is_behind;
+        if (one.is_behind) continue;
+        (is_argument ? syntax.arguments : syntax.options)
+            .push_back({is_argument ? upper(one.name) : one.name, one.letter, one.value,
+                        one.choices, one.is_required, one.is_repeated,
+                        one.group == Argument::Group::own});
+    }
+    return syntax;
+}
+
+/// Parsing overwrites the values of commands, so none may run afterwards.
+Correction correction_of(const Commands& commands, const Words& words, Failed failed) {
+    const auto named = [&](const std::string& path) -> Command* {
         for (const auto& command : commands)
-            if (command->path == typed.substr(0, begin) + at->second) return command->path;
-    return {};
+            if (is_same_command(command->path, path) || (!path.empty() && command->alias == path))
+                return command.get();
+        return nullptr;
+    };
+    const auto find = [&](const std::string& path) -> std::optional<Syntax> {
+        auto* command = named(path);
+        return command ? std::optional(syntax_of(*command)) : std::nullopt;
+    };
+    const auto accepts = [&](const std::string& path, const Words& rest) {
+        auto arguments = describe(*named(path));
+        for (auto& one : arguments.all())  // Some options read their file, which may be a pipe.
+            if (one.value == "PATH") one.assign = [](const std::string&) { return Status(); };
+        return parse(arguments, rest).has_value();
+    };
+    Words paths;
+    for (const auto& command : commands) paths.push_back(command->path);
+    return correct({paths, find, accepts, nearest}, words, words_before_command(words), failed);
+}
+
+std::string no_option_named(const std::string& name) {
+    return "there is no option " + in_quotes(name);
+}
+
+/// Ends an error with the corrected line. Without one, it ends with `otherwise`.
+Error with_correction(Error error, const Correction& correction, const std::string& otherwise) {
+    for (const auto& note : correction.notes) error.message += "; " + note;
+    error.message += correction.line.empty() ? otherwise : "; try: " + correction.line;
+    return error;
 }
 
 Error no_such_command(const Commands& commands, const Words& words, std::size_t from) {
-    Words first, second;
-    for (const auto& command : commands) {
-        if (command->path.starts_with(words[from] + ' '))
-            second.push_back(command->path.substr(words[from].size() + 1));
-        first.push_back(command->path.substr(0, command->path.find(' ')));
-        if (!command->alias.empty()) first.push_back(command->alias);
-    }
+    const auto correction = correction_of(commands, words, Failed::parsing);
     auto typed = words[from];
-    const bool is_group = std::find(first.begin(), first.end(), typed) != first.end();
-    if (is_group && from + 1 < words.size()) typed += ' ' + words[from + 1];
-    auto text = "there is no command " + in_quotes(typed);
-    if (typed == "queue rename")
-        return {Code::invalid, text + "; create another queue, and see: cmq queue drain --help"};
-    auto meant = is_group ? std::nullopt : command_ending_with(commands, typed);
-    if (!meant) meant = by_another_name(commands, typed);
-    if (!meant && !is_group) meant = nearest(typed, first);
-    if (const auto near = nearest(typed.substr(typed.find(' ') + 1), second); !meant && near)
-        meant = words[from] + ' ' + *near;
-    if (meant) text += ", did you mean " + in_quotes(*meant);
-    return {Code::invalid, text + "; see: cmq --help"};
+    const auto group = is_group(commands, typed) ? typed + ' ' : "";
+    if (!group.empty() && from + 1 < words.size()) typed = group + words[from + 1];
+    const auto cause = correction.is_option_first && !correction.option.empty()
+                           ? no_option_named(correction.option)
+                           : "there is no command " + in_quotes(typed);
+    if (!correction.line.empty() || correction.path.empty())
+        return with_correction({Code::invalid, cause}, correction,
+                               correction.notes.empty() ? "; see: cmq " + group + "--help" : "");
+    auto text = cause + ", did you mean " + in_quotes(correction.path);
+    if (!correction.obstacle.empty()) text += ", which has no " + in_quotes(correction.obstacle);
+    return {Code::invalid, text + "; see: cmq " + correction.path + " --help"};
+}
+
+/// The parser's error for an unknown option has a guess of its own, which a whole line replaces.
+Error wrong_words(const Context& context, const Command& command, const Words& line, Error error) {
+    const auto correction = correction_of(context.commands, line, Failed::parsing);
+    if (!correction.line.empty() && !correction.option.empty())
+        error.message = no_option_named(correction.option);
+    if (!correction.obstacle.empty() && correction.obstacle != correction.option)
+        error.message = no_option_named(correction.obstacle);
+    return with_correction({Code::invalid, error.message}, correction,
+                           "; see: cmq " + command.path + " --help");
+}
+
+/// `delete queue NAME` is accepted, as deleting a message from the queue "queue".
+Error with_habit(const Context& context, const Words& line, Error error) {
+    if (error.code != Code::invalid && error.code != Code::not_found) return error;
+    const auto correction = correction_of(context.commands, line, Failed::running);
+    return correction.line.empty() ? error : with_correction(std::move(error), correction, {});
 }
 
 int report(const Context& context, const Error& error) {
@@ -249,7 +262,8 @@ Error with_namespace(const Context& context, Error error) {
     return error;
 }
 
-int run_command(Command& command, const Words& words, Context& context) {
+/// words  those of `line` without the command's path.
+int run_command(Command& command, const Words& line, const Words& words, Context& context) {
     auto arguments = describe(command);
     if (wants_help(words)) {
         context.out << help_text(command, arguments, context.color_for(context.reader_of_out()));
@@ -257,23 +271,18 @@ int run_command(Command& command, const Words& words, Context& context) {
         return flushed ? exit_code::done : report(context, flushed.error());
     }
     if (const auto parsed = parse(arguments, words); !parsed)
-        return report(context, {Code::invalid,
-                                parsed.error().message + "; see: cmq " + command.path + " --help"});
+        return report(context, wrong_words(context, command, line, parsed.error()));
     context.take(arguments);
     context.words = words;
     const auto ran = command.run(context);
     const auto flushed = context.flush();
-    if (!ran)
-        return report(
-            context,
-            with_advice(context, with_retry_limit(context, with_namespace(context, ran.error()))));
+    if (!ran) {
+        const auto error =
+            with_advice(context, with_retry_limit(context, with_namespace(context, ran.error())));
+        return report(context, with_habit(context, line, error));
+    }
     if (context.status != exit_code::done) return context.status;
     return flushed ? exit_code::done : report(context, flushed.error());
-}
-
-bool is_group(const Commands& commands, const std::string& word) {
-    return std::any_of(commands.begin(), commands.end(),
-                       [&](const auto& command) { return command->path.starts_with(word + ' '); });
 }
 
 /// Requested help goes to standard output; after an incomplete command it goes to standard error.
@@ -427,7 +436,7 @@ int run_command_line(const Commands& commands, const Words& words, std::ostream&
                           Error{Code::invalid,
                                 "an invitation is a secret, and other users can see arguments; "
                                 "give it on standard input: cmq context add NAME --invite < FILE"});
-        return run_command(*match.command, rest, context);
+        return run_command(*match.command, words, rest, context);
     }
     if (before < words.size()) {
         const bool alone = before + 1 == words.size() || words[before + 1].starts_with('-');
@@ -439,7 +448,10 @@ int run_command_line(const Commands& commands, const Words& words, std::ostream&
         out << "cmq " << version() << '\n';
         return exit_code::done;
     }
-    if (!words.empty() && !wants_help(words)) return report(context, no_command(words));
+    if (!words.empty() && !wants_help(words))
+        return report(context, with_correction(no_command(words),
+                                               correction_of(commands, words, Failed::parsing),
+                                               "; see: cmq --help"));
     return explain(context, words, {});
 }
 
