@@ -31,21 +31,20 @@ bool is_runnable(const std::string& name) { return check_program(name).has_value
 
 /// Raises the soft limit, with a margin for connections to further nodes. Programs inherit it, and
 /// some slow down with a huge limit, so it does not simply rise to the hard one.
-Status reserve_open_files(std::uint32_t parallel, const JobRules& rules) {
+void reserve_open_files(std::uint32_t parallel, const JobRules& rules, std::ostream& err) {
     // A slot has two connections, two pipes and a process. A function also has a server.
     const rlim_t each = rules.lambda && rules.lambda->runtime != Runtime::none ? 11 : 5;
     const rlim_t shared = 64, needed = shared + each * parallel;
     rlimit limit{};
-    if (parallel == 1 || ::getrlimit(RLIMIT_NOFILE, &limit) != 0) return {};
+    if (parallel == 1 || ::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
     const rlimit raised{std::clamp(3 * needed, limit.rlim_cur, limit.rlim_max), limit.rlim_max};
     if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
-    if (limit.rlim_cur >= needed) return {};
+    if (limit.rlim_cur >= needed) return;
     const auto fitting = (std::max(limit.rlim_cur, shared + each) - shared) / each;
-    return fail(Code::invalid,
-                "--parallel " + std::to_string(parallel) + " needs " + std::to_string(needed) +
-                    " open files, but the limit is " + std::to_string(limit.rlim_cur) +
-                    "; raise it (ulimit -n, or LimitNOFILE= in a unit), or use --parallel " +
-                    std::to_string(fitting));
+    err << "cmq: warning: with all slots busy, --parallel " << parallel << " needs up to " << needed
+        << " open files, but the limit is " << limit.rlim_cur
+        << "; raise it (ulimit -n, or LimitNOFILE= in a unit), or use --parallel " << fitting
+        << '\n';
 }
 
 /// The common part of `receive` and `subscribe`: prints messages, or runs a program for each.
@@ -127,7 +126,7 @@ struct Taking : Command {
                         "--null separates bodies, and JSON needs no separator: leave out --null");
         rules.together = kept_together(context);
         warn_of_braces(context);
-        CMQ_TRY(reserve_open_files(parallel, rules));
+        reserve_open_files(parallel, rules, context.err);
         auto options = CMQ_TRY(consumer_options(context));
         const auto output = monitor_standard_output();
         if (output->is_pipe()) options.job_output = output.get();

@@ -250,7 +250,7 @@ TEST_SUITE("cli") {
         CHECK(count(ran.err, "could run as code") == 1);
     }
 
-    TEST_CASE("--parallel gets the open files that it needs, or is refused at the start") {
+    TEST_CASE("--parallel gets the open files that it needs, or warns at the start") {
         const ReplacingWorker worker;
         // No job ends before all have started.
         const auto under = [&](const std::string& limit) {
@@ -261,10 +261,11 @@ TEST_SUITE("cli") {
                     out/{})sh");
         };
         good(under("-Sn 64"));
-        good(under("-n 224"));
-        const auto refused = under("-n 223");
-        CHECK(refused.status == 2);
-        CHECK(has(refused.err, "use --parallel 31"));
-        CHECK(worker.receive("-o template={receives}").out == "1\n");
+        CHECK(!has(good(under("-n 224")).err, "open files"));
+        const auto warned = good(run_among_files(worker.broker, R"sh(ulimit -n 223
+            "$0" send q one > /dev/null
+            "$0" receive q --drain --parallel 32 -- cat)sh"));
+        CHECK(warned.out.starts_with("one"));
+        CHECK(has(warned.err, "use --parallel 31"));
     }
 }
