@@ -823,7 +823,7 @@ TEST_SUITE("cli") {
                 case $body in
                     throw) post error '{"errorType":"Oops","errorMessage":"two\nlines"}' ;;
                     long) post error "$(printf %0127dé 0)" ;;
-                    text) post response 'batchItemFailures: all' ;;
+                    text) post response hello ;;
                     huge) head -c 6291457 /dev/zero | post response @- ;;
                     stream) post response {} -H 'Lambda-Runtime-Function-Response-Mode: streaming' ;;
                     last) post response null; exit 1 ;;
@@ -843,10 +843,10 @@ TEST_SUITE("cli") {
                   "3: exit status 3\n0: exited without a response\n");
     }
 
-    TEST_CASE("a function that does not mention batchItemFailures has succeeded") {
+    TEST_CASE("a function that responds with a list, {} or nothing has succeeded") {
         create_jobs("listing", "a\nb\nc\n", "1");
         good(run_jobs("listing", {"--runtime=lambda", "--drain", "--batch-size=1"},
-                      bootstrap("for one in '[null,{}]' 'all done' '{'; do "
+                      bootstrap("for one in '[null,{}]' '{}' ''; do "
                                 "next; post response \"$one\"; done; next")));
         CHECK(counts_of("listing") == "0 0 0\n");
     }

@@ -149,10 +149,10 @@ Result<std::set<std::string>> failed_items_in(std::string_view output,
     std::set<std::string> failed;
     output = output.substr(0, output.find_last_not_of(" \t\r\n") + 1);
     if (output.empty()) return failed;
-    // SCF takes any response for a success, and so does Lambda by default.
-    if (runtime != Runtime::none && output.find(list) == output.npos) return failed;
+    // SCF takes any response for a success.
+    if (runtime == Runtime::scf && output.find(list) == output.npos) return failed;
     if (runtime != Runtime::none && !amazon::Json::accept(output))
-        return fail(Code::invalid, "is not JSON");
+        return fail(Code::invalid, "is not JSON; to report a success, respond with {} or nothing");
     const auto start = start_of_response(output);
     if (!start)
         return fail(Code::invalid,
