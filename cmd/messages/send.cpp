@@ -638,11 +638,14 @@ struct Send : Putting {
             context.err
                 << "cmq: \"" << printable(target)
                 << "\" does not deliver by priority; only a queue made with --priorities does\n";
-        if (queue && context.retry_for() && may_fill(*queue)) return Outbox::Pace::single;
+        // At a full queue, a batch could overtake one that has not fit.
+        constexpr std::uint64_t ample_room = 1'000'000;
+        if (queue && (is_fifo || context.retry_for()) &&
+            std::cmp_less(settings.max_messages, queue->undeleted() + ample_room))
+            return Outbox::Pace::single;
         // Results come in the order in which their jobs were stored.
         if (wants_results) return Outbox::Pace::single;
-        if (!queue) return Outbox::Pace::by_group;
-        return is_fifo ? fifo_pace(*queue) : Outbox::Pace::ahead;
+        return is_fifo || !queue ? Outbox::Pace::by_group : Outbox::Pace::ahead;
     }
 
     Status find(client::Client& client) const override {
@@ -694,6 +697,12 @@ struct Import final : Send {
         has_objects = true;
     }
     std::set<std::string_view> warnings;  // given so far
+
+    /// An import into a FIFO queue keeps the order of the whole file, even across retries.
+    Outbox::Pace pace(Context& context, client::Client& client) override {
+        const auto of_send = Send::pace(context, client);
+        return of_send == Outbox::Pace::by_group ? Outbox::Pace::single : of_send;
+    }
 
     /// Says how the message will differ from the exported one.
     void adapt(Context& context, OutgoingMessage& message) override {

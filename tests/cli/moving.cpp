@@ -233,6 +233,27 @@ TEST_SUITE("cli") {
               [&] { return bodies(two.here, "published.fifo") == numbers(300); });
     }
 
+    TEST_CASE("an import into a FIFO queue keeps the order of its file through retries") {
+        const Broker broker;
+        good(broker, {"queue", "create", "q.fifo"});
+        // The fault hits the fourth message, by which time a sender may have a pipeline.
+        const auto imported = run({"/bin/sh", "-ec", R"sh(
+            lines() { seq $1 $2 | sed 's/.*/{"body":"&","group":"&"}/'; }
+            {   lines 0 2
+                for try in $(seq 600); do
+                    "$0" queue peek q.fifo -o 'template={body}' | grep -qx 2 && break
+                    sleep 0.1
+                done
+                "$0" chaos --fail-next 1 --code 4420 --action SendMessage >&2
+                lines 3 59
+            } | "$0" import q.fifo)sh",
+                                   cmq_binary()},
+                                  broker.options());
+        CHECK_MESSAGE(imported.status == 0, imported.err);
+        CHECK(good(broker, {"queue", "peek", "q.fifo", "--count", "60", "-o", "template={body}"})
+                  .out == numbers(60));
+    }
+
     TEST_CASE("groups keep their order on the way to another broker") {
         const Two two;
         for (const auto* broker : {&two.here, &two.other})

@@ -276,11 +276,6 @@ std::optional<std::chrono::seconds> delay_left(const client::PeekedMessage& mess
     return std::clamp(left, seconds{0}, seconds{broker::delay.most});
 }
 
-bool may_fill(const client::QueueDetails& queue) {
-    constexpr std::uint64_t ample_room = 1'000'000;
-    return std::cmp_less(queue.attributes.max_messages, queue.undeleted() + ample_room);
-}
-
 Status Outbox::add(OutgoingMessage message) {
     if (const auto checked = check(message.options); !checked) {
         note_failure(message, checked.error());

@@ -157,10 +157,4 @@ private:
     std::optional<Run> run_;
 };
 
-/// Returns whether a stream may fill `queue`. A batch could then overtake one that has not fit.
-bool may_fill(const client::QueueDetails& queue);
-inline Outbox::Pace fifo_pace(const client::QueueDetails& queue) {
-    return may_fill(queue) ? Outbox::Pace::single : Outbox::Pace::by_group;
-}
-
 }  // namespace cmq::cmd

@@ -57,7 +57,9 @@ struct Ends {
     std::string context_option;  // leads to the target: " --context prod"
     std::string queue;           // the source, as the user named it
 
-    Outbox::Pace pace() const { return to.attributes.fifo ? fifo_pace(to) : Outbox::Pace::ahead; }
+    Outbox::Pace pace() const {
+        return to.attributes.fifo ? Outbox::Pace::single : Outbox::Pace::ahead;
+    }
     /// Must not outlive the ends.
     Outbox::Target as_target(std::string attempt, const StopSignal& interrupt) const;
 };

@@ -298,16 +298,15 @@ TEST_SUITE("unit/flow") {
         }
     }
 
-    SCENARIO("a copy of 1,000 groups to a FIFO queue takes under 100 round trips") {
+    SCENARIO("a copy to a FIFO queue keeps the order of all groups through retries") {
         TwoBrokers it(0, {.fifo = true});
         auto ends = it.ends();
-        for (const auto& body : numbered_bodies(1'000))
+        for (const auto& body : numbered_bodies(100))
             REQUIRE(ends.source.send("q", {&body, 1}, in_own_group(body)).has_value());
         ends.from = *ends.source.queue("q");
-        it.source.round_trips = 0;
-        CHECK(cmd::Copying(ends, it.environment, it.errors).run({}).count == 1'000);
+        it.target.throttles_send = [sends = 0]() mutable { return ++sends % 7 == 0; };
+        CHECK(cmd::Copying(ends, it.environment, it.errors).run({}).count == 100);
         CHECK(it.target.stored == it.source.stored);
-        CHECK(it.source.round_trips + it.target.round_trips < 100);
     }
 
     SCENARIO("a move to another broker keeps to --rate") {
