@@ -5,7 +5,7 @@
 #include <ostream>
 #include <utility>
 
-#include "api/outcomes.h"
+#include "api/uncommitted.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/print.h"
@@ -135,7 +135,8 @@ Result<SelectionResult> SelectionPass::run(
         ++result.count;
         batch.messages.push_back({message.sequence, message.id});
         batch.origins.push_back(std::move(from));
-        if (message.origin && message.origin->reason == broker::uncommitted_reason)
+        if (message.origin &&
+            broker::was_never_committed(message.origin->queue, message.origin->reason))
             ++batch.uncommitted;
         if (batch.messages.size() >= batch_size) CMQ_TRY(take(std::exchange(batch, {})));
         return true;

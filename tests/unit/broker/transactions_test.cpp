@@ -114,6 +114,20 @@ TEST_SUITE("unit/broker") {
         }
     }
 
+    SCENARIO("the dead letter of an expired transaction has the reason retention") {
+        Transactions broker;
+        REQUIRE(broker.apply(CreateQueue{"dead", {}}));
+        REQUIRE(broker.set({.max_receives = 3, .dead_letters = "dead"}));
+        const auto id = broker.begin("undecided");
+        broker.now += std::chrono::days{15} + 1min;
+        broker.settle();
+        const auto dead = broker.apply(Receive{"dead", 16});
+        REQUIRE(dead);
+        CHECK(std::get<Received>(*dead).deliveries.at(0).origin->reason == "retention");
+        const auto moved = broker.apply(RedriveSelected{"dead", {{{0}, {id}}}});
+        CHECK(std::get<Moved>(moved.value()).uncommitted == 1);
+    }
+
     SCENARIO("transactions have their limits") {
         Transactions broker;
         CHECK(refused(broker.apply_open(Send{"nowhere", 0, {}, {"a"}})) == Reason::queue_missing);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "api/limits.h"
+#include "api/uncommitted.h"
 #include "base/text.h"
 #include "broker/apply/apply_audit.h"
 #include "broker/apply/apply_outboxes.h"
@@ -87,7 +88,8 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
         origin.reason = *held.reason;
     else if (core.format >= jobs_format && held.receives == held.earlier)
         origin.reason = "max age";
-    if (core.format >= outcome_format && queue.role == QueueRole::transactions)
+    if (core.format >= outcome_format && queue.role == QueueRole::transactions &&
+        !is_uncommitted(&origin))
         origin.reason = uncommitted_reason;
     if (held.errors) origin.errors = *held.errors;
     if (held.receives == 0) note_attempt(core, queue, held, origin.reason);
@@ -306,7 +308,7 @@ LeaseOutcome dead_letter_outcome(Core& core, const Queue& queue) {
 }
 
 bool is_uncommitted(const Origin* origin) {
-    return origin != nullptr && origin->reason == uncommitted_reason;
+    return origin != nullptr && was_never_committed(origin->queue, origin->reason);
 }
 
 void note_expiry_rule(Core& core, Queue& queue) {

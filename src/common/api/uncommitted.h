@@ -1,0 +1,17 @@
+// api/uncommitted.h: recognizes the dead letters of transactions.
+#pragma once
+
+#include <string_view>
+
+#include "api/outcomes.h"
+
+namespace cmq::broker {
+
+/// Takes the origin of a dead letter. An expired transaction has the reason "retention". Otherwise
+/// only subscriptions give that reason, and their names have a dot.
+inline bool was_never_committed(std::string_view queue, std::string_view reason) {
+    return reason == uncommitted_reason ||
+           (reason == "retention" && queue.find('.') == std::string_view::npos);
+}
+
+}  // namespace cmq::broker
