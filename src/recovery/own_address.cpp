@@ -67,7 +67,8 @@ Status follow_address(store::Files& files, node::Options& options, const std::st
     std::string from, mark;
     record >> from >> mark;
     auto to = host_of_listener(options.listen);
-    if ((to.empty() || to == from) && mark == detected_mark && !is_own_address(from)) {
+    const bool has_moved = mark == detected_mark && !is_own_address(from);
+    if (has_moved && (to.empty() || to == from)) {
         std::vector<std::string> peers;
         const auto known = node::read_nodes(files, options.data);  // The start reports an error.
         for (const auto& row : known.value_or(broker::DirectoryView{}).nodes)
@@ -79,6 +80,10 @@ Status follow_address(store::Files& files, node::Options& options, const std::st
     const AddressPlan before{options.listen, options.advertise, options.peer_address};
     const auto after = with_host(before, from, to);
     if (after == before) return {};
+    if (!has_moved) {  // The configured address may be forwarded to the listener.
+        log::warn("address_kept", {{"listen", to}, {"advertised", from}});
+        return {};
+    }
     log::warn("address_changed", {{"from", from}, {"to", to}});
     options.listen = after.listen;
     options.advertise = after.endpoint;

@@ -21,9 +21,9 @@ bool is_own_address(const std::string& host);
 Status record_address(store::Files& files, const std::filesystem::path& data,
                       const std::string& host, bool is_detected);
 
-/// If the node now listens elsewhere, or its detected address is gone, changes the addresses in
-/// `options` that were made from the old one, and the node's certificate. `configured` is `listen`
-/// in cmq.yaml.
+/// If the node's detected address is gone, changes the addresses in `options` that were made from
+/// it, and the node's certificate. Any other node that listens elsewhere only gets a warning.
+/// `configured` is `listen` in cmq.yaml.
 Status follow_address(store::Files& files, node::Options& options, const std::string& configured);
 
 }  // namespace cmq::cmd

@@ -282,17 +282,18 @@ def moves(first, second, third, fourth, fifth):
     names = second.run("openssl x509 -in data/identity/certificate.pem -noout -ext subjectAltName")
     assert "second.test" in names and "10.0.0.12" not in names, names
     third.kill()
-    third.config.write_text(third.config.read_text().replace(f'listen: "{third.address}"', "listen: 10.0.0.13"))
-    third.move_to("10.0.0.13")
-    third.start()
-    await_at(third)
+    shell(f"ip -n {third.name} address add 10.0.0.23/24 dev eth0")
+    third.process = third.spawn(f"exec {third.start_line} --listen 10.0.0.23 > forwarded 2>&1")
+    forwarded = third.home / "forwarded"
+    wait_until("the warning", lambda: forwarded.exists() and "address_kept" in forwarded.read_text())
     third.kill()
-    (third.home / "data/identity/address").unlink()  # as after a join with 0.4.0
-    third.config.write_text(third.config.read_text().replace("listen: 10.0.0.13", "listen: 10.0.0.3"))
-    third.move_to("10.0.0.23")
-    third.start_line += f" --listen {third.address}"
+    assert "address_changed" not in forwarded.read_text()
+    third.config.write_text(third.config.read_text().replace(third.address, "10.0.0.13"))
+    third.move_to("10.0.0.13")
+    third.run(f"cmq certificate reissue {third.config.parent} --name {third.address}")
     third.start()
     await_at(third)
+    assert "address_" not in (third.home / "log").read_text()
 
     first.await_voters(3)
     first.run("cmq context check")
