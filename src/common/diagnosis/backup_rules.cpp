@@ -39,10 +39,11 @@ std::optional<Finding> silent_backup(const broker::ClusterView& cluster,
                                      const broker::NodeView& node) {
     if (node.state != broker::NodeState::down) return std::nullopt;
     if (!is_port_blocked(cluster, node))
-        return Finding{"backup-gone", backup_title(node) + " does not answer",
-                       "its copy gets no changes; start cmq backup --follow there, and check that "
-                       "the nodes can connect to that port",
-                       backup_removal(node) + "   # only if that backup is retired or lost"};
+        return Finding{
+            "backup-gone", backup_title(node) + " does not answer",
+            "its copy gets no changes, and the cluster forgets it after a day; start cmq backup "
+            "--follow there, and check that the nodes can connect to that port",
+            backup_removal(node) + "   # only if that backup is retired or lost"};
     const auto port = node.address.substr(node.address.rfind(':') + 1);
     return Finding{
         "backup-blocked",

@@ -260,16 +260,19 @@ TEST_SUITE("unit/engine") {
         CHECK(group.settle() == "L v . V");
     }
 
-    SCENARIO("the node of a silent backup is removed, unless the backup is continuous") {
-        for (const bool is_following : {false, true}) {
+    SCENARIO("the node of a silent backup is removed, after a day if the backup is continuous") {
+        const auto is_removed = [](bool is_following, std::chrono::hours silent) {
             Group group("L .");
             auto& backup = *group.find(id_of(2));
             backup.is_copier = true;
             backup.is_following = is_following;
-            backup.silent = std::chrono::days{400};
+            backup.silent = silent;
             const auto move = Membership().next(group.view);
-            CHECK((move && std::holds_alternative<raft::Change>(*move)) == !is_following);
-        }
+            return move && std::holds_alternative<raft::Change>(*move);
+        };
+        CHECK(is_removed(false, std::chrono::hours{1}));
+        CHECK(!is_removed(true, std::chrono::hours{23}));
+        CHECK(is_removed(true, std::chrono::hours{24}));
     }
 
     SCENARIO("a node is removed, up or down, in clusters of one to five") {

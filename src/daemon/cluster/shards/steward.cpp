@@ -452,9 +452,10 @@ LayoutStep LayoutRules::record_departures(const Report& report) const {
     for (const auto* row : nodes_with_duty(head_, report.shard, Duty::replica)) {
         const bool is_replaced = engine::successor_of(head_.nodes, row->node) != nullptr &&
                                  reported_member(report, row->node) == nullptr;
-        const bool is_dead_copier = broker::is_backup_node(*row) &&
-                                    !broker::is_following_node(*row) &&
-                                    is_silent_for(report, row->node, engine::copier_patience);
+        const auto patience =
+            broker::is_following_node(*row) ? engine::following_patience : engine::copier_patience;
+        const bool is_dead_copier =
+            broker::is_backup_node(*row) && is_silent_for(report, row->node, patience);
         if (is_replaced || is_dead_copier) step.dropped.push_back(row->node);
     }
     if (step.posts.empty() && step.dropped.empty()) return {};

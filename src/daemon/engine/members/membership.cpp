@@ -238,8 +238,9 @@ Nodes Membership::leaving(const GroupView& view) const {
             return succeeds(other.id, member.id) && is_well(other);
         });
         // With posts it would be added again, so it leaves the directory first.
-        const bool abandoned = !view.postings && member.is_copier && !member.is_following &&
-                               member.silent >= copier_patience;
+        const bool abandoned =
+            !view.postings && member.is_copier &&
+            member.silent >= (member.is_following ? following_patience : copier_patience);
         if (removed || replaced || abandoned) all.push_back(member.id);
     }
     return all;

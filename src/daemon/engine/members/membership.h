@@ -58,6 +58,8 @@ inline constexpr std::chrono::minutes unfinished_max{1};
 /// If the command of a backup is killed, the leader removes its node after it has been silent for
 /// this long. A backup without a leader gives up sooner (cmd/server/backup.cpp).
 inline constexpr std::chrono::seconds copier_patience{20};
+/// The same for `cmq backup --follow`, which can resume from the log only while it is a member.
+inline constexpr std::chrono::seconds following_patience = std::chrono::days{1};
 
 /// A node of the group, as its leader sees it.
 struct Member {
@@ -69,7 +71,7 @@ struct Member {
     Steady::duration silent{0};
     bool is_copier = false;  // makes a backup
     std::string zone{};
-    bool is_following = false;  // a copier that stays until an operator removes it
+    bool is_following = false;  // a copier that stays
 };
 bool is_well(const Member& member);
 /// Whether `node` has yet to take over the vote of its earlier incarnation, or a vacant one.
