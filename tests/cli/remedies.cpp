@@ -39,8 +39,9 @@ TEST_SUITE("cli") {
         // The parser reports the first fault, and the last option keeps the command from running.
         // It is given twice, as a comment may name an option without its value.
         for (const auto& command : commands) {
-            const auto tried =
-                run({"/bin/sh", "-c", "\"$0\" " + command + " --zzz --zzz", cmq_binary()});
+            auto line = command;
+            line.insert((command + " -- ").find(" -- "), " --zzz --zzz");
+            const auto tried = run({"/bin/sh", "-c", "\"$0\" " + line, cmq_binary()});
             CHECK_MESSAGE(has(tried.err, "there is no option \"--zzz\""), command, ": ", tried.err);
         }
     }
