@@ -62,7 +62,7 @@ bool leads_to(const Habit& row, const std::string& line) {
         CHECK_MESSAGE(parser_accepts(suggested), line, " led to ", suggested);
     const auto ours = words_in(row.ours);
     const bool is_shown =
-        !ours.empty() && ours[0].find_first_of("*,QTNBHS") != 0 && ours[0] != "message";
+        !ours.empty() && ours[0].find_first_of("*,QTNBHS") != 0 && ours[0] != "ack";
     const auto verb = is_shown ? ours[0] : "";
     return suggested.find(verb) != std::string::npos;
 }
@@ -206,11 +206,14 @@ TEST_SUITE("cli") {
         for (const auto* line :
              {"queue prge a", "rest", "queue delete a --ye", "queue delete a yes",
               "queue purge a --dry-run", "queue rm a --if-empty", "apply a --prun", "config reset",
-              "config rm a", "receive a --dr", "queue rename a b"})
+              "config rm a", "receive a --dr", "receive a --auto-ack=false",
+              "receive a --ack false", "queue rename a b"})
             CHECK_MESSAGE(suggestion_in(typed_alone(line)).empty(), std::string(line));
         for (const auto& [typed, suggested] :
              std::vector<Guess>{{"delete queue 12 --json", "delete queue 12 -o json"},
                                 {"message rm a", "delete a"},
+                                {"acknowledge a", "delete a"},
+                                {"queue acknowledge a", "delete a"},
                                 {"read a", "queue peek a"},
                                 {"flushall", "queue purge QUEUE"}})
             CHECK(suggestion_in(typed_alone(typed)) == suggested);

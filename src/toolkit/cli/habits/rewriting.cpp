@@ -240,6 +240,8 @@ bool Rewriter::take_row(const Habit& row) {
         unread_.insert(unread_.begin(), ours.begin() + 2, ours.end());
     } else {
         if (drops_value && !has_value) return false;
+        // `--auto-ack=false` asks for the opposite of what the row gives.
+        if (row.note.empty() && is_among(lower(value), "false|no|off")) return false;
         if (target) put(*target, ours[1]);
         if (drops_value) next();
     }

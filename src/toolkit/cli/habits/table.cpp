@@ -67,7 +67,7 @@ constexpr Habit rows[]{
     {command, "unsubscribe|unsub|unbind", "subscription delete"},
     {command, "bind", "subscription create"},
     {command, "list subscription by topic", "subscription list"},
-    {command, "acknowledge|xack", "delete"},
+    {command, "acknowledge|xack", "ack"},
     {command, "nack|nak|reject", "release"},
     {command, "change visibility|touch|renew", "extend"},
     {command, "replay|seek", "rewind"},
