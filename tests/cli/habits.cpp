@@ -157,6 +157,8 @@ TEST_SUITE("cli") {
                  {"lpush jobs hello", "send jobs hello"},
                  {"send --to jobs hello", "send jobs hello"},
                  {"receive jobs --cmd 'wc -c'", "receive jobs -- sh -c 'wc -c'"},
+                 {"send-message --queue-name jobs -m again", "send jobs again"},
+                 {"receive jobs -I {} -- echo {}", "receive jobs --arg -- echo '{}'"},
                  {"topic subscriptions t", "subscription list t"},
                  {"pub t hello", "publish t hello"},
                  {"send --topic t hello", "publish t hello"},

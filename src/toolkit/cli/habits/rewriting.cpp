@@ -230,6 +230,7 @@ bool Rewriter::take_row(const Habit& row) {
     } else if (!ours.empty() && !target) {
         return false;
     } else if (ours.size() == 1) {
+        if (drops_value && has_value) next();
         take_parameter(*target);
     } else if (const auto at = row.ours.find('$'); at != row.ours.npos) {
         const bool is_port = ours[1] == ":$";
