@@ -234,6 +234,13 @@ TEST_SUITE("cli") {
         }
     }
 
+    TEST_CASE("habits: a placeholder stands only for what cannot be shown") {
+        CHECK(suggestion_in(typed_alone("send a b --secretkey hunter2")).empty());
+        CHECK(suggestion_in(typed_alone("key create --save-secret f --json")) ==
+              "key create --save-secret f -o json");
+        CHECK(suggestion_in(typed_alone("send a 'b\nc' --json")) == "send a TEXT -o json");
+    }
+
     TEST_CASE("habits: without a whole line, the error names what stands in the way") {
         CHECK(typed_alone("send a -l --zzz").err ==
               "cmq: there is no option \"--zzz\"; see: cmq send --help\n");

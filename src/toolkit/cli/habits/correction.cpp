@@ -219,19 +219,15 @@ void Readings::add_at(std::size_t begin, Failed failed) {
         add_misspelled(slice(words_, begin, end_));
 }
 
-bool names_a_secret(const std::string& text) {
-    const auto small = lower(text);
-    return std::ranges::any_of(
-        split("secret|token|passw|authorization|cookie|api-key|api_key|apikey", '|'),
-        [&](std::string_view part) { return small.find(part) != small.npos; });
-}
-
-/// Returns the words for a shell, with a placeholder for each that may hold a secret.
+/// Returns the words for a shell, with a placeholder for each that may hold a secret, or that an
+/// error would show with escapes.
 std::string without_secrets(const Strings& words) {
     std::string line, before;
+    bool is_program = false;  // Of our own options, only --token takes a secret.
     for (const auto& word : words) {
-        const bool is_value = looks_like_option(before) && !before.ends_with("-file") &&
-                              before != "--secret-id" && before.find('=') == before.npos &&
+        is_program = is_program || before == "--";
+        const bool is_value = (is_program || before == "--token") && looks_like_option(before) &&
+                              !before.ends_with("-file") && before.find('=') == before.npos &&
                               (names_a_secret(before) || before == "-u" || before == "--user");
         const auto name_end = word.find_last_of("=:");
         const bool is_pair = name_end != word.npos && names_a_secret(word.substr(0, name_end));
@@ -241,6 +237,7 @@ std::string without_secrets(const Strings& words) {
         line += is_url                                 ? "URL"
                 : is_pair && before == "--attribute"   ? "NAME=SECRET"
                 : is_value || is_pair || is_invitation ? "SECRET"
+                : has_control_characters(word)         ? "TEXT"
                                                        : shell_word(word);
         before = word;
     }

@@ -200,7 +200,8 @@ bool Rewriter::take_guess(const std::string& name) {
             candidates.push_back(option.name);
     const auto bare = names_for(name).front();
     const auto meant = grammar_.nearest("--" + bare, candidates);
-    if (!meant || is_destructive(*meant)) return false;
+    // The line would show the value of `--secretkey` as that of --secret-id.
+    if (!meant || is_destructive(*meant) || names_a_secret(name)) return false;
     if (bare.size() < 3 && !meant->starts_with("--" + bare)) return false;
     return take_habit(*meant);
 }
@@ -428,6 +429,13 @@ bool is_destructive(const std::string& name) {
                         "delete|remove|purge|prune|reset|cancel|rollback|drain|replace|restore|"
                         "repair|apply|stop|disable|rotate|yes|lost|contents|consume");
     });
+}
+
+bool names_a_secret(const std::string& text) {
+    const auto small = lower(text);
+    return std::ranges::any_of(
+        split("secret|token|passw|authorization|cookie|api-key|api_key|apikey", '|'),
+        [&](std::string_view part) { return small.find(part) != small.npos; });
 }
 
 bool looks_like_option(std::string_view word) {

@@ -34,6 +34,7 @@ std::string chained(const Strings& words, char between);
 std::vector<const Habit*> rows_for(Habit::Kind kind, std::string_view theirs);
 /// A guess at spelling never leads to such a verb or option.
 bool is_destructive(const std::string& name);
+bool names_a_secret(const std::string& text);
 /// No option begins with a digit.
 bool looks_like_option(std::string_view word);
 
