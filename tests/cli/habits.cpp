@@ -247,5 +247,8 @@ TEST_SUITE("cli") {
         CHECK(typed_alone("pub a --zzz").err ==
               "cmq: there is no command \"pub\", did you mean \"publish\", which has no \"--zzz\"; "
               "see: cmq publish --help\n");
+        CHECK(typed_alone("qeue").err ==
+              "cmq: there is no command \"qeue\", did you mean \"queue\"; see: cmq queue --help\n");
+        CHECK(typed_alone("send a --json " + std::string(3'000, 'x')).err.size() < 200);
     }
 }

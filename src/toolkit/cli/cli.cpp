@@ -158,9 +158,14 @@ Error with_correction(Error error, const Correction& correction, const std::stri
 }
 
 Error no_such_command(const Commands& commands, const Words& words, std::size_t from) {
-    const auto correction = correction_of(commands, words, Failed::parsing);
+    auto correction = correction_of(commands, words, Failed::parsing);
     auto typed = words[from];
     const auto group = is_group(commands, typed) ? typed + ' ' : "";
+    Words nouns;
+    for (const auto& command : commands)
+        nouns.push_back(command->path.substr(0, command->path.find(' ')));
+    if (group.empty() && correction.path.empty() && correction.notes.empty())
+        correction.path = nearest(typed, nouns).value_or("");
     if (!group.empty() && from + 1 < words.size()) typed = group + words[from + 1];
     const auto cause = correction.is_option_first && !correction.option.empty()
                            ? no_option_named(correction.option)

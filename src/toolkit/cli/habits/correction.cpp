@@ -301,6 +301,8 @@ Correction best_of(const Grammar& grammar, const Strings& words, std::size_t fro
 
 Correction correct(const Grammar& grammar, const std::vector<std::string>& words, std::size_t from,
                    Failed failed) {
+    constexpr std::size_t line_bytes_max = 2'000;  // A longer suggestion would bury the error.
+    if (habit::chained(words, ' ').size() > line_bytes_max) return {};
     if (words.size() < 2 || words.front() != "help" || habit::looks_like_option(words[1]) ||
         grammar.find("help " + words[1]))
         return habit::best_of(grammar, words, from, failed);
