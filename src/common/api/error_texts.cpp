@@ -166,7 +166,7 @@ bool says_final_status(std::string_view failure) {
 
 /// The HTTP client has no error code for a timeout: its codes say whether the request was sent.
 std::string connection_failure(const Error& error) {
-    const auto& text = error.message;
+    const auto text = error.message.substr(0, error.message.find("; the broker ignores "));
     if (text.starts_with("not sent in time") || text.ends_with("in time") ||
         text.ends_with("timed out"))
         return "timeout";

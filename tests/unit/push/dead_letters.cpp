@@ -73,6 +73,10 @@ TEST_SUITE("unit/push") {
             {fail(Code::unknown_outcome, "lost the connection to http://a: no answer in time"),
              "timeout"},
             {fail(Code::unreachable, "cannot connect to http://a: timed out"), "timeout"},
+            {fail(Code::unreachable,
+                  "cannot connect to http://a: timed out; the broker ignores "
+                  "http_proxy: set push.proxy in its cmq.yaml"),
+             "timeout"},
             {fail(Code::unreachable, "cannot connect to http://a: Connection refused"),
              "connection error: Connection refused"}};
         for (const auto& failure : failures) {
