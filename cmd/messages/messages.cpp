@@ -150,11 +150,14 @@ struct ByHandleOrSelection {
                                            " would be a receipt handle, which cannot be used with "
                                            "--id or --match; put --id before each id");
         if (selection.is_given()) return run_selected(context, by_id);
+        const std::string whole = action.attempt == "delete"
+                                      ? ". To delete a whole queue, see: cmq queue delete --help"
+                                      : "";
         if (action.handles.empty())
             return fail(Code::invalid,
                         "HANDLE... is missing: receipt handle, as printed by cmq receive --no-ack "
-                        "-o json; or select messages with --id or --match. To delete a whole "
-                        "queue, see: cmq queue delete --help");
+                        "-o json; or select messages with --id or --match" +
+                            whole);
         if (is_dry) return fail(Code::invalid, "--dry-run needs --id or --match");
         return action.run(context, by_handle);
     }
