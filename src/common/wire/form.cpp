@@ -7,6 +7,7 @@
 #include "base/byte_search.h"
 #include "base/result.h"
 #include "base/text.h"
+#include "wire/escapes.h"
 
 namespace cmq::protocol {
 namespace {
@@ -22,10 +23,6 @@ std::size_t room_for(std::string_view form) {
         ++count;
     return count;
 }
-
-/// Escapes come in clusters, as in JSON or in text that is not ASCII. So this many bytes after an
-/// escape are handled one by one, before the search for a long run begins again.
-constexpr std::size_t cluster_bytes = 64;
 
 constexpr std::string_view upper_hex_digits = "0123456789ABCDEF";
 constexpr unsigned char no_hex_digit = 16;
@@ -45,37 +42,19 @@ constexpr auto is_reserved = [](auto byte) {
             (byte == '~')) == 0;
 };
 
-struct EncodedByte {
-    std::array<char, 3> text;
-    unsigned char size;
-};
-
-constexpr auto byte_encodings = [] {
-    std::array<EncodedByte, 256> all{};
+constexpr auto form_spellings = [] {
+    Spellings all{};
     for (std::size_t byte = 0; byte < all.size(); ++byte)
         all[byte] =
             is_reserved(static_cast<unsigned char>(byte))
-                ? EncodedByte{{'%', upper_hex_digits[byte / 16], upper_hex_digits[byte % 16]}, 3}
-                : EncodedByte{{static_cast<char>(byte), 0, 0}, 1};
+                ? Spelling{{'%', upper_hex_digits[byte / 16], upper_hex_digits[byte % 16]}, 3}
+                : Spelling{{static_cast<char>(byte)}, 1};
     return all;
 }();
 
 void append_form_encoded(std::string& encoded, std::string_view text) {
-    while (true) {
-        const auto plain = bytes_before(text, is_reserved);
-        encoded.append(text.substr(0, plain));
-        if (plain == text.size()) return;
-        const auto cluster = text.substr(plain, cluster_bytes);
-        std::array<char, cluster_bytes * sizeof(EncodedByte)> buffer;
-        std::size_t size = 0;
-        for (const char c : cluster) {
-            const auto& byte = byte_encodings[static_cast<unsigned char>(c)];
-            std::memcpy(buffer.data() + size, &byte, sizeof byte);  // The surplus is overwritten.
-            size += byte.size;
-        }
-        encoded.append(buffer.data(), size);
-        text.remove_prefix(plain + cluster.size());
-    }
+    const auto plain_bytes = [](std::string_view rest) { return bytes_before(rest, is_reserved); };
+    escape(text, plain_bytes, form_spellings, [&](std::string_view piece) { encoded += piece; });
 }
 
 /// Returns false if an escape is malformed. Nothing moves before the first escape.

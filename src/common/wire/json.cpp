@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "base/byte_search.h"
+#include "wire/escapes.h"
 
 namespace cmq::protocol {
 
@@ -35,19 +36,10 @@ JsonWriter& JsonWriter::decimal(auto value) {
 }
 
 JsonWriter& JsonWriter::quote(std::string_view text) {
-    constexpr std::string_view control_letters = "uuuuuuuubtnufruuuuuuuuuuuuuuuuuu";
-    constexpr std::string_view hex = "0123456789ABCDEF";
+    static constexpr auto spellings = json_spellings("0123456789ABCDEF");
     put('"');
-    while (true) {
-        const auto plain = plain_json_bytes(text);
-        put(text.substr(0, plain));
-        if (plain == text.size()) return put('"');
-        const char byte = text[plain];
-        const char letter = byte < ' ' ? control_letters[byte] : byte;
-        put('\\').put(letter);
-        if (letter == 'u') put("00").put(hex[byte / 16]).put(hex[byte % 16]);
-        text.remove_prefix(plain + 1);
-    }
+    escape(text, plain_json_bytes, spellings, [this](std::string_view piece) { put(piece); });
+    return put('"');
 }
 
 /// Writes a comma, except at the start of the text, of an object or of a list.

@@ -2,6 +2,7 @@
 
 #include "base/byte_search.h"
 #include "base/text.h"
+#include "wire/escapes.h"
 
 namespace cmq::amazon {
 namespace {
@@ -10,28 +11,14 @@ std::string dumped(const Json& value) {
     return value.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
-void append_json_escape(std::string& out, char c) {
-    constexpr std::string_view special = "\"\\\b\f\n\r\t", letters = "\"\\bfnrt";
-    out += '\\';
-    if (const auto at = special.find(c); at != special.npos) {
-        out += letters[at];
-    } else {
-        out.append("u00").append(hex_encode({&c, 1}));
-    }
-}
-
 }  // namespace
 
 void append_json_string(std::string& out, std::string_view text) {
     if (!is_utf8(text)) return void(out += dumped(text));
+    static constexpr auto spellings = protocol::json_spellings("0123456789abcdef");
     out += '"';
-    while (true) {
-        const auto plain = plain_json_bytes(text);
-        out.append(text.substr(0, plain));
-        if (plain == text.size()) break;
-        append_json_escape(out, text[plain]);
-        text.remove_prefix(plain + 1);
-    }
+    protocol::escape(text, plain_json_bytes, spellings,
+                     [&](std::string_view piece) { out += piece; });
     out += '"';
 }
 
