@@ -60,6 +60,28 @@ TEST_SUITE("unit/engine") {
         CHECK(counts == std::vector<std::size_t>{1, 3, 1, 1, 1, 1, 1, 1});
     }
 
+    TEST_CASE("a delayed message lies in a small entry, whatever is sent before and after it") {
+        const std::string body(1'000, 'x');
+        const broker::Send plain{"q", 0, {}, {body}};
+        auto delayed = plain, timed = plain;
+        delayed.delay = 60;
+        timed.at = stamp_of(60'000);
+        Proposals proposals;
+        for (const auto& send : {plain, delayed, plain, timed, plain})
+            for (int count = 0; count < 12; ++count)
+                proposals.add(std::get<Proposal>(request_of({{}, send}, {})).command, {}, 0, {});
+        std::vector<std::size_t> counts;
+        while (proposals.has_pending()) {
+            const auto format = broker::latest_format;
+            const auto payload =
+                proposals.next_entry({counts.size() + 1}, {1}, {stamp_of(5), format}, 256 << 10);
+            const auto entry = read_entry(*payload, format);
+            REQUIRE(entry);
+            counts.push_back(entry->commands.size());
+        }
+        CHECK(counts == std::vector<std::size_t>{12, 7, 7, 10, 7, 7, 10});
+    }
+
     SCENARIO("while the log waits for room clients are answered, and what the node wants stays") {
         Proposals proposals;
         int sent = 0, received = 0, own = 0;

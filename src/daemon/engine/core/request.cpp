@@ -51,6 +51,8 @@ Request request_of(const broker::Command& command, std::optional<std::chrono::se
         proposal.command.buffer.reserve(bytes);
         broker::encode(command, proposal.command.buffer);
     }
+    if (const auto* send = std::get_if<broker::Send>(&command.action))
+        proposal.command.is_delayed = send->delay > 0 || send->at != Stamp{};
     return proposal;
 }
 
