@@ -586,11 +586,15 @@ Result<std::vector<NotDeleted>> decode_deleted(std::string_view answer) {
     return of_change(all_of(envelope.fields, "errorList", not_deleted_of));
 }
 
-std::vector<Message> decode_next_messages(std::string_view answer) {
-    const auto envelope = open_envelope(answer);
-    const auto* next = envelope ? member(envelope->fields, "next") : nullptr;
-    if (!next) return {};
-    return all_of(*next, "msgInfoList", message_of).value_or(std::vector<Message>{});
+Result<std::vector<Message>> decode_next_messages(std::string_view answer) {
+    const auto envelope = CMQ_TRY(of_change(open_envelope(answer)));
+    const auto* next = member(envelope.fields, "next");
+    if (!next) return std::vector<Message>{};
+    const auto code = static_cast<int>(CMQ_TRY(of_change(number(*next, "code"))));
+    if (code == 0) return of_change(all_of(*next, "msgInfoList", message_of));
+    auto error = error_of(code, free_text(*next, "message").value_or(""));
+    if (error.code == Code::unknown_outcome) return tl::unexpected(std::move(error));
+    return std::vector<Message>{};
 }
 
 Result<Stamp> decode_next_visible(std::string_view answer) {

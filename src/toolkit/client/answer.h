@@ -44,9 +44,9 @@ Result<std::vector<std::string>> decode_message_ids(std::string_view answer);
 Result<std::vector<Message>> decode_messages(std::string_view answer);
 /// Empty: all were deleted. A batch that failed in part is not an error here.
 Result<std::vector<NotDeleted>> decode_deleted(std::string_view answer);
-/// The messages that came with the answer to a delete. Empty also if that receive failed, or the
-/// broker does not know nextNumOfMsg.
-std::vector<Message> decode_next_messages(std::string_view answer);
+/// The messages that came with the answer to a delete. Empty also if that receive was refused, or
+/// the broker does not know nextNumOfMsg. errors  unknown_outcome: messages may be in flight.
+Result<std::vector<Message>> decode_next_messages(std::string_view answer);
 Result<Stamp> decode_next_visible(std::string_view answer);
 Result<LeaseOutcome> decode_released(std::string_view answer);
 Result<Peeked> decode_peeked(std::string_view answer);

@@ -212,7 +212,8 @@ Result<std::vector<NotDeleted>> Client::delete_messages(std::string_view queue,
         if (is_upgrading) call.parameters.pop_back();
         if (wanted > 0) call.parameters.emplace_back("nextNumOfMsg", std::to_string(wanted));
         const auto answer = CMQ_TRY(session_->settle(call.action, call.parameters));
-        if (wanted > 0) next.take(decode_next_messages(answer));
+        if (wanted > 0)
+            if (auto came = decode_next_messages(answer)) next.take(*std::move(came));
         return decode_deleted(answer);
     };
     const auto since = Steady::clock::now();

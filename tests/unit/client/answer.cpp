@@ -29,6 +29,23 @@ TEST_SUITE("unit/client") {
         CHECK(error_of(9999, "").code == Code::internal);
     }
 
+    TEST_CASE("a receive within a delete got nothing only if the broker knows that") {
+        const auto with_next = [](const std::string& next) {
+            return decode_next_messages(R"({"code":0,"message":"","next":)" + next + '}');
+        };
+        for (const auto& known : {decode_next_messages(R"({"code":0,"message":""})"),
+                                  with_next(R"({"code":7000,"message":"(10200)no message"})")}) {
+            REQUIRE(known);
+            CHECK(known->empty());
+        }
+        for (const auto* next : {R"({"code":6000,"message":"(10093)outcome unknown"})",
+                                 R"({"code":0,"message":""})", "{}"}) {
+            const auto unknown = with_next(next);
+            REQUIRE_FALSE(unknown);
+            CHECK(unknown.error().code == Code::unknown_outcome);
+        }
+    }
+
     TEST_CASE("a received message has its seven fields") {
         const auto messages = decode_messages(
             R"({"code":0,"message":"","requestId":"1","msgInfoList":[{"msgBody":"a","msgId":"7",
