@@ -40,7 +40,9 @@ Status check_options(const LoadOptions& options) {
     CMQ_TRY(check_between("batch", options.batch, 1, load_batch_max));
     CMQ_TRY(check_between("rate", options.rate.value_or(1), 1, 100'000'000));
     CMQ_TRY(check_between("loops", options.loops, 1, 64));
-    CMQ_TRY(check_between("size", options.body_bytes, load_body_bytes_min,
+    const auto batch = " in a batch of " + std::to_string(options.batch);
+    CMQ_TRY(check_between("size" + (options.batch > 1 ? batch : ""), options.body_bytes,
+                          load_body_bytes_min,
                           static_cast<std::uint64_t>(broker::batch_bytes_max) / options.batch));
     if (options.senders == 0 && options.receivers == 0)
         return fail(Code::invalid, "without senders and receivers there is nothing to do");

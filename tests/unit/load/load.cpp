@@ -215,7 +215,7 @@ TEST_SUITE("unit/load") {
         CHECK(message() == "batch is 17, must be 1 to 16");
         options.batch = 16;
         options.body_bytes = 65'537;
-        CHECK(message() == "size is 65537, must be 53 to 65536");
+        CHECK(message() == "size in a batch of 16 is 65537, must be 53 to 65536");
         options.body_bytes = 53;
         options.senders = 0;
         CHECK(message() == "without senders and receivers there is nothing to do");
