@@ -167,6 +167,8 @@ constexpr Habit rows[]{
     {option, "wait|sync", "--results"},
     {option, "queue|url|notification-endpoint|webhook|target|destination", "--to $"},
     {option, "protocol", "*", "", "subscribe"},
+    {option, "secret", "--secret-file PATH *", "a secret is read from a file", "subscribe"},
+    {option, "read-only|readonly", "--allow inspect:*"},
     {option, "filter|where|grep", "--match $"},
     {option, "j|P|c|jobs|max-procs|workers|concurrency", "--parallel $"},
     {option, "I", "--arg *"},
