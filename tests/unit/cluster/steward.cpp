@@ -183,6 +183,23 @@ TEST_SUITE("unit/cluster") {
         CHECK(scene.post(4).duty == Duty::released);
     }
 
+    SCENARIO("the node of a silent backup is dropped, after a day if the backup is continuous") {
+        const auto is_dropped = [](std::string_view zone, std::chrono::milliseconds silent) {
+            Scene scene("abc");
+            auto& head = scene.directory.head;
+            head.nodes.push_back(
+                {numbered(4), "peer", std::string(broker::copier_endpoint), std::string(zone)});
+            scene.report().members.emplace_back().view.id = numbered(4);
+            scene.silence(3, silent);
+            scene.decide();
+            return head.nodes.size() == 3;
+        };
+        CHECK_FALSE(is_dropped("", 19s));
+        CHECK(is_dropped("", 20s));
+        CHECK_FALSE(is_dropped(broker::following_zone, 23h));
+        CHECK(is_dropped(broker::following_zone, 24h));
+    }
+
     SCENARIO("a new shard gets spares of three zones, and there is one plan for a parent") {
         Scene scene("abcaaabcabc");
         scene.plan_split();
