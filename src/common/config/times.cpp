@@ -55,10 +55,10 @@ bool is_posix_rule(std::string_view zone) {
 
 /// Returns whether `zone`, in lower case, means UTC.
 bool is_utc_name(std::string_view zone) {
-    constexpr std::array<std::string_view, 10> names{
+    constexpr std::array<std::string_view, 10> utc_names{
         "utc", "uct", "gmt", "gmt0", "gmt+0", "gmt-0", "greenwich", "universal", "zulu", "z"};
     if (zone.starts_with("etc/")) zone.remove_prefix(4);
-    return std::ranges::find(names, zone) != names.end();
+    return std::ranges::find(utc_names, zone) != utc_names.end();
 }
 
 /// The C library reports no error for a zone that it cannot load: it uses UTC.
