@@ -547,20 +547,26 @@ struct With final : Command {
     }
 
     /// Passes on signals that were sent only to us. Those of the terminal reach the command anyway.
+    void take_signals(PolledChild& command, int signals) {
+        for (signalfd_siginfo about{}; ::read(signals, &about, sizeof about) > 0;) {
+            const auto number = static_cast<int>(about.ssi_signo);
+            is_interrupted = is_interrupted || asks_to_stop(number);
+            const bool is_from_terminal = about.ssi_code == SI_KERNEL;
+            if (number != SIGCHLD && !is_from_terminal) command.forward(number);
+        }
+    }
+
     /// Returns nothing if a service ends first.
     std::optional<ChildEnd> wait_for(PolledChild& command, int signals,
                                      const ServiceGroup& services) {
-        while (is_interrupted || !services.has_failed()) {
+        for (;;) {
             const auto end = command.poll(signals, SystemClock().steady() + std::chrono::hours{1});
-            for (signalfd_siginfo about{}; ::read(signals, &about, sizeof about) > 0;) {
-                const auto number = static_cast<int>(about.ssi_signo);
-                is_interrupted = is_interrupted || asks_to_stop(number);
-                const bool is_from_terminal = about.ssi_code == SI_KERNEL;
-                if (number != SIGCHLD && !is_from_terminal) command.forward(number);
-            }
+            take_signals(command, signals);
             if (end) return end;
+            if (!services.has_failed()) continue;
+            take_signals(command, signals);  // If Ctrl-C ended the service, it is pending by now.
+            if (!is_interrupted) return {};
         }
-        return {};
     }
 };
 
