@@ -285,8 +285,14 @@ TEST_SUITE("cli") {
         REQUIRE_MESSAGE(!follower.read_line().empty(), read_file(log));
 
         broker.stop();
-        follower.signal(SIGSTOP);
-        REQUIRE(::waitpid(follower.id(), nullptr, WUNTRACED) == follower.id());
+        // If a file vanishes while it is written, the backup ends with that error.
+        await("a pause between writes", [&] {
+            follower.signal(SIGSTOP);
+            REQUIRE(::waitpid(follower.id(), nullptr, WUNTRACED) == follower.id());
+            if (!fs::exists(copy / "following.new")) return true;
+            follower.signal(SIGCONT);
+            return false;
+        });
         for (const auto& entry : std::vector(fs::directory_iterator(copy), {}))
             fs::remove_all(entry);
         follower.signal(SIGCONT);
