@@ -60,7 +60,8 @@ bool leads_to(const Habit& row, const std::string& line) {
     static std::set<std::string> checked;  // Most words of a row lead to the same line.
     if (checked.insert(suggested).second)
         CHECK_MESSAGE(parser_accepts(suggested), line, " led to ", suggested);
-    const auto ours = words_in(row.ours);
+    // No command begins with "message", so the tried `msg list a` leads to that of queues.
+    const auto ours = words_in(row.ours == "message" ? "peek" : row.ours);
     const bool is_shown =
         !ours.empty() && ours[0].find_first_of("*,QTNBHS") != 0 && ours[0] != "ack";
     const auto verb = is_shown ? ours[0] : "";

@@ -90,7 +90,7 @@ TEST_SUITE("cli") {
         const auto soon = cmq::to_rfc3339(days_ahead(1));
         check_refused({"send", "timed", "x", "--at", "10m"}, usage_status, "use --delay");
         check_refused({"send", "timed", "x", "--at", "600"}, usage_status, "use --delay");
-        check_refused({"send", "timed", "x", "--at", "2030-01-31T09:00:00"}, usage_status, "zone");
+        check_refused({"send", "timed", "x", "--at", "2030-01-31T09:00 CET"}, usage_status, "zone");
         check_refused({"send", "timed", "x", "--at", soon, "--delay", "1s"}, usage_status, "--at");
         check_refused({"send", "timed", "x", "--at", soon, "--transaction"}, usage_status, "--at");
         check_refused({"send", "timed", "x", "--at", cmq::to_rfc3339(days_ahead(5))}, usage_status,

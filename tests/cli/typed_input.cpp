@@ -96,7 +96,9 @@ TEST_SUITE("cli") {
         for (const auto& time : times) good({"send", "timed", "x", "--at", day + time});
         const auto due = good({"queue", "peek", "timed", "-o", "template={next_visible}"}).out;
         CHECK_MESSAGE(count(due, day + "T08:00:00") == 6, due);
-        check_refused({"send", "timed", "x", "--at", day + "T09:00"}, "with its zone");
+        const auto local = good({"send", "timed", "x", "--at", day + "T09:00"}).err;
+        CHECK_MESSAGE(has(local, "T09:00\" is 2"), local);
+        check_refused({"send", "timed", "x", "--at", day + "T09:00 CET"}, "with its zone");
     }
 
     SCENARIO("typed input: files with the secret and the headers of a webhook") {
