@@ -10,7 +10,7 @@ namespace cmq::simulation {
 namespace {
 
 constexpr auto batch_ticket = "nightly";
-constexpr std::int64_t batch_lease = 43'200;  // s; it never ends by itself
+constexpr std::int64_t batch_lease = 43'200;  // s; only a blackout outlasts it
 
 engine::Request batch_question(const broker::Question& question) {
     return engine::Look{{broker::Namespace{1}, question}, {}};
@@ -33,6 +33,7 @@ void HaltedBatch::act() {
     if (is_waiting_ || draining_since_ || problem_) return;
     if (is_in_doubt_ || steps_.empty()) {
         steps_.clear();
+        planned_at_ = counter_.now();
         if (std::exchange(is_in_doubt_, false)) plan_queues();
         plan_withholding();
         plan_halt();
@@ -54,7 +55,9 @@ void HaltedBatch::on_answer(const broker::Answer& answer) {
     using enum broker::Reason;
     is_waiting_ = false;
     const auto& step = steps_.front();
-    if (!answer.outcome) {
+    if (counter_.now() - planned_at_ > std::chrono::seconds{batch_lease / 2}) {
+        is_in_doubt_ = true;
+    } else if (!answer.outcome) {
         const auto reason = answer.outcome.error().reason;
         if (reason == not_leader || reason == disk_low || reason == format_too_old) return;
         is_in_doubt_ = reason != no_message || !step.may_find_nothing;

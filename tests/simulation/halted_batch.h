@@ -1,7 +1,8 @@
 // tests/simulation/halted_batch.h: takes a named ticket through its whole life, again and again.
 // The first of two jobs fails at two workers, which halts the ticket; a retry or a redrive mends
 // it. Every answer is known in advance, whatever happens to the cluster between two calls. After a
-// call with an unknown outcome, it begins again with new queues.
+// call with an unknown outcome, or a blackout that ends its leases, it begins again with new
+// queues.
 #pragma once
 
 #include <cstdint>
@@ -56,7 +57,7 @@ private:
     std::string jobs_, payments_, dead_;
     std::uint64_t handle_ = 0, long_handle_ = 0, completed_ = 0;
     broker::Peeked::Item letter_{};
-    Moment released_at_{};
+    Moment planned_at_{}, released_at_{};
     bool was_peer_busy_ = false, was_withheld_ = false;
     bool is_waiting_ = false, is_in_doubt_ = true;
     std::optional<Moment> draining_since_;
