@@ -113,6 +113,7 @@ void Shop::send(Operation operation) {
     for (std::uint64_t at = 0; at < count; ++at) {
         const Name name{static_cast<std::uint32_t>(parcel->producer), producer.sent++};
         parcel->names.push_back(name);
+        if (kind_.purges && !parcel->dedup_id.empty()) sent_with_id_[name] = counter_.now();
         parcel->bodies.push_back(body_of(name, draw(8) == 0 ? draw(4'000) : draw(200)));
         const auto least = std::max(parcel->delay - stamps_lag.count(), std::int64_t{0});
         checker_.add(check::SendStarted{name, xxh3(parcel->bodies.back()), counter_.now(),
@@ -214,10 +215,23 @@ void Shop::take(const broker::Delivery& delivery, std::string_view body, check::
     const auto name = name_in(body);
     if (!name) return checker_.add(check::ReceivedForeign{xxh3(body), span.answered});
     const auto handle = delivery.handle.value;
+    if (may_be_stored_twice(*name)) checker_.add(check::SendStarted{*name, xxh3(body)});
     checker_.add(check::Received{*name, xxh3(body), handle, delivery.receives, answers_, span,
                                  hide - stamps_lag, by_sqs});
     if (kind_.purges) judge_purged(*name, span);
     leases_.push_back({*name, handle, by_sqs});
+}
+
+/// A node repeats a send that has a dedupId if its outcome is unknown, and a purge in between
+/// clears the id.
+bool Shop::may_be_stored_twice(Name name) const {
+    const auto sent = sent_with_id_.find(name);
+    if (sent == sent_with_id_.end()) return false;
+    const auto acknowledged = acknowledged_.find(name);
+    const auto until = acknowledged == acknowledged_.end() ? counter_.now() : acknowledged->second;
+    return std::ranges::any_of(attempted_purges_, [&](const check::Span& purge) {
+        return purge.asked <= until && purge.answered >= sent->second;
+    });
 }
 
 /// What was there when a purge was asked for is gone when it is answered.
@@ -313,14 +327,17 @@ void Shop::rewind() {
 
 void Shop::purge() {
     const auto asked = counter_.now();
-    const auto unknown = [this, asked] {
-        checker_.add(check::Purged{{asked, asked + shop_timeout}});
+    const auto attempt = attempted_purges_.size();
+    attempted_purges_.push_back({asked, asked + shop_timeout});
+    const auto unknown = [this, attempt] {
+        checker_.add(check::Purged{attempted_purges_[attempt]});
     };
     counter_.call(
         Operation::purge, request_of(broker::ClearQueue{kind_.queue}),
-        [this, asked, unknown](const broker::Answer& answer) {
+        [this, attempt, unknown](const broker::Answer& answer) {
             if (!answer.outcome) return unknown();
-            purges_.push_back({asked, counter_.now()});
+            attempted_purges_[attempt].answered = counter_.now();
+            purges_.push_back(attempted_purges_[attempt]);
             checker_.add(check::Purged{purges_.back()});
         },
         unknown);

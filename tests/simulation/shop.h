@@ -86,6 +86,7 @@ private:
                   bool by_sqs);
     void take(const broker::Delivery& delivery, std::string_view body, check::Span span,
               bool by_sqs);
+    bool may_be_stored_twice(Name name) const;
     void judge_purged(Name name, check::Span span);
     std::optional<Lease> draw_lease();
     std::uint64_t draw(std::uint64_t below) { return chance_() % below; }
@@ -103,7 +104,9 @@ private:
     std::vector<Lease> leases_;
     std::uint64_t answers_ = 0, parcels_ = 0;
     std::map<Name, Moment> acknowledged_;  // in a queue that is purged
+    std::map<Name, Moment> sent_with_id_;  // the same
     std::vector<check::Span> purges_;
+    std::vector<check::Span> attempted_purges_;  // until their answer, or else the timeout
     std::optional<std::string> problem_;
     std::optional<Moment> empty_since_;
     bool draining_ = false, asking_ = false;
