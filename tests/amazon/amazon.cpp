@@ -100,6 +100,11 @@ TEST_SUITE("amazon") {
     }
 
     SCENARIO("with --strict-aws a development broker refuses what Amazon refuses") {
+        passes({cmq_binary(), "with", "--strict-aws", "--queue", "seeded", "--", python({"boto3"}),
+                "tests/amazon/strict_aws.py"});
+    }
+
+    SCENARIO("cmq with warns once of what --strict-aws has let pass") {
         const auto said =
             passes({"/bin/sh", "-c", R"("$@" 2>&1)", "sh", cmq_binary(), "with", "--strict-aws",
                     "--queue", "seeded", "--", python({"boto3"}), "tests/amazon/strict_aws.py"});

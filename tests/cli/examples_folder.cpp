@@ -55,17 +55,29 @@ void check_good(const Outcome& outcome) {
     CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
 }
 
-/// The job passes, and then fails on the same runner with a program that sends nothing.
-void check_job(const std::string& script) {
-    const Copy copy;
+/// Each step has a shell of its own, with what the steps before wrote for it.
+std::string github_job() {
+    const auto file = read_yaml("github.yml");
+    std::string script = "export GITHUB_ENV=$HOME/environment; touch $GITHUB_ENV\n";
+    for (const auto& step : at(at(at(file, "jobs"), "test"), "steps").items)
+        if (const auto* run = step.find("run"))
+            script += "(set -a; . $GITHUB_ENV; set +a\n" + run->text + "\n)\n";
+    return script;
+}
+
+std::string gitlab_job() {
+    const auto file = read_yaml("gitlab.yml");
+    std::string script;
+    for (const auto* part : {"script", "after_script"})
+        if (const auto* lines = at(file, "orders").find(part))
+            for (const auto& line : lines->items) script += line.text + '\n';
+    return script;
+}
+
+void check_job_passes(const Copy& copy, const std::string& script) {
     check_good(copy.bash(script));
-    const auto report = [&copy] { return read_file(copy.work / "orders.xml"); };
-    CHECK_MESSAGE(std::regex_search(report(), std::regex("failures=\"0\".*errors=\"0\"")),
-                  report());
-    check_good(copy.bash(
-        "echo '#!/bin/sh' > send_orders.sh; sed -i 's/within: .*/within: 100ms/' expected.yaml"));
-    CHECK(copy.bash(script).status == 11);
-    CHECK_MESSAGE(report().find("<failure") != std::string::npos, report());
+    const auto report = read_file(copy.work / "orders.xml");
+    CHECK_MESSAGE(std::regex_search(report, std::regex("failures=\"0\".*errors=\"0\"")), report);
 }
 
 /// Metrics that `file` names are those of /metrics. Those about all shards have no samples without
@@ -91,19 +103,20 @@ TEST_SUITE("cli") {
             check_good(copy.bash(std::string("make ") + target));
     }
 
-    SCENARIO("the job for GitHub does what it says") {
-        const auto file = read_yaml("github.yml");
-        std::string script;
-        for (const auto& step : at(at(at(file, "jobs"), "test"), "steps").items)
-            if (const auto* run = step.find("run")) script += run->text + '\n';
-        check_job(script);
-    }
+    SCENARIO("the job for GitHub does what it says") { check_job_passes(Copy(), github_job()); }
 
-    SCENARIO("the job for GitLab does what it says") {
-        const auto file = read_yaml("gitlab.yml");
-        std::string script;
-        for (const auto& line : at(at(file, "orders"), "script").items) script += line.text + '\n';
-        check_job(script);
+    SCENARIO("the job for GitLab does what it says") { check_job_passes(Copy(), gitlab_job()); }
+
+    SCENARIO("a job that has passed fails on the same runner if its program sends nothing") {
+        for (const auto& script : {github_job(), gitlab_job()}) {
+            const Copy copy;
+            check_job_passes(copy, script);
+            check_good(copy.bash("echo '#!/bin/sh' > send_orders.sh"));
+            check_good(copy.bash("sed -i 's/within: .*/within: 100ms/' expected.yaml"));
+            CHECK(copy.bash(script).status == 11);
+            const auto report = read_file(copy.work / "orders.xml");
+            CHECK_MESSAGE(report.find("<failure") != std::string::npos, report);
+        }
     }
 
     SCENARIO("alerts and dashboard ask for metrics that there are") {

@@ -57,14 +57,17 @@ def write_examples(tree):
 
 
 def cases_for(tree):
-    """Yields doctest's filter for each case, except those that run a script, page or example newer than the release."""
+    """Yields doctest's filter for each case, unless the release lacks it, or its script, page or example."""
     readme = (tree / "README.md").read_text()
     for driver in DRIVERS:
+        released = (tree / driver).read_text()
         for case in re.split(r"\b(?:SCENARIO|TEST_CASE)\(", (ROOT / driver).read_text())[1:]:
             name = case.split('"')[1]
             lacks = [words for words in re.findall(r'block_with\("([^"]+)"', case) if words not in readme]
             needed = re.findall(r'(?<!write\()"((?:tests|man)/[\w/.]+)[ "]', case)
             lacks += [file for file in needed if not (tree / file).exists()]
+            if f'"{name}"' not in released:
+                lacks.append("this case")
             if lacks:
                 print(f"left out, as the release lacks {lacks[0]}: {name}", flush=True)
             else:
