@@ -28,8 +28,9 @@ KINDS = {
 class CountedProgram(ProfiledProgram):
     def command(self, words):
         command = super().command(words)
-        # A node verifies its log files after a start, whether or not anybody consumes.
-        options = "--instr-atstart=no", "--toggle-collect=*BackgroundWorker::scrub(*", "--collect-atstart=yes"
+        # After a start, a node verifies and compacts its log files, whether or not anybody consumes.
+        upkeep = "BackgroundWorker::scrub", "BackgroundWorker::tidy", "engine::find_living"
+        options = "--instr-atstart=no", *(f"--toggle-collect=*{name}(*" for name in upkeep), "--collect-atstart=yes"
         return [command[0], *options, *command[1:]] if words[0] == "serve" else command
 
     def instructions(self, broker, dump):
