@@ -111,18 +111,22 @@ $(BUILD)/tests/unit/%.o: private CXXFLAGS += $(if $(WERROR),,-Wno-unused-value -
 # The unit tests of a module leave out those helpers that need other modules.
 $(call tests_in,support): private CXXFLAGS += -ffunction-sections -fdata-sections
 
-# A first build says how far it is; with "+", as each compiler starts.
+# A first build says how far it is; with "+", as each compiler starts. In `compile`, that sign would also hold for the
+# compiler, and `make -n` would run it.
 total := $(if $(wildcard $(BUILD)/cmq)$(MODULES),,$(words $(product)))
 count  = $(if $(and $(total),$(filter $@,$(product))),$(eval compiled += x)[$(words $(compiled)) of $(total)] )
+announce = +$(say) "$(count)compile $<"
 define compile
 	@mkdir -p $(@D)
-	+$(say) "$(count)compile $<"
 	$(quiet)$(compiler_command) $(CPPFLAGS) $(library_flags) $(CXXFLAGS) $(precompiled:%=-fpch-preprocess -include %) -c $< -o $@
 endef
 $(BUILD)/%.debug.o: private CXXFLAGS += $(case_flags) -g $(if $(is_clang),-fstandalone-debug)
 $(BUILD)/%.debug.o: %.cpp
+	$(announce)
 	$(compile)
 $(BUILD)/%.o: %.cpp
+	$(announce)
 	$(compile)
 $(BUILD)/%.o: $(BUILD)/%.cpp
+	$(announce)
 	$(compile)

@@ -188,6 +188,11 @@ class Build(InDirectory):
     def compiled(self):
         return re.findall(r"compile build/quick/(\S+)\.cpp", self.make("FLAVOUR=quick"))
 
+    def test_a_dry_run_compiles_nothing(self):
+        self.copy_project()
+        self.assertIn("-c build/quick/units/protocol.cpp", self.make("--dry-run", "FLAVOUR=quick"))
+        self.assertEqual(list(self.directory.rglob("*.o")), [])
+
     def test_single_tests_use_the_build_that_exists(self):
         self.copy_project()
         self.write("tests/one.cpp", CLEAN)
