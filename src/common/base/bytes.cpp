@@ -57,7 +57,17 @@ std::uint64_t Decoder::fixed(std::size_t bytes) {
     return value;
 }
 
-std::uint8_t Decoder::u8() { return static_cast<std::uint8_t>(fixed(1)); }
+/// Most fields are one byte long, so this calls nothing for them.
+std::uint8_t Decoder::u8() {
+    if (in_.empty()) {
+        ok_ = false;
+        return 0;
+    }
+    const auto value = static_cast<std::uint8_t>(*in_.data());
+    in_ = {in_.data() + 1, in_.size() - 1};
+    return value;
+}
+
 std::uint32_t Decoder::u32() { return static_cast<std::uint32_t>(fixed(4)); }
 std::uint64_t Decoder::u64() { return fixed(8); }
 
@@ -90,7 +100,7 @@ std::string_view Decoder::raw(std::size_t count) {
         in_ = {};
         return {};
     }
-    const auto bytes = in_.substr(0, count);
+    const std::string_view bytes(in_.data(), count);
     in_.remove_prefix(count);
     return bytes;
 }
