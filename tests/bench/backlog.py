@@ -29,8 +29,11 @@ class CountedProgram(ProfiledProgram):
     def command(self, words):
         command = super().command(words)
         # After a start, a node verifies and compacts its log files, whether or not anybody consumes.
-        upkeep = "BackgroundWorker::scrub", "BackgroundWorker::tidy", "engine::find_living"
-        options = "--instr-atstart=no", *(f"--toggle-collect=*{name}(*" for name in upkeep), "--collect-atstart=yes"
+        # These are whole names: a wildcard would also match their lambdas, which would turn counting on again.
+        upkeep = ("BackgroundWorker::scrub(unsigned long, unsigned long)", "BackgroundWorker::tidy()",
+                  "StateWriter::on(cmq::engine::FindLiving)")
+        toggles = (f"--toggle-collect=cmq::engine::{name}" for name in upkeep)
+        options = "--instr-atstart=no", *toggles, "--collect-atstart=yes"
         return [command[0], *options, *command[1:]] if words[0] == "serve" else command
 
     def instructions(self, broker, dump):
