@@ -97,12 +97,13 @@ huge_pages := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=10
 compiler_command = $(huge_pages) $(CCACHE) $(CXX)
 # What clang precompiles has the absolute paths of its headers, so another checkout must not get it from the cache.
 $(BUILD)/precompiled/%.h.gch: private CCACHE := $(if $(is_clang),,$(CCACHE))
+# Without -c, a clang whose configuration has options for the linker, as conda-forge's has, also tries to link.
 $(BUILD)/precompiled/%.h.gch: src/make/compile.mk
 	@mkdir -p $(@D)
 	$(say) precompile headers: $*
 	$(quiet)printf '#include "%s"\n' src/make/precompiled.h $(headers) >$(basename $@)
 	$(quiet)$(compiler_command) $(CPPFLAGS) $(library_flags) $(CXXFLAGS) $(if $(is_clang),-fpch-instantiate-templates) \
-	    -x c++-header $(basename $@) -o $@
+	    -x c++-header -c $(basename $@) -o $@
 
 # g++ 12 sees uninitialised parts of moved-from std::variants and of empty std::optionals that are not there.
 $(foreach folder,$(folders.commands) src/toolkit/cli src/toolkit/flow,$(BUILD)/$(folder)/%.o): private CXXFLAGS += -Wno-maybe-uninitialized
