@@ -8,6 +8,7 @@ passed for the present content of the checkout. Those are not run again.
 
 import hashlib
 import os
+import shlex
 import signal
 import subprocess
 import sys
@@ -26,7 +27,7 @@ def digest_of_sources():
 
 
 def passes(part, records):
-    command = [os.environ.get("MAKE", "make"), "--no-print-directory", f"long-{part}"]
+    command = [*shlex.split(os.environ.get("MAKE", "make")), "--no-print-directory", f"long-{part}"]
     # make shares its jobs through inherited descriptors.
     with subprocess.Popen(command, env={**os.environ, "TEST_RESUME": str(records)}, close_fds=False) as make:
         try:

@@ -15,6 +15,7 @@ import argparse
 import fnmatch
 import os
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -141,7 +142,8 @@ class Programs:
     def take(self):
         """Returns the next program, or None while it is being built."""
         if self.make:
-            command = ["nice", os.environ.get("MAKE", "make"), "--no-print-directory", "--silent", self.left[0]]
+            make = shlex.split(os.environ.get("MAKE", "make"))
+            command = ["nice", *make, "--no-print-directory", "--silent", self.left[0]]
             # The open descriptors lead to the job server of the calling make.
             self.build = self.build or subprocess.Popen(command, close_fds=False, process_group=0)
             if self.build.poll() is None:

@@ -111,6 +111,11 @@ class Runner(InDirectory):
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertTrue(done.stdout.endswith("\n4 passed, 0 failed\n"), done.stdout)
 
+    def test_the_variable_make_may_have_options(self):
+        self.write("rules", "second: ; cp program $@")
+        done = self.run_files("tests/good.cpp", "./second", "--make", MAKE="make -f rules")
+        self.assertEqual(done.returncode, 0, done.stderr)
+
     def test_a_program_that_cannot_be_built_fails_the_run(self):
         self.write("Makefile", "second: ; cp program $@ && false")
         done = self.run_files("tests/good.cpp", "./second", "--make")
@@ -264,15 +269,18 @@ class Long(InDirectory):
                                "long-stops: ; kill $$(cat ../pid); exec sleep 600\n")
         self.assertEqual(self.execute("git", "init").returncode, 0)
 
-    def run_parts(self, *parts):
+    def run_parts(self, *parts, **variables):
         """Returns the exit status and the verdicts."""
         done = self.execute("sh", "-c", 'echo $$ >../pid; exec "$@"', "sh", sys.executable, ROOT / "tests/long.py",
-                            "records", *parts)
+                            "records", *parts, **variables)
         return done.returncode, re.findall(r"(?m)^test-long: (\w+: .*?)(?: in \d+ min)?$", done.stdout)
 
     def test_a_failure_stops_no_other_part_and_is_repeated(self):
         self.assertEqual(self.run_parts("bad", "good"), (1, ["bad: FAILED", "good: passed"]))
         self.assertEqual(self.run_parts("bad", "good"), (1, ["bad: FAILED", "good: passed earlier"]))
+
+    def test_the_variable_make_may_have_options(self):
+        self.assertEqual(self.run_parts("bad", MAKE="make --ignore-errors"), (0, ["bad: passed"]))
 
     def test_a_part_with_skipped_cases_says_so_and_is_repeated(self):
         for _ in range(2):
