@@ -250,6 +250,8 @@ TEST_SUITE("cli") {
               "see: cmq publish --help\n");
         CHECK(typed_alone("qeue").err ==
               "cmq: there is no command \"qeue\", did you mean \"queue\"; see: cmq queue --help\n");
+        CHECK(typed_alone("help qeue").err ==
+              "cmq: there is no command \"qeue\"; to list every command: cmq help all\n");
         CHECK(typed_alone("send a --json " + std::string(3'000, 'x')).err.size() < 200);
     }
 }

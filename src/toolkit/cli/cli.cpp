@@ -190,10 +190,12 @@ Error wrong_words(const Context& context, const Command& command, const Words& l
 }
 
 /// `delete queue NAME` is accepted, as deleting a message from the queue "queue".
-Error with_habit(const Context& context, const Words& line, Error error) {
+Error with_habit(const Context& context, const Command& command, const Words& line, Error error) {
     if (error.code != Code::invalid && error.code != Code::not_found) return error;
     const auto correction = correction_of(context.commands, line, Failed::running);
-    return correction.line.empty() ? error : with_correction(std::move(error), correction, {});
+    if (!correction.line.empty()) return with_correction(std::move(error), correction, {});
+    if (command.path == "help") error.message += "; to list every command: cmq help all";
+    return error;
 }
 
 int report(const Context& context, const Error& error) {
@@ -284,7 +286,7 @@ int run_command(Command& command, const Words& line, const Words& words, Context
     if (!ran) {
         const auto error =
             with_advice(context, with_retry_limit(context, with_namespace(context, ran.error())));
-        return report(context, with_habit(context, line, error));
+        return report(context, with_habit(context, command, line, error));
     }
     if (context.status != exit_code::done) return context.status;
     return flushed ? exit_code::done : report(context, flushed.error());
