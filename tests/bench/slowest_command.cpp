@@ -45,7 +45,8 @@ class Machine {
 public:
     explicit Machine(const std::filesystem::path& file)
         : writer_(expect(engine::CheckpointWriter::open(*files_, file))),
-          rows_(expect(engine::CheckpointReader::open(*files_, file, fail_))),
+          rows_(
+              expect(engine::CheckpointReader::open(*files_, file, fail_, writer_.block_hashes()))),
           state_(std::make_unique<State>(1, *rows_)) {
         apply("found", FoundCluster{secret_});
         apply("raise the format", RaiseFormat{latest_format, {}});

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "engine/storage/stores.h"
 #include "tests/support/disk.h"
 
 using namespace cmq;
@@ -17,9 +18,10 @@ struct Checkpoint {
         auto opened = CheckpointWriter::open(disk, file);
         REQUIRE(opened);
         writer = std::make_unique<CheckpointWriter>(*std::move(opened));
-        auto reads = CheckpointReader::open(disk, file, [&](const Error& error) {
+        const auto stop = [&](const Error& error) {
             if (!stopped) stopped = error.message;
-        });
+        };
+        auto reads = CheckpointReader::open(disk, file, stop, writer->block_hashes());
         REQUIRE(reads);
         reader = *std::move(reads);
     }
@@ -181,25 +183,67 @@ TEST_SUITE("unit/engine") {
         for (std::uint64_t minor = 0; minor < count; ++minor)
             job.rows.push_back({Table::block, {7, minor}, std::to_string(minor)});
         REQUIRE(checkpoint.writer->write(job));
-        auto database = checkpoint.open();
-        auto blocks = CheckedBlocks::prepare(database, checkpoint.file);
-        REQUIRE(blocks);
         for (std::uint64_t step = 0; step < count; ++step) {
             const auto minor = step * (blocks_a_sum + 1) % count;  // under another sum each time
-            CHECK(blocks->read({7, minor}) == std::to_string(minor));
+            CHECK(checkpoint.read({7, minor}) == std::to_string(minor));
         }
-        CHECK(blocks->rows_read() <= 2 * count);
+        CHECK(checkpoint.reader->blocks_read() <= 2 * count);
+    }
+
+    SCENARIO("a flush does not make the reader check the neighbours of a block again") {
+        Checkpoint checkpoint;
+        checkpoint.put(first, "first");
+        checkpoint.put({7, 3}, "neighbour");
+        CHECK(checkpoint.read(first) == "first");
+        // The second block is added, changed and deleted.
+        for (const auto& value : std::vector<std::optional<std::string>>{"old", "new", {}}) {
+            checkpoint.put(second, value);
+            const auto before = checkpoint.reader->blocks_read();
+            CHECK(checkpoint.read(first) == "first");
+            if (value) CHECK(checkpoint.read(second) == value);
+            CHECK(checkpoint.reader->blocks_read() - before == (value ? 2 : 1));
+        }
+        CHECK_FALSE(checkpoint.stopped);
+    }
+
+    SCENARIO("the reader of a node's state shares the hashes of its writer") {
+        support::Disk disk(1);
+        const auto store = StateStore::open(disk, {"state", {}, {}});
+        REQUIRE(store);
+        FlushJob job;
+        job.rows = {{Table::block, first, "old"}, {Table::block, second, "neighbour"}};
+        REQUIRE(store->checkpoint->write(job));
+        CHECK(store->reader->read(Table::block, first) == "old");
+        job.rows = {{Table::block, first, "new"}};
+        REQUIRE(store->checkpoint->write(job));
+        const auto before = store->reader->blocks_read();
+        CHECK(store->reader->read(Table::block, first) == "new");
+        CHECK(store->reader->blocks_read() - before == 1);
+    }
+
+    SCENARIO("a reader that does not share the writer's hashes reads what was written last") {
+        Checkpoint checkpoint;
+        const auto other = CheckpointReader::open(checkpoint.disk, checkpoint.file, {});
+        REQUIRE(other);
+        for (const auto* value : {"old", "new"}) {
+            checkpoint.put(first, value);
+            CHECK((*other)->read(Table::block, first) == value);
+        }
     }
 
     SCENARIO("damage of a block is not written away") {
-        Checkpoint checkpoint;
-        checkpoint.put(first, "old");
-        const auto old = checkpoint.stored(first);
-        checkpoint.put(first, "new");
-        checkpoint.put_back(first, old);
-        checkpoint.put(first, "newer");  // who wrote over it, and may have read it before
-        CHECK_FALSE(checkpoint.read(first));
-        CHECK(checkpoint.stopped);
+        for (const bool has_read : {false, true}) {
+            CAPTURE(has_read);
+            Checkpoint checkpoint;
+            checkpoint.put(first, "old");
+            const auto old = checkpoint.stored(first);
+            if (has_read) CHECK(checkpoint.read(first) == "old");
+            checkpoint.put(first, "new");
+            checkpoint.put_back(first, old);
+            checkpoint.put(first, "newer");  // who wrote over it, and may have read it before
+            CHECK_FALSE(checkpoint.read(first));
+            CHECK(checkpoint.stopped);
+        }
     }
 
     SCENARIO("a name that only reads like the right one is damage") {

@@ -22,6 +22,15 @@ std::string text(broker::Key key) {
     return std::to_string(key.major) + '/' + std::to_string(key.minor);
 }
 
+RowSum sum_of(const BlockHashes::Group& group) {
+    RowSum sum;
+    for (const auto hash : group) {
+        sum.count += hash != 0 ? 1 : 0;
+        sum.hash += hash;
+    }
+    return sum;
+}
+
 }  // namespace
 
 RowName sum_over(broker::Key block) {
@@ -43,24 +52,41 @@ Result<RowSum> decoded_sum(std::string_view bytes) {
     return sum;
 }
 
-Result<CheckedBlocks> CheckedBlocks::prepare(store::Database& database,
-                                             std::filesystem::path file) {
+void BlockHashes::remember(broker::Key block, const Group& group) {
+    const std::lock_guard lock(mutex_);
+    if (groups_.size() == checked_sums_max) groups_.clear();
+    groups_[sum_over(block).key] = group;
+}
+
+void BlockHashes::update(broker::Key block, std::uint64_t hash) {
+    const std::lock_guard lock(mutex_);
+    const auto found = groups_.find(sum_over(block).key);
+    if (found != groups_.end()) found->second.at(block.minor % blocks_a_sum) = hash;
+}
+
+std::optional<BlockHashes::Group> BlockHashes::group_of(broker::Key block) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = groups_.find(sum_over(block).key);
+    if (found == groups_.end()) return std::nullopt;
+    return found->second;
+}
+
+Result<CheckedBlocks> CheckedBlocks::prepare(store::Database& database, std::filesystem::path file,
+                                             std::shared_ptr<BlockHashes> known) {
     auto select = CMQ_TRY(store::Statement::prepare(database, select_group));
-    return CheckedBlocks(std::move(select), std::move(file));
+    return CheckedBlocks(std::move(select), std::move(file), std::move(known));
 }
 
 Result<std::string> CheckedBlocks::read(broker::Key block) {
-    const auto sum = sum_over(block).key;
-    if (const auto known = checked_.find(sum); known != checked_.end()) {
+    if (const auto known = known_->group_of(block)) {
         auto one = CMQ_TRY(read_rows(block, block.minor, block.minor));
-        if (one.wanted && one.hashes.stored_sum == known->second.stored_sum &&
-            one.sum.hash == known->second.of_blocks.at(block.minor % blocks_a_sum))
+        if (one.wanted && one.stored_sum == sum_of(*known) &&
+            one.sum.hash == known->at(block.minor % blocks_a_sum))
             return *std::move(one.wanted);
     }
     auto all = CMQ_TRY(read_with_neighbours(block));
     if (!all.wanted) return corrupt("the block " + text(block) + " is missing");
-    if (checked_.size() == checked_sums_max) checked_.clear();
-    checked_[sum] = all.hashes;
+    known_->remember(block, all.hashes);
     return *std::move(all.wanted);
 }
 
@@ -77,10 +103,10 @@ Result<CheckedBlocks::Found> CheckedBlocks::read_with_neighbours(broker::Key blo
     const auto first = block.minor - block.minor % blocks_a_sum;
     const auto last = first + blocks_a_sum - 1;
     auto found = CMQ_TRY(read_rows(block, first, last));
-    if (found.sum == found.hashes.stored_sum) return found;
+    if (found.sum == found.stored_sum) return found;
     return corrupt("of the blocks " + text({block.major, first}) + " to " +
                    text({block.major, last}) + " there are " + std::to_string(found.sum.count) +
-                   ", which are not the " + std::to_string(found.hashes.stored_sum.count) +
+                   ", which are not the " + std::to_string(found.stored_sum.count) +
                    " that were written");
 }
 
@@ -101,13 +127,11 @@ Result<CheckedBlocks::Found> CheckedBlocks::step_through(broker::Key wanted) {
                            {wanted.major, static_cast<std::uint64_t>(select_.number(1))}};
         auto value = CMQ_TRY(unsealed(name, stored, file_));
         if (name.table == table_of_sums) {
-            found.hashes.stored_sum = CMQ_TRY(decoded_sum(value));
+            found.stored_sum = CMQ_TRY(decoded_sum(value));
             continue;
         }
         ++rows_read_;
-        const auto before = found.sum.hash;
-        found.sum.add(name, stored);
-        found.hashes.of_blocks.at(name.key.minor % blocks_a_sum) = found.sum.hash - before;
+        found.hashes.at(name.key.minor % blocks_a_sum) = found.sum.add(name, stored);
         if (name.key == wanted) found.wanted = std::move(value);
     }
     return found;

@@ -82,12 +82,12 @@ CheckpointReader::CheckpointReader(store::Database database, store::Statement re
       fatal_(std::move(fatal)) {}
 
 Result<std::unique_ptr<CheckpointReader>> CheckpointReader::open(
-    store::Files& files, const std::filesystem::path& file,
-    std::function<void(const Error&)> fatal) {
+    store::Files& files, const std::filesystem::path& file, std::function<void(const Error&)> fatal,
+    std::shared_ptr<BlockHashes> hashes) {
     auto database = CMQ_TRY(store::Database::open(file, files.vfs(), store::Access::read_write));
     auto read = CMQ_TRY(store::Statement::prepare(database, select_row));
     auto scan = CMQ_TRY(store::Statement::prepare(database, select_rows));
-    auto blocks = CMQ_TRY(CheckedBlocks::prepare(database, file));
+    auto blocks = CMQ_TRY(CheckedBlocks::prepare(database, file, std::move(hashes)));
     return std::unique_ptr<CheckpointReader>(
         new CheckpointReader(std::move(database), std::move(read), std::move(scan),
                              std::move(blocks), file, std::move(fatal)));
@@ -233,18 +233,17 @@ Status CheckpointWriter::forget(RowName name, RowSum& sum) {
     return {};
 }
 
-/// `sum` covers the rows among which this one is put, or from which it is taken.
-Status CheckpointWriter::replace(const broker::Row& row, RowSum& sum) {
+/// `sum` covers the rows among which this one is put, or from which it is taken. Returns its new
+/// hash, or 0 if it is deleted.
+Result<std::uint64_t> CheckpointWriter::replace(const broker::Row& row, RowSum& sum) {
     const RowName name{row.table, row.key};
     CMQ_TRY(forget(name, sum));
     auto& statement = row.value ? statements_.put : statements_.drop;
     bind(statement, name);
     const auto value = row.value ? sealed(name, *row.value) : std::string();
-    if (row.value) {
-        statement.bind_bytes(4, value);
-        sum.add(name, value);
-    }
-    return statement.run();
+    if (row.value) statement.bind_bytes(4, value);
+    CMQ_TRY(statement.run());
+    return row.value ? sum.add(name, value) : 0;
 }
 
 /// Returns the stored sum, or that of no rows if there is none.
@@ -257,26 +256,26 @@ Result<RowSum> CheckpointWriter::sum_on_disk(RowName name) {
     return decoded_sum(bytes);
 }
 
-/// Returns the sum over all rows but blocks, which have sums of their own.
-Result<RowSum> CheckpointWriter::write_rows(const FlushJob& job) {
-    auto sum = sum_;
+Result<CheckpointWriter::Written> CheckpointWriter::write_rows(const FlushJob& job) {
+    Written written{sum_};
     std::map<broker::Key, RowSum> of_blocks;
     for (const auto& row : job.rows) {
         if (is_summed(row.table)) {
-            CMQ_TRY(replace(row, sum));
+            (void)CMQ_TRY(replace(row, written.sum));
             continue;
         }
         const auto over = sum_over(row.key);
         const auto [at, is_new] = of_blocks.try_emplace(over.key);
         if (is_new) at->second = CMQ_TRY(sum_on_disk(over));
-        CMQ_TRY(replace(row, at->second));
+        const auto hash = CMQ_TRY(replace(row, at->second));
+        written.block_hashes.emplace_back(row.key, hash);
     }
     for (const auto& [key, blocks] : of_blocks) {
         broker::Row row{sum_over({}).table, key, {}};
         if (blocks.count > 0) row.value = encoded(blocks);
-        CMQ_TRY(replace(row, sum));
+        (void)CMQ_TRY(replace(row, written.sum));
     }
-    return sum;
+    return written;
 }
 
 Status CheckpointWriter::write_head(const CheckpointHead& head) {
@@ -296,10 +295,11 @@ Status CheckpointWriter::write(const FlushJob& job) {
 
 Status CheckpointWriter::commit(const FlushJob& job) {
     auto transaction = CMQ_TRY(store::Transaction::begin(database_));
-    const auto sum = CMQ_TRY(write_rows(job));
-    CMQ_TRY(write_head({job.position, job.configuration, job.bodies_lack, sum}));
+    const auto written = CMQ_TRY(write_rows(job));
+    CMQ_TRY(write_head({job.position, job.configuration, job.bodies_lack, written.sum}));
     CMQ_TRY(std::move(transaction).commit());
-    sum_ = sum;
+    sum_ = written.sum;
+    for (const auto& [block, hash] : written.block_hashes) hashes_->update(block, hash);
     return {};
 }
 

@@ -13,6 +13,8 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <utility>
+#include <vector>
 
 #include "broker/state.h"
 #include "engine/core/jobs.h"
@@ -31,12 +33,14 @@ struct CheckpointHead {
     RowSum sum;
 };
 
-/// The reading end. One thread; never blocks on the writing end.
+/// The reading end. One thread; never waits for the writing end's I/O.
 class CheckpointReader final : public broker::Rows {
 public:
-    static Result<std::unique_ptr<CheckpointReader>> open(store::Files& files,
-                                                          const std::filesystem::path& file,
-                                                          std::function<void(const Error&)> fatal);
+    /// Without the `hashes` of the file's writer, each flush makes it check many blocks again.
+    static Result<std::unique_ptr<CheckpointReader>> open(
+        store::Files& files, const std::filesystem::path& file,
+        std::function<void(const Error&)> fatal,
+        std::shared_ptr<BlockHashes> hashes = std::make_shared<BlockHashes>());
 
     std::optional<std::string> read(broker::Table table, broker::Key key) override;
     std::vector<broker::Row> scan(broker::Table table) override;
@@ -50,6 +54,8 @@ public:
     /// Reads everything. Returns the number of rows.
     /// errors  corrupt: SQLite's own check fails, or a value is not what was written.
     Result<std::uint64_t> verify();
+
+    std::uint64_t blocks_read() const { return blocks_.rows_read(); }
 
 private:
     CheckpointReader(store::Database database, store::Statement read, store::Statement scan,
@@ -88,7 +94,13 @@ public:
     /// Moves everything from the WAL into the file; durable. SQLite deletes the WAL on close.
     Status settle();
 
+    std::shared_ptr<BlockHashes> block_hashes() const { return hashes_; }
+
 private:
+    struct Written {
+        RowSum sum;  // over all rows but blocks, which have sums of their own
+        std::vector<std::pair<broker::Key, std::uint64_t>> block_hashes{};
+    };
     struct Statements {
         store::Statement find, put, drop, move;
     };
@@ -100,15 +112,16 @@ private:
           sum_(sum) {}
 
     Status commit(const FlushJob& job);
-    Result<RowSum> write_rows(const FlushJob& job);
+    Result<Written> write_rows(const FlushJob& job);
     Result<RowSum> sum_on_disk(RowName name);
-    Status replace(const broker::Row& row, RowSum& sum);
+    Result<std::uint64_t> replace(const broker::Row& row, RowSum& sum);
     Status forget(RowName name, RowSum& sum);
     Status write_head(const CheckpointHead& head);
 
     store::Database database_;
     Statements statements_;
     std::filesystem::path file_;
+    std::shared_ptr<BlockHashes> hashes_ = std::make_shared<BlockHashes>();
     RowSum sum_;              // of what is on disk
     bool unsettled_ = false;  // the last job is committed, but not in the file itself
 };

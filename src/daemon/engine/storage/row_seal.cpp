@@ -44,9 +44,11 @@ Result<std::string> unsealed(RowName name, std::string_view stored,
                                    std::to_string(name.key.minor) + ": CRC does not match");
 }
 
-void RowSum::add(RowName name, std::string_view stored) {
+std::uint64_t RowSum::add(RowName name, std::string_view stored) {
+    const auto of_row = hash_of(name, stored);
     ++count;
-    hash += hash_of(name, stored);
+    hash += of_row;
+    return of_row;
 }
 
 void RowSum::subtract(RowName name, std::string_view stored) {

@@ -31,7 +31,7 @@ struct RowSum {
     std::uint64_t count = 0;
     std::uint64_t hash = 0;
 
-    void add(RowName name, std::string_view stored);
+    std::uint64_t add(RowName name, std::string_view stored);  // returns the row's hash
     void subtract(RowName name, std::string_view stored);
     friend bool operator==(const RowSum&, const RowSum&) = default;
 };

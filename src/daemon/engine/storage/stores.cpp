@@ -31,7 +31,8 @@ Result<StateStore> StateStore::open(store::Files& files, Options options) {
 
 Status StateStore::open_files(store::Files& files) {
     checkpoint = std::make_unique<CheckpointWriter>(CMQ_TRY(CheckpointWriter::open(files, file())));
-    reader = CMQ_TRY(CheckpointReader::open(files, file(), options.fatal));
+    reader =
+        CMQ_TRY(CheckpointReader::open(files, file(), options.fatal, checkpoint->block_hashes()));
     return {};
 }
 
