@@ -15,6 +15,7 @@ from counts import Broker, ProfiledProgram, Program, connect, wait_until
 
 WARM_UP, COUNTED = 4096, 1024  # messages
 CONNECTIONS = 32
+DELAYED_MAX = 1_000_000  # in one queue at a time; a multiple of 10 * CONNECTIONS
 # The arguments that create the queue, and what a message has beside its body.
 KINDS = {
     "standard": (["q"], lambda number, backlog: {}),
@@ -67,6 +68,8 @@ def fill(program, kind, backlog):
     clients = [connect("sqs", broker) for _ in range(CONNECTIONS)]
     url = f"http://{api.host}/000000000000/{queue}"
     for first in range(0, backlog, 10 * CONNECTIONS):
+        if first and first % DELAYED_MAX == 0:
+            program.run("clock", "advance", "16m")
         starts = range(first, backlog, 10)
         for client, start in zip(clients, starts):
             entries = [{"Id": str(number), "MessageBody": "x" * 100, **properties(number, backlog)}
