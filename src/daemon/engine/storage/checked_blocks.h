@@ -8,8 +8,8 @@
 //
 // The first read of a block reads all 64, and remembers the hash of each. While these add up to the
 // stored sum, later reads compare just one block with its hash. Queues with delays or groups need
-// that, because they read their blocks in any order. They also change blocks under nearly every sum
-// in each flush, so the writer keeps the remembered hashes up to date.
+// that, because they read their blocks in any order. With random delays, one flush can change a
+// block under every sum, so the writer keeps the remembered hashes up to date.
 #pragma once
 
 #include <array>
