@@ -17,7 +17,7 @@ from brokers import PATIENCE, Endpoint, wait_until
 TCP_PORT, HOOK_PORT, UNUSED_PORT, PUSH_PORT = 7802, 7898, 7899, 8000
 HOUR = 3600
 TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, JOBS_FORMAT, TENANT_FORMAT, SHARD_FORMAT = 3, 7, 9, 12, 14, 15
-LEDGER_FORMAT, SUCCESSOR_FORMAT = 16, 17
+LEDGER_FORMAT, SUCCESSOR_FORMAT, OUTCOME_FORMAT = 16, 17, 18
 FOREVER = 2 ** 31 - 1
 TICKET, SECOND_TICKET, CLOSED_TICKET = "0123456789abcdef" * 2, "2" * 32, "c" * 32
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
@@ -42,8 +42,11 @@ def sns(api, action, **given):
                 re.findall(r"<(SubscriptionArn)>(.*?)<", body))
 
 
-def send_bytes(api, queue, body):
-    """Sends over CMQ's TCP protocol, which takes any bytes; tests/api/tcp.py has the whole of it."""
+def send_bytes(api, queue, body, undecided_until=None):
+    """Sends over CMQ's TCP protocol, which takes any bytes; tests/api/tcp.py has the whole of it.
+
+    With `undecided_until`, it begins a transaction, and ignores check-backs until that function returns true.
+    """
     def varint(value):
         return bytes([value]) if value < 128 else bytes([value & 127 | 128]) + varint(value >> 7)
 
@@ -54,7 +57,7 @@ def send_bytes(api, queue, body):
     key_id, key = (part.encode() for part in api.key)
     signature = base64.b64encode(hmac.digest(key, b"test" + key_id, "sha1"))
     introduction = message((1, key_id), (2, signature), (3, b"test"), (4, b"HmacSHA1"))
-    send = message((1, queue.encode()), (2, body))
+    send = message((1, queue.encode()), (2, body), *([(4, 1)] if undecided_until else []))
     connection = socket.create_connection(("127.0.0.1", TCP_PORT), PATIENCE)
     with connection, connection.makefile("rb") as answers:
         for command, field, content in ((1020, 199, introduction), (1021, 200, send)):
@@ -63,6 +66,8 @@ def send_bytes(api, queue, body):
             answer = answers.read(struct.unpack("<HI", answers.read(6))[1] - 6)
             if not answer.startswith(message((1, command), (2, command), (3, 0))):
                 raise RuntimeError(f"command {command}: {answer}")
+        if undecided_until:
+            wait_until("the transaction ends", undecided_until)
 
 
 def receive(api, queue):
@@ -493,6 +498,69 @@ def fill_settings(api, name):
         api("MoveClock", milliseconds=2, holdMs=hold)
 
 
+def fill_undecided(api):
+    """Leaves the dead letter of a transaction whose producer did not answer."""
+    api("CreateQueue", queueName="undecided-dead")
+    api("CreateQueue", queueName="undecided", transaction=1, deadLetterQueueName="undecided-dead", maxReceiveCount=5,
+        firstQueryInterval=1, maxQueryCount=1)
+    send_bytes(api, "undecided", b"never decided", undecided_until=lambda: count_ready(api, "undecided-dead"))
+
+
+def fill_halts(api, name):
+    """Leaves a printed ticket, a halted one whose first job still runs, and one whose failed job was redriven."""
+    queue, dead = f"{name}-halting", f"{name}-halting-dead"
+    printed, halted, redriven = ({"queueName": queue, "ticket": one} for one in ("printed", "halted", "redriven"))
+
+    def reject_next():
+        api("ChangeMessageVisibility", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"],
+            visibilityTimeout=0, deadLetter="true", reason="exit status 3", exitStatus=3)
+
+    api("CreateQueue", queueName=dead)
+    api("CreateQueue", queueName=queue, results="true", visibilityTimeout=12 * HOUR, deadLetterQueueName=dead,
+        maxReceiveCount=5)
+    api("SendMessage", firstJob=1, msgBody="printed", **printed)
+    api("DeleteMessage", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"], exitStatus=0)
+    for operation in ("endInput", "markPrinted"):
+        api("ChangeTicket", operation=operation, afterJob=1, **printed)
+    api("SendMessage", firstJob=1, msgBody="redriven", **redriven)
+    api("ChangeTicket", operation="setHalt", haltAfter=2, **redriven)
+    reject_next()
+    api("BatchSendMessage", firstJob=1, haltAfter=1, msgBody=["running", "failed", "cancelled"], **halted)
+    running = receive(api, queue)["receiptHandle"]
+    reject_next()
+    wait_until("the halt cancels the waiting job", lambda: count_ready(api, dead) == 2 and not count_ready(api, queue))
+    api("MoveMessages", queueName=dead, numOfMsg=1)
+    return {"halted job": running}
+
+
+def fill_attempts(api, name):
+    """Leaves messages that workers have failed, in a queue without dead letters whose history begins late."""
+    queue = f"{name}-attempted"
+    api("CreateQueue", queueName=queue, visibilityTimeout=12 * HOUR)
+    api("BatchSendMessage", queueName=queue, msgBody=["not kept", "kept", "running again", "failed"])
+    for _ in ("not kept", "kept"):
+        api("DeleteMessage", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"])
+        api("SetQueueAttributes", queueName=queue, rewindSeconds=12 * HOUR)
+    for one in api("BatchReceiveMessage", queueName=queue, numOfMsg=2, workerId=1)["msgInfoList"]:
+        api("ChangeMessageVisibility", queueName=queue, receiptHandle=one["receiptHandle"], visibilityTimeout=0,
+            reason="exit status 3")
+    api("ReceiveMessage", queueName=queue, pollingWaitSeconds=30, workerId=2)
+
+
+def fill_renamed_team(api, name):
+    """Deletes a named key, and a temporary key that owns a ticket. Then it renames their namespace."""
+    team = f"{name}-former"
+    api("CreateNamespace", namespaceName=team)
+    api("namespace:CreateQueue", namespace=team, queueName="jobs", results="true")
+    parent = create_key(api, namespace=team, allow=["send:jobs"])
+    temporary = create_key(api.with_key(parent), ttlSeconds=12 * HOUR)
+    api.with_key(temporary)("SendMessage", queueName="jobs", ticket="inherited", firstJob=1, msgBody="waiting")
+    for key in (temporary, create_key(api, namespace=team, keyName="retired", allow=["inspect:*"])):
+        api("DeleteKey", keyId=key[0], force="true")
+    api("SetNamespace", namespace=team, namespaceName=f"{name}-renamed")
+    return {"parent": parent}
+
+
 def far_queues(name):
     """The names that must belong to another shard than the rest."""
     return [f"{name}-{suffix}" for suffix in ("far", "far-full", "far-missing")]
@@ -575,6 +643,9 @@ def fill(api, other, name, version):
         kept |= fill_named_tickets(api, name) | fill_team(api, name)
         fill_changed_messages(api, name)
         fill_settings(api, name)
+    if version >= OUTCOME_FORMAT:
+        kept |= fill_halts(api, name) | fill_renamed_team(api, name)
+        fill_attempts(api, name)
     if version >= TENANT_FORMAT:
         fill_amazon_policies(api, name)
         kept |= fill_tenants(api, name, version)
@@ -631,6 +702,16 @@ def show_successors(api, name, its):
     return answers
 
 
+def show_outcomes(api, name, its):
+    """Shows what format 18 adds, except for the members of queues and messages."""
+    answers = Answers()
+    answers[f"halting tickets {name}"] = read_tickets(api, f"{name}-halting")
+    answers[f"tickets of a temporary key {name}"] = read_tickets(api.with_key(its["parent"]), "jobs")
+    answers.ask(api, "GetKey", namespace=f"{name}-renamed", keyName="retired", history="true")
+    answers.ask(api, "PeekRewind", queueName=f"{name}-attempted", oldest="true")
+    return answers
+
+
 def show(api, other, program, kept, version):
     """Changes nothing."""
     answers = Answers()
@@ -677,6 +758,9 @@ def show(api, other, program, kept, version):
     if version >= SUCCESSOR_FORMAT:
         for name, its in kept.items():
             answers |= show_successors(api, name, its)
+    if version >= OUTCOME_FORMAT:
+        for name, its in kept.items():
+            answers |= show_outcomes(api, name, its)
     return answers
 
 
@@ -750,6 +834,17 @@ def resume_tickets(api, name, its):
     return answers | {"retried": drain(api, queue), "finished": read_tickets(api, queue)}
 
 
+def resume_halts(api, name, its):
+    """Restarts the printed ticket, and retries the halted one, which removes its dead letter."""
+    queue = f"{name}-halting"
+    answers = Answers()
+    api("DeleteMessage", queueName=queue, receiptHandle=its["halted job"], exitStatus=0, output="after the halt")
+    for operation, ticket in (("restart", "printed"), ("restart", "halted"), ("retry", "halted")):
+        answers.ask(api, "ChangeTicket", queueName=queue, operation=operation, ticket=ticket)
+    return answers | {"retried": drain(api, queue), "dead": drain(api, f"{queue}-dead"),
+                      "finished": read_tickets(api, queue)}
+
+
 def resume(api, kept, version):
     """Lifts pauses and limits, and finishes jobs, from format 16 on. A restored backup gives the same answers."""
     answers = Answers()
@@ -772,6 +867,8 @@ def resume(api, kept, version):
         if version >= SUCCESSOR_FORMAT:
             answers[f"tickets {name}"] = resume_tickets(api, name, its)
             answers[f"rest of the burst {name}"] = drain(api, f"{name}-burst")
+        if version >= OUTCOME_FORMAT:
+            answers[f"halts {name}"] = resume_halts(api, name, its)
     far = [far_queues(name)[1:] for name, its in kept.items() if "in outboxes" in its]
     for full, missing in far:  # All at once, because each outbox notices it only at its next attempt.
         api("SetQueueAttributes", queueName=full, maxMsgHeapNum=1000000)

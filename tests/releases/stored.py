@@ -45,7 +45,7 @@ BEGUN = time.monotonic()
 RECORDING = 60  # seconds between the release's answers and the time of the archive, at most
 
 # These keys differ between two runs of one release.
-VOLATILE = {"requestId", "delay", "failure", "failedAttempts", "nextAttemptTime", "lastUseTimeMs"}
+VOLATILE = {"requestId", "delay", "failure", "failedAttempts", "nextAttemptTime", "lastUseTimeMs", "unchangedSeconds"}
 
 
 def nodes_of(version):
@@ -89,7 +89,7 @@ class Cluster:
     def await_newest_format(self):
         def risen():
             status = self.status()
-            known = {node["newest_format"] for node in status.get("nodes", [])}
+            known = {node["newest_format"] for node in status.get("nodes", []) if "backup_key_id" not in node}
             return known == {status.get("format_version")} and known.pop()
         return wait_until("the newest format is in force", risen)
 
@@ -107,7 +107,7 @@ class Cluster:
         return objects.show(self.api, self.other, self.program, kept, version)
 
     def members(self):
-        keys = ("id", "zone", "address", "endpoint", "shard", "duty")
+        keys = ("id", "zone", "address", "endpoint", "shard", "duty", "backup_key_id", "backup_key_origin")
         return [{key: node[key] for key in keys if key in node} for node in self.status()["nodes"]]
 
 
@@ -147,6 +147,16 @@ def split(cluster, version):
     run("cluster", "split", *departing)
 
 
+def abandon_following_backup(cluster):
+    """Leaves the nodes of a continuous backup in the directory, with the key that they joined with."""
+    output = cluster.program.home / "following.log"
+    with output.open("wb") as log:
+        backup = cluster.program.start("backup", "--follow", "following", "--port", "7890", stdout=log, stderr=log)
+    wait_until("the backup is current", lambda: "current as of" in output.read_text())
+    backup.kill()
+    backup.wait(PATIENCE)
+
+
 def start_first_node(program):
     keys = program.home / "node1/identity/keys.yaml"
     keys.parent.mkdir(parents=True)
@@ -178,6 +188,8 @@ def write_nodes(program):
 
     if version >= objects.LEDGER_FORMAT:
         objects.fill_expired(cluster.api)
+    if version >= objects.OUTCOME_FORMAT:
+        objects.fill_undecided(cluster.api)
     fill("archived")
     archive_first_segment(cluster)
     for name in NODES[1:3]:
@@ -190,6 +202,8 @@ def write_nodes(program):
             program.run("cluster", "rotate", step)
     if version >= objects.LEDGER_FORMAT:
         program.run("backup", "audited")  # only for its records in the audit log
+    if version >= objects.OUTCOME_FORMAT:
+        abandon_following_backup(cluster)
     fill("checkpointed")
     cluster.stop()
     cluster.start(*nodes)
@@ -288,6 +302,11 @@ def is_same_countdown(old, new, path):
     return path.endswith("pauseSeconds") and old and type(old) is type(new) and is_within_run(old - new)
 
 
+def has_failed_again(old, new, path):
+    """The webhooks named "failing" go on failing while the check runs."""
+    return path.endswith(" failing: failureSummary: failedAttemptNum") and isinstance(new, int) and new > old
+
+
 def differences(old, new, path):
     """Yields what `new` lacks or has otherwise. It may have more keys."""
     if isinstance(old, dict) and isinstance(new, dict):
@@ -296,7 +315,8 @@ def differences(old, new, path):
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for at, (one, other) in enumerate(zip(old, new)):
             yield from differences(one, other, f"{path}[{at}]")
-    elif old != new and not is_same_time(old, new) and not is_same_countdown(old, new, path):
+    elif old != new and not (is_same_time(old, new) or is_same_countdown(old, new, path) or
+                             has_failed_again(old, new, path)):
         yield f"{path}: was {str(old)[:300]}, is {str(new)[:300]}"
 
 
