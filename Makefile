@@ -100,9 +100,8 @@ run-test-console run-test-console-short: $(BUILD)/cmq
 	+@CMQ_BINARY=$< tests/support/own_network.sh node tests/console/run.mjs $(if $(filter %-short,$@),--short) $(ARGS)
 # tests/README.md describes the tests of releases.
 .PHONY: test-programs test-upgrade interface manual
-test-programs:
-	+@$(MAKE) --no-print-directory --output-sync=none only RUNNER='$(PYTHON) -B tests/releases/programs.py' \
-	    FILES="$$($(PYTHON) -B tests/releases/programs.py --files)"
+test-programs: $(if $(BINARY),,$(BUILD)/cmq)
+	+@set -f; $(PYTHON) -B tests/releases/programs.py $(or $(BINARY),$<) $(ARGS)
 test-upgrade:
 	+@release=$$(tests/releases/build.sh $(RELEASE)) && CMQ_RELEASE_BINARY=$$release $(MAKE) --no-print-directory only \
 	    FILES='tests/cluster/upgrade.cpp $(addprefix tests/chaos/,amounts.cpp load.cpp nodes.cpp)' ARGS='-tc="*the last release*"'

@@ -54,8 +54,7 @@ void check_printed(const std::string& block, std::istringstream& printed) {
     }
 }
 
-/// Returns the first shell block that has `words`. With the README of the last release,
-/// tests/releases/programs.py leaves out a case whose words it lacks.
+/// Returns the first shell block that has `words`.
 std::string block_with(const std::string& words) {
     const auto all = blocks_in("sh");
     REQUIRE_MESSAGE(all.size() <= 9, "a new block needs a test");

@@ -1,50 +1,165 @@
-"""Runs the last release's own examples, manual sessions and API scripts against $CMQ_BINARY.
+"""Runs the last release's own suites cli, api and amazon, unchanged, against a binary.
 
-    programs.py TEST_PROGRAM [DOCTEST_OPTION...]
-    programs.py --files   prints the test files that TEST_PROGRAM must contain
+    programs.py BINARY [FILE...] [DOCTEST_OPTION...]
+    programs.py build/quick/cmq tests/cli/results.cpp 'tests/api/*' -tc='*halt*'
 
-Those tests find what they run by relative paths, so they are started in a copy of that release's files. The copy is
-first patched with differences.diff, which explains itself.
+A FILE is a pattern for the release's test files; one that begins with "!" leaves files out. exceptions.toml lists the
+cases that may differ. The files run as with tests/run.py, which describes TEST_JOBS, TEST_TIMEOUT and TEST_SKIP.
 """
 
+import argparse
 import os
 import re
+import shutil
+import signal
 import subprocess
 import sys
 import tempfile
+import tomllib
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
+from xml.etree import ElementTree
 
 FOLDER = Path(__file__).resolve().parent
 ROOT = FOLDER.parents[1]
-DIFFERENCES = FOLDER / "differences.diff"
-DRIVERS = [f"tests/{name}.cpp" for name in ("cli/examples", "cli/examples_folder", "cli/first_page", "cli/transcripts",
-                                            "cli/permissions", "api/sdk", "api/crowds", "amazon/amazon")]
-# Endpoints that the broker must refuse. If it failed to, it could push to them, so they are moved to loopback.
-LOOPBACK = {"10.1.2.3": "127.1.2.3", "169.254.169.254": "127.0.0.2", "http://a.org/": "http://127.0.0.1:1/"}
+sys.path.insert(0, str(ROOT / "tests"))
+os.environ.setdefault("TEST_TIMEOUT", "14400")  # All of Amazon's cases with all clients are one file.
+import run  # noqa: E402
+
+SUITES = "--test-suite=cli,api,amazon"
+EXCEPTIONS = FOLDER / "exceptions.toml"
+KINDS = {"correction": "for an ordered correction", "text": "for a changed text for people",
+         "insides": "for the release's insides"}
+PATIENCE = 600  # seconds for copying and listing
+
+Case = tuple[str, str]  # its file and its name
 
 
-def keep_on_loopback(tree):
-    for script in tree.glob("tests/api/*.py"):
-        text = script.read_text()
-        for remote, local in LOOPBACK.items():
-            text = text.replace(remote, local)
-        script.write_text(text)
+@dataclass(frozen=True)
+class Difference:
+    """An entry of exceptions.toml, which describes the members."""
+
+    file: str
+    name: str
+    kind: str
+    reason: str
+    checks: list[str]
+    listed_as: str = ""
+
+    def faults(self, cases: list[Case], manual: str) -> Iterator[str]:
+        if (self.file, self.name) not in cases:
+            yield "the release has no such case"
+        if self.kind not in KINDS:
+            yield f"the kind must be one of {', '.join(KINDS)}"
+        if not self.reason.strip():
+            yield "the reason is empty"
+        if not isinstance(self.checks, list) or not self.checks or not all(self.checks):
+            yield "checks must be a list of texts"
+        if self.kind == "correction" and not (self.listed_as.strip() and self.listed_as in " ".join(manual.split())):
+            yield "listed_as must quote man/upgrading.md"
+
+    def allows(self, failed_checks: list[str]) -> bool:
+        return all(any(text in check for text in self.checks) for check in failed_checks)
 
 
-def apply_differences(tree):
-    manual = " ".join((ROOT / "man/upgrading.md").read_text().split())
-    for entry in re.split(r"^Listed as: ", DIFFERENCES.read_text(), flags=re.MULTILINE)[1:]:
-        words, _, patch = entry.partition("\n")
-        if not words.strip() or words not in manual:
-            sys.exit(f"{DIFFERENCES.name}: man/upgrading.md does not say: {words}")
-        alone = {**os.environ, "GIT_CEILING_DIRECTORIES": str(tree.parent)}
-        subprocess.run(["git", "apply"], input=patch, text=True, cwd=tree, env=alone, check=True)
-        print("expected difference:", words, flush=True)
+def read_differences(text: str, cases: list[Case], manual: str) -> list[Difference]:
+    try:
+        differences = [Difference(**entry) for entry in tomllib.loads(text).get("case", [])]
+    except (TypeError, tomllib.TOMLDecodeError) as error:
+        sys.exit(f"{EXCEPTIONS.name}: {error}")
+    if faults := [f"{EXCEPTIONS.name}: {one.file}: {one.name}: {fault}"
+                  for one in differences for fault in one.faults(cases, manual)]:
+        sys.exit("\n".join(faults))
+    return differences
 
 
-def write_examples(tree):
-    """Returns a folder with the examples of each command's --help, which its man page repeats."""
-    folder = tree / "examples"
+def plain_name(name: str) -> str:
+    return name.strip().removeprefix("Scenario: ")
+
+
+def list_cases(command: list[str]) -> list[Case]:
+    options = ["--list-test-cases", "--no-skip", "--reporters=xml"]
+    listing = subprocess.check_output([*command, *options], timeout=PATIENCE)
+    return [(case.attrib["filename"], plain_name(case.attrib["name"]))
+            for case in ElementTree.fromstring(listing).iter("TestCase")]
+
+
+def failed_checks(output: str) -> dict[str, list[str]]:
+    """Returns the failed checks of each failed case, from the summary that tests/main.cpp prints after doctest's."""
+    summary = output.rpartition("[doctest] Status: ")[2]
+    parts = re.split(r"^failed: (.*)\n(?=  \S*:\d+: )", summary, flags=re.MULTILINE)
+    return {plain_name(name): re.split(r"\n(?=  \S*:\d+: )", checks) for name, checks in zip(parts[1::2], parts[2::2])}
+
+
+class Guard(run.Run):
+    """A run in which a listed case may fail its listed checks."""
+
+    def __init__(self, command: list[str], patterns: list[str], differences: list[Difference], logs: Path) -> None:
+        super().__init__(argparse.Namespace(programs=[], make=False))
+        self.differences = differences
+        self.excepted: list[Difference] = []
+        self.needless: list[Difference] = []
+        self.cases = [case for case in list_cases(command) if run.matches(case[0], patterns)]
+        for name, count in Counter(file for file, _ in self.cases).items():
+            self.queued.append(run.File(command, name, count))
+            self.queued[-1].log = logs / self.queued[-1].log.name
+        self.queued.sort(key=lambda file: (file.lane == "alone", file.rank, file.name))
+        self.selected = len(self.queued)
+
+    def finish(self, file: run.File) -> None:
+        end = "" if file.has_ended() else f"still running after {run.TIMEOUT:g} s"
+        file.kill_children()
+        status = file.process.wait()
+        self.running.remove(file)
+        self.finished += 1
+        failures = self.judge(file, status, end or f"exit status {status}")
+        self.failures += [f"failed: {file.name}: {name} (see {file.log})" for name in failures]
+        print(f"[{self.finished}/{self.selected}] {'FAIL' if failures else 'ok'} {file.name}: {file.cases} cases, "
+              f"{file.seconds():.1f} s", flush=True)
+        for checks in failures.values():
+            print(*"\n".join(checks).splitlines()[:run.FAILURE_LINES_MAX], sep="\n", flush=True)
+
+    def judge(self, file: run.File, status: int, end: str) -> dict[str, list[str]]:
+        """Counts the cases of a file, and returns the failed checks of those that no exception covers."""
+        output = file.log.read_text(errors="replace")
+        counts = re.findall(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", output, re.MULTILINE)
+        passed, failed, skipped = (int(count or 0) for count in counts[-1]) if counts else (0, 0, 0)
+        failures = failed_checks(output)
+        if passed + failed + skipped != file.cases or len(failures) != failed or status != int(failed > 0):
+            self.failed += file.cases  # A crash or a hang is never an exception.
+            return {": ".join([*run.reported("started", output)[-1:], end]): output.splitlines()[-20:]}
+        skips = [plain_name(case) for case in run.reported("skipped", output)]
+        for one in self.differences:
+            if one.file != file.name or (one.file, one.name) not in self.cases:
+                continue
+            if one.name in failures and one.allows(failures[one.name]):
+                del failures[one.name]
+                self.excepted.append(one)
+            elif one.name not in failures and not any(case.startswith(f"{one.name}: ") for case in skips):
+                self.needless.append(one)
+        if any(": needs " in case for case in skips) and (record := run.record_of("incomplete")):
+            record.touch()  # for tests/long.py
+        self.passed += passed
+        self.failed += len(failures)
+        self.skipped += skipped
+        self.skips += [f"skipped: {file.name}: {case}" for case in skips]
+        return failures
+
+    def summary(self) -> Iterator[str]:
+        yield from sorted(self.skips)
+        yield from sorted(f"differs ({one.kind}): {one.file}: {one.name}: {one.reason}" for one in self.excepted)
+        yield from sorted(f"listed, but passed: {one.file}: {one.name}" for one in self.needless)
+        yield from self.failures
+        yield (f"{len(self.cases)} cases: {self.passed} passed, {self.failed} failed{run.and_skipped(self.skipped)}, "
+               f"{len(self.excepted)} excepted")
+        kinds = Counter(one.kind for one in self.excepted)
+        yield "exceptions: " + ", ".join(f"{kinds[kind]} {words}" for kind, words in KINDS.items())
+
+
+def write_examples(tree: Path, folder: Path) -> None:
+    """Writes the examples of each command's --help, which its man page repeats, for tests/cli/examples.cpp."""
     folder.mkdir()
     for page in tree.glob("man/man1/cmq-*.1"):
         section = page.read_text().partition(".SH EXAMPLES\n")[2].partition("\n.SH ")[0]
@@ -53,58 +168,70 @@ def write_examples(tree):
         for escape, text in escapes.items():
             lines = lines.replace(escape, text)
         (folder / page.stem).write_text(lines)
-    return folder
 
 
-def cases_for(tree):
-    """Yields doctest's filter for each case, unless the release lacks it, or its script, page or example."""
-    readme = (tree / "README.md").read_text()
-    for driver in DRIVERS:
-        released = (tree / driver).read_text()
-        for case in re.split(r"\b(?:SCENARIO|TEST_CASE)\(", (ROOT / driver).read_text())[1:]:
-            name = case.split('"')[1]
-            lacks = [words for words in re.findall(r'block_with\("([^"]+)"', case) if words not in readme]
-            needed = re.findall(r'(?<!write\()"((?:tests|man)/[\w/.]+)[ "]', case)
-            lacks += [file for file in needed if not (tree / file).exists()]
-            if f'"{name}"' not in released:
-                lacks.append("this case")
-            if lacks:
-                print(f"left out, as the release lacks {lacks[0]}: {name}", flush=True)
-            else:
-                yield "*" + name.replace(",", "?") + "*"
+def enter_release(release: str, binary: Path, built: Path, place: Path) -> None:
+    """Moves into a fresh copy of the release's files, because its tests find what they run by relative paths."""
+    tree = place / "release"
+    place.chmod(0o755)  # Some cases run the binary as another user.
+    for folder in (tree / "build", place / "bin"):
+        folder.mkdir(parents=True)
+    archive = subprocess.check_output(["git", "archive", release], cwd=ROOT, timeout=PATIENCE)
+    subprocess.run(["tar", "--extract", "--directory", tree], input=archive, check=True, timeout=PATIENCE)
+    (tree / "build/npm").symlink_to(ROOT / "build/npm")
+    # A case compares these sources with what the binary embeds.
+    shutil.rmtree(tree / "src/daemon/console")
+    shutil.copytree(ROOT / "src/daemon/console", tree / "src/daemon/console")
+    write_examples(tree, place / "examples")
+    # The cases need the name cmq, and a build may replace the original meanwhile.
+    shutil.copy(binary, place / "bin/cmq")
+    os.environ.update(CMQ_BINARY=str(place / "bin/cmq"), CMQ_PREVIOUS_BINARY=str(built / "cmq_previous"),
+                      CMQ_EXAMPLES=str(place / "examples"))
+    os.environ.setdefault("AMAZON_CASES", "all")
+    os.chdir(tree)
 
 
-def link_moved_files(tree):
-    """The release's scripts and today's drivers look for some files in different places."""
-    (tree / "src/console").mkdir(parents=True)  # for comparisons with what the binary embeds
-    for file in (ROOT / "src/daemon/console").rglob("*.*"):
-        (tree / "src/console" / file.name).symlink_to(file)
-    for folder in ("src/daemon", "src/packaging", "third_party"):
-        (tree / folder).symlink_to(ROOT / folder)
-    if not (tree / "man/examples").exists():
-        (tree / "man/examples").symlink_to("../tests/examples")
+def plan(command: list[str], words: tuple[str, ...], logs: Path) -> Guard:
+    """Checks the exceptions against all cases, and queues those that the patterns and options in `words` select."""
+    cases = list_cases(command)
+    differences = read_differences(EXCEPTIONS.read_text(), cases, (ROOT / "man/upgrading.md").read_text())
+    options = [word for word in words if word.startswith("-")]
+    patterns = [word for word in words if word not in options]
+    for pattern in patterns:
+        if not any(run.matches(file, [pattern.removeprefix("!")]) for file, _ in cases):
+            sys.exit(f"the release has no file {pattern} in the suites cli, api and amazon")
+    if not patterns or patterns[0].startswith("!"):
+        patterns.insert(0, "*")
+    guard = Guard([*command, *options], patterns, differences, logs)
+    if not guard.cases:
+        sys.exit("no test case was selected")
+    return guard
 
 
-def main(program, *options):
+def main(binary: str, *words: str) -> int:
+    if not Path(binary).is_file():
+        sys.exit(f"{binary} is not a file\n\n{__doc__}")
     release = (FOLDER / "releases.txt").read_text().split()[-1]
+    build = subprocess.run([FOLDER / "build.sh", "--tests", release], stdout=subprocess.PIPE, text=True)
+    if build.returncode != 0:
+        sys.exit(f"could not build the tests of {release}")
+    built = Path(build.stdout.strip()).parent
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda number, _: sys.exit(128 + number))
     with tempfile.TemporaryDirectory() as place:
-        tree = Path(place).resolve()
-        archive = subprocess.check_output(["git", "archive", release, "README.md", "man", "tests"], cwd=ROOT)
-        subprocess.run(["tar", "--extract", "--directory", tree], input=archive, check=True)
-        (tree / "build").symlink_to(ROOT / "build")  # for the npm packages
-        link_moved_files(tree)
-        apply_differences(tree)
-        keep_on_loopback(tree)
-        environment = {**os.environ, "CMQ_BINARY": os.path.abspath(os.environ["CMQ_BINARY"]), "AMAZON_CASES": "all",
-                       "CMQ_EXAMPLES": str(write_examples(tree))}
-        filters = ["--source-file=" + ",".join(f"*{driver}" for driver in DRIVERS),
-                   "--test-case=" + ",".join(cases_for(tree))]
-        print(f"running the programs of {release}", flush=True)
-        return subprocess.run([os.path.abspath(program), *filters, *options], cwd=tree, env=environment).returncode
+        enter_release(release, Path(binary).resolve(), built, Path(place).resolve())
+        logs = built / f"logs-{os.getpid()}"
+        guard = plan([str(built / "test-commands"), SUITES], words, logs)
+        print(f"running {len(guard.cases)} cases of {release} against {binary}", flush=True)
+        try:
+            guard.run()
+        finally:
+            guard.stop()
+    if not guard.failed:
+        shutil.rmtree(logs)
+    print(*guard.summary(), sep="\n")
+    return 1 if guard.failed else 0
 
 
 if __name__ == "__main__":
-    if sys.argv[1:] == ["--files"]:
-        print(*DRIVERS)
-    else:
-        sys.exit(main(*sys.argv[1:]) if sys.argv[1:] else __doc__)
+    sys.exit(main(*sys.argv[1:]) if sys.argv[1:] else __doc__)

@@ -54,6 +54,10 @@ TEST_SUITE("releases") {
              "the git history");
     }
 
+    SCENARIO("the last release's tests may differ only as the list of exceptions says") {
+        check_script("test_programs.py", {});
+    }
+
     SCENARIO("what each release stored opens whole") {
         need_tools({"tar", "xz"});
         need_time_zones();
@@ -64,7 +68,7 @@ TEST_SUITE("releases") {
             check_script("stored.py", {cmq_binary(), release},
                          {.environment = {{"CC", c_compiler()}}});
         }
-        CHECK(count >= 5);
+        CHECK(count >= 6);
     }
 
     SCENARIO("every message that 63365e8a would deliver arrives after an upgrade or a restore") {
