@@ -554,6 +554,7 @@ _cmq() {
                 --secret-key-file) _cmq_files -f; return;;
                 --timeout) COMPREPLY=(); return;;
                 --namespace) _cmq_names namespace list; return;;
+                --colsep) COMPREPLY=(); return;;
                 --delay) COMPREPLY=(); return;;
                 --at) COMPREPLY=(); return;;
                 --attempts) COMPREPLY=(); return;;
@@ -563,7 +564,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --delay --at --transaction --results --attempts --redeliveries --ticket --rerun --detach --halt --unordered --await-reader --color --help -h'
+                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --csv --skip-header --colsep --delay --at --transaction --results --attempts --redeliveries --ticket --rerun --detach --halt --unordered --await-reader --color --help -h'
             else
                 _cmq_names queue list
             fi;;

@@ -100,7 +100,7 @@ struct Taking : Command {
                     "with --replace, split the body at this regular expression into {1}, {2}, ...")
             .placeholder("REGEX");
         arguments.flag("--csv", rules.placeholders.is_csv,
-                       "with --replace, read the body as a row of CSV, whose cells may be quoted");
+                       "with --replace, read the body as a row of CSV, as cmq send --csv sends it");
         arguments.flag("--base64", is_base64, "decode bodies that were sent with --base64");
         arguments.flag("--null", has_nuls, "end each body with NUL instead of a newline");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson, Format::raw},
@@ -113,6 +113,8 @@ struct Taking : Command {
         CMQ_TRY(rules.placeholders.check(program_words(), is_runnable));
         if (rules.placeholders.is_on) rules.body_as_argument = true;
         CMQ_TRY(check(context));
+        const auto body_in = rules.body_as_argument ? BodyIn::arguments : BodyIn::input;
+        if (!rules.lambda) CMQ_TRY(rules.placeholders.check_script(program_words(), body_in));
         auto form = CMQ_TRY(context.form());
         if (rules.is_output_exact && !program) {
             if (has_nuls ||
@@ -181,6 +183,8 @@ private:
         auto unfilled = program_words();
         if (rules.body_as_argument) {
             if (const auto warning = rules.placeholders.code_warning(unfilled))
+                context.err << "cmq: warning: " << *warning << '\n';
+            if (const auto warning = rules.placeholders.script_warning(unfilled))
                 context.err << "cmq: warning: " << *warning << '\n';
             std::erase(unfilled, "{}");
         }

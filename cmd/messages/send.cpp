@@ -21,6 +21,7 @@
 #include "cli/input.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
+#include "cli/replace/csv_file.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
 #include "cmd/messages/misreading.h"
@@ -143,6 +144,8 @@ struct Putting : Command {
     client::SendOptions common;  // of all; a line of --ndjson may have its own
     bool has_lines = false, has_nuls = false, has_objects = false, is_base64 = false;
     bool is_exact = false, reruns = false;
+    bool has_rows = false;  // --csv
+    CsvRules csv;
     ResultOptions result_options;
 
     virtual Outbox::Target to() const = 0;
@@ -194,8 +197,8 @@ struct Putting : Command {
         arguments.output({Format::plain, Format::json, Format::ndjson}, std::move(keys));
         arguments.retries("1m, or 10s for one message");
         arguments.connects_to_namespace();
-        arguments.heading("Input",
-                          {"--lines", "--null", "--ndjson", "--file", "--exact", "--base64"});
+        arguments.heading("Input", {"--lines", "--null", "--ndjson", "--csv", "--skip-header",
+                                    "--colsep", "--file", "--exact", "--base64"});
         arguments.heading("Message properties", {"--tag", "--routing-key", "--attribute", "--group",
                                                  "--priority", "--dedup-id"});
     }
@@ -229,7 +232,7 @@ protected:
         Status finished;
     };
 
-    bool is_stream() const { return has_lines || has_nuls || has_objects; }
+    bool is_stream() const { return has_lines || has_nuls || has_objects || has_rows; }
 
     /// errors  those before the first message is read.
     Result<Sent> put(Context& context, Progress::Where where, Outbox::Stored stored) {
@@ -363,10 +366,14 @@ private:
 
     /// Without BODY the input must not be a terminal: a person has probably forgotten it.
     Status check(const Context& context) const {
+        if (has_rows && (body || file || has_lines || has_nuls || has_objects || takes_bytes()))
+            return fail(
+                Code::invalid,
+                "--csv reads the standard input, and takes no other input option: cmq send " +
+                    shell_word(target) + " --csv < FILE");
         const int sources = int{body.has_value()} + int{file.has_value()} + int{has_lines} +
-                            int{has_nuls} + int{has_objects};
-        const bool reads_input = has_lines || has_nuls || has_objects;
-        if (reads_input && sources == 2 && (body || file))
+                            int{has_nuls} + int{has_objects} + int{has_rows};
+        if (is_stream() && sources == 2 && (body || file))
             return fail(Code::invalid, std::string(has_lines  ? "--lines"
                                                    : has_nuls ? "--null"
                                                               : "--ndjson") +
@@ -381,7 +388,7 @@ private:
             return fail(Code::invalid,
                         "BODY is missing: give a text, or - to read standard input. See: cmq " +
                             path + " --help");
-        if (!common.dedup_id.empty() && reads_input)
+        if (!common.dedup_id.empty() && is_stream())
             return fail(Code::invalid,
                         "--dedup-id is for one message; with --ndjson each line has its own");
         if (common.in_transaction && common.delay.count() > 0)
@@ -436,6 +443,15 @@ private:
         return has_lines && takes_bytes() ? Records::exact_lines : Records::text_lines;
     }
 
+    /// Reads and checks a whole table at once, so that a bad one sends nothing.
+    Result<RecordReader> open_records(const Context& context) const {
+        if (!has_rows) return RecordReader(context.in, kind_of_records(), deadline_);
+        auto table = CMQ_TRY(read_csv_file(context.in, csv, deadline_));
+        if (table.empty_rows > 0)
+            context.err << "cmq: skipped " << counted(table.empty_rows, "empty row") << '\n';
+        return RecordReader(std::move(table.rows));
+    }
+
     Status put_single(Context& context, Outbox& outbox) const {
         auto text = CMQ_TRY(read_single(context));
         if (outbox.add({is_base64 ? base64_encode(text) : std::move(text), common}))
@@ -446,10 +462,12 @@ private:
     /// After a signal no more is read, and the ids of what is stored are printed.
     Status put_stream(Context& context, client::Client& client, Progress::Where where,
                       Outbox& outbox, const Interrupt& interrupt) {
-        RecordReader records(context.in, kind_of_records(), deadline_);
-        const auto read = send_stream(context, client, where, records, outbox, interrupt);
+        auto records = open_records(context);
+        const Status read = records
+                                ? send_stream(context, client, where, *records, outbox, interrupt)
+                                : tl::unexpected(records.error());
         const auto sent = outbox.finish();
-        say_skipped(context, records);
+        if (records) say_skipped(context, *records);
         if (!read && (outbox.sent() > 0 || !outbox.unknown().empty()))
             context.err << "cmq: stopped; what follows message " << printable(outbox.reached())
                         << " was not sent\n";
@@ -528,7 +546,7 @@ private:
             auto text = CMQ_TRY(read_single(context));
             return batch.add({is_base64 ? base64_encode(text) : std::move(text), common});
         }
-        RecordReader records(context.in, kind_of_records(), deadline_);
+        auto records = CMQ_TRY(open_records(context));
         for (std::uint64_t number = 1;; ++number) {
             auto record = CMQ_TRY(records.next());
             if (!record) break;
@@ -566,9 +584,24 @@ struct Send : Putting {
                   R"({"body":..., "delay":"5s", "dedup_id":..., "group":..., "priority":5, )"
                   R"("attributes":{"name":"value"}})") {}
 
+    void describe_table(Arguments& arguments) {
+        arguments.flag("--csv", has_rows,
+                       "send each row of a table of up to 16 MiB as a message, for cmq receive "
+                       "--replace --csv; nothing is sent if a row is malformed");
+        arguments.flag("--skip-header", csv.skips_header, "with --csv, do not send the first row")
+            .goes_with("--csv");
+        arguments
+            .option("--colsep", csv.separator,
+                    "with --csv, the regular expression between the table's columns, such as ';' "
+                    "or '\\t' (default: a comma)")
+            .placeholder("REGEX")
+            .goes_with("--csv");
+    }
+
     void describe(Arguments& arguments) override {
         arguments.queue(target);
         describe_input(arguments, result_keys());
+        describe_table(arguments);
         arguments.option("--delay", common.delay, "delay delivery by this long",
                          seconds_within(broker::delay));
         arguments
@@ -626,10 +659,11 @@ struct Send : Putting {
 
     /// Warns when the queue ignores groups or priorities.
     Outbox::Pace pace(Context& context, client::Client& client) override {
-        const bool is_one = !has_lines && !has_nuls && !has_objects;
-        if (is_one && common.group.empty() && common.priority == 0) return Outbox::Pace::single;
+        if (!is_stream() && common.group.empty() && common.priority == 0)
+            return Outbox::Pace::single;
         const auto queue = client.queue(target);  // an error comes again with the first message
         if (queue) settings = queue->attributes;
+        if (queue) csv.row_bytes_max = static_cast<std::size_t>(settings.max_message_bytes);
         const bool is_fifo = queue && queue->attributes.fifo;
         if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
             context.err << "cmq: \"" << printable(target)

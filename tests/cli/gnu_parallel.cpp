@@ -216,8 +216,8 @@ TEST_SUITE("cli") {
         };
         worker.send("north,2025\r\n,\r\n");
         const auto cleared = remove("--colsep ,");
-        CHECK(cleared.status == 10);
-        CHECK(has(cleared.err, R"(all columns are empty (job ",")"));
+        CHECK(cleared.status == 0);
+        CHECK(has(cleared.err, R"(skipped job ",": all columns are empty)"));
         CHECK(has(cleared.out, "./out\n./out/south\n"));
         worker.send(",2026\n");
         const auto strict = remove("--csv");
@@ -240,6 +240,61 @@ TEST_SUITE("cli") {
         CHECK(kept.out == "\"Paris\n\"640\"\n");
         CHECK(count(kept.err, "add --csv") == 1);
         CHECK(has(worker.receive("--csv -- echo").err, "--csv needs --replace"));
+    }
+
+    TEST_CASE("a shell script whose $1 would be empty is refused, and the printed line works") {
+        const ReplacingWorker worker;
+        const auto remove = [&](const std::string& words) {
+            return run_among_files(worker.broker,
+                                   "touch out/north out/south; \"$0\" receive q " + words);
+        };
+        const std::string shell = R"(-- sh -c 'rm -rf "out/$1"')";
+        const std::vector<std::pair<std::string, std::string>> lines{
+            {"--arg " + shell, shell + " sh {}"},
+            {"--arg " + shell + " {}", shell + " sh {}"},
+            {"--replace " + shell + " {/.}", shell + " sh {/.}"},
+            {"--replace --csv " + shell + " {1}", shell + " sh {1}"},
+            {"--arg -- sh -c 'cd out\nrm -rf ./$1'", "-- sh -c '<your script>' sh {}"},
+            {shell, "--arg " + shell + " sh {}"},
+            {shell + " name", "--arg " + shell + " name {}"}};
+        worker.send("north\n");
+        for (const auto& line : lines) {
+            const auto refused = remove(line.first);
+            INFO(line.first, ": ", refused.err);
+            CHECK(refused.status == 2);
+            CHECK(has(refused.err, "write: " + line.second + '\n'));
+            CHECK(has(refused.out, "./out/north\n./out/south\n"));
+        }
+        const auto removed = good(remove("--arg " + shell + " sh {}"));
+        CHECK(has(removed.out, "./out\n./out/south\n"));
+        CHECK(removed.err.empty());
+    }
+
+    TEST_CASE("a shell script runs if its $1 may be something else") {
+        const ReplacingWorker worker;
+        for (const std::string words :
+             {R"x(-- sh -c 'f() { echo "$1"; }; f "$(cat)"')x",
+              R"(-- sh -c 'set -- $(cat); echo $1')", R"(-- sh -c 'echo "${1:-$(cat)}"')",
+              R"(-- sh -c "awk '{print \$1}'")", R"(--arg -- sh -c 'echo "$0" "$@"')",
+              R"(-- xargs sh -c 'echo $1' sh)"}) {
+            INFO(words);
+            worker.send("a\n");
+            const auto ran = good(worker.receive(words));
+            CHECK(ran.out == "a\n");
+            CHECK(ran.err.empty());
+        }
+    }
+
+    TEST_CASE("columns that shift into $0 get a warning") {
+        const ReplacingWorker worker;
+        worker.send("a,b\na,b\na,b\na,b\n");
+        for (const std::string columns : {"", " {1} {2}"}) {
+            const auto ran = good(worker.receive("--replace --csv -- sh -c 'echo $1'" + columns));
+            CHECK(ran.out == "b\n");
+            CHECK(has(ran.err, "becomes its $0, not $1; write: -- sh -c 'echo $1' sh {"));
+        }
+        CHECK(good(worker.receive("--replace --csv -- sh -c 'echo $0 $1'")).err.empty());
+        CHECK(good(worker.receive("--replace --csv -- sh -c 'echo $1' sh")).err.empty());
     }
 
     TEST_CASE("--arg warns of a body that becomes code, and runs it") {

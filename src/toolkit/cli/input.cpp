@@ -48,12 +48,13 @@ Result<std::size_t> read_some(int descriptor, std::string& to, Deadline deadline
 
 }  // namespace
 
-Result<std::string> read_all(int descriptor, std::size_t bytes_max, Deadline deadline) {
+Result<std::string> read_all(int descriptor, std::size_t bytes_max, Deadline deadline,
+                             const std::string& what) {
     std::string text;
     while (CMQ_TRY(read_some(descriptor, text, deadline)) > 0)
         if (text.size() > bytes_max)
             return fail(Code::invalid, "the input is larger than " + std::to_string(bytes_max) +
-                                           " bytes, the limit for a message here");
+                                           " bytes, the limit for " + what);
     return text;
 }
 
@@ -89,6 +90,11 @@ Status RecordReader::fill() {
 
 /// Moves the next record that is not skipped from the buffer to `record_`, unless one is there.
 bool RecordReader::has_record() {
+    if (!record_ && !given_.empty()) {
+        record_ = std::move(given_.front().text);
+        lines_read_ = given_.front().line;
+        given_.pop_front();
+    }
     while (!record_ && begin_ != buffer_.size()) {
         scanned_ = std::min(buffer_.find(delimiter_, scanned_), buffer_.size());
         if (scanned_ == buffer_.size() && !is_ended_) return false;

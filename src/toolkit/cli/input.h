@@ -4,8 +4,10 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "base/result.h"
 #include "base/text_input.h"
@@ -17,9 +19,10 @@ inline constexpr std::size_t record_bytes_max = 8u << 20;  // JSON writes some b
 /// Nothing: no limit.
 using Deadline = std::optional<std::chrono::steady_clock::time_point>;
 
-/// errors  io, also after a signal that an Interrupt took; invalid: more than `bytes_max`;
-///         timed_out.
-Result<std::string> read_all(int descriptor, std::size_t bytes_max, Deadline deadline = {});
+/// errors  io, also after a signal that an Interrupt took; invalid: more than `bytes_max`, the
+///         limit for `what`; timed_out.
+Result<std::string> read_all(int descriptor, std::size_t bytes_max, Deadline deadline = {},
+                             const std::string& what = "a message here");
 
 /// Returns the name of the file that is open there, or "the input".
 std::string name_of_input(int descriptor);
@@ -32,6 +35,11 @@ enum class Records {
     nul_ended
 };
 
+struct InputRecord {
+    std::string text;
+    std::uint64_t line = 0;  // where it begins, from 1
+};
+
 /// The last record may lack its delimiter.
 class RecordReader {
 public:
@@ -40,6 +48,12 @@ public:
           kind_(kind),
           delimiter_(kind == Records::nul_ended ? '\0' : '\n'),
           deadline_(deadline) {}
+    /// Hands out records that were read and checked beforehand.
+    explicit RecordReader(std::deque<InputRecord> records)
+        : RecordReader(-1, Records::text_lines, {}) {
+        given_ = std::move(records);
+        is_ended_ = true;
+    }
 
     /// Waits for the next one; nothing: the input ended.
     /// errors  io, as read_all; invalid: a record of more than record_bytes_max; timed_out.
@@ -64,6 +78,7 @@ private:
     Deadline deadline_;
     TextDecoder decoder_;
     std::string buffer_;
+    std::deque<InputRecord> given_;
     std::optional<std::string> record_;  // taken from the buffer, and not returned yet
     std::optional<Error> failure_;       // that has_more_now met
     std::uint64_t line_ = 0, lines_read_ = 0, lines_of_blanks_ = 0;

@@ -109,6 +109,11 @@ Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
         const auto number = message.job > 0 ? std::to_string(message.job) : message.id;
         auto filled = options_.rules.placeholders.fill(child.words, {*body, number, options_.slot});
         if (!filled) return not_run(filled.error().message);
+        if (filled->words.empty()) {
+            environment_.progress.say("skipped job " + job_name(message) +
+                                      ": all columns are empty");
+            return JobRun{.failures = {std::nullopt}};
+        }
         if (!filled->advice.empty()) environment_.progress.say_news("warning: " + filled->advice);
         if (!filled->warning.empty())
             environment_.progress.say("warning: job " + job_name(message) + ": " + filled->warning);

@@ -85,16 +85,17 @@ TEST_SUITE("unit/cli") {
         CHECK(Placeholders{true}.warnings({"cp", "My Out/{1}/{}"}).size() == 1);
     }
 
-    TEST_CASE("an empty row fails, and an empty value in a path warns, or fails under --csv") {
+    TEST_CASE(
+        "an empty row has no command, and an empty value in a path warns, or fails under --csv") {
         const Placeholders loose{true, ","}, csv{true, {}, true};
         for (const auto& rules : {loose, csv}) {
             for (const auto* row : {",", " ,\t,\r", " "})
-                CHECK(filling_of(rules, "{}", row) == "all columns are empty");
+                CHECK(filling_of(rules, "{}", row).empty());
             CHECK(filling_of(rules, "{}", "a,") == "[a][]");
             for (const std::string start : {"", "--title=", "http://h/a?b="})
                 CHECK(filling_of(rules, start + "{2}", "a,") == '[' + start + ']');
         }
-        CHECK(filling_of(csv, "{}", R"("","")") == "all columns are empty");
+        CHECK(filling_of(csv, "{}", R"("","")").empty());
         for (const std::string path : {"out/{2}", "{2}/x", "{1}{2}", "{2}.png", "x.{2}",
                                        "--to=a/b{2}", "{1/}", "http://h/{2}?a=b"}) {
             INFO(path);
@@ -106,6 +107,56 @@ TEST_SUITE("unit/cli") {
         CHECK(filling_of(loose, "out/{2//}", "a,").starts_with("[out/.]{2//} is empty"));
         CHECK(filling_of(csv, "out/{2//}", ",b") == "[out/.]");
         CHECK(filling_of({true}, "out/{.}", ".rc").starts_with("[out/]{.} is empty"));
+    }
+
+    TEST_CASE("a shell script is refused only if it certainly needs the $1 that it lacks") {
+        const auto runs = [](const std::string& shell, const std::string& script) {
+            auto words = command_of(shell);
+            words.push_back(script);
+            return Placeholders{}.check_script(words, cmq::cmd::BodyIn::arguments).has_value();
+        };
+        for (const std::string certain :
+             {"rm out/$1", R"(rm "$@")", "rm $*", "rm ${1%.jpg}.png", R"x(rm "$(basename "$1")")x",
+              "set -euo pipefail; rm $1", "set -e\n# clean up\nrm $1", R"(echo "it's"; rm $1)",
+              R"(printf '%s\n' "$1" | tr 'a' 'b')", "touch a$$; rm $1", R"(rm "${OUT:-out}/$1")",
+              R"(echo -n "$1")", "cp $1 . ; ls", "cat $1 <<END\nEND"}) {
+            INFO(certain);
+            CHECK_FALSE(runs("sh -c", certain));
+        }
+        for (const std::string other : {"echo $0",
+                                        "echo $$1",
+                                        R"(echo \$1 "\$1")",
+                                        "true # $1",
+                                        "# it's\nawk '{print $1}'",
+                                        "awk '{print $1}'",
+                                        R"(echo "it's"; awk '{print $1}')",
+                                        R"x(echo "$(awk '{print $1}')")x",
+                                        R"(echo "`awk '{print $1}'`")",
+                                        R"x(echo "$(echo "it's" '$1')")x",
+                                        R"(echo $'it\'s $1')",
+                                        "cat <<'END'\n$1\nEND",
+                                        "f () { echo $1; }; f a",
+                                        "function f { echo $1; }",
+                                        "set -- a; echo $1",
+                                        "set -e a; echo $1",
+                                        "set a; echo $1",
+                                        ". ./args; echo $1",
+                                        "eval $A; echo $1",
+                                        "echo ${1:-a}",
+                                        "echo ${1-a}",
+                                        R"(echo ${1+"$@"})",
+                                        "a=$1; echo ${a:-b}",
+                                        "[ $# = 0 ] || echo $1",
+                                        R"([ -z "$1" ] || echo $1)",
+                                        R"(exec "$0" "$@")"}) {
+            INFO(other);
+            CHECK(runs("sh -c", other));
+        }
+        for (const std::string shell :
+             {"/bin/bash -lc", "bash -o pipefail -c", "dash -c -e --", "timeout 5 env A=b zsh -c"})
+            CHECK_FALSE(runs(shell, "echo $1"));
+        for (const std::string other : {"xargs sh -c", "echo sh -c", "sh job -c", "perl -c", "sh"})
+            CHECK(runs(other, "echo $1"));
     }
 
     TEST_CASE("--csv reads back any quoted cells, with any separator") {
@@ -125,6 +176,8 @@ TEST_SUITE("unit/cli") {
                     const auto read = split_columns(row, separator, cmq::cmd::CellQuotes::csv);
                     REQUIRE(read);
                     CHECK(*read == std::vector<std::string>{first, "", last});
+                    CHECK(split_columns(cmq::cmd::csv_row_of(*read), ",", cmq::cmd::CellQuotes::csv)
+                              .value() == *read);
                 }
     }
 

@@ -2,16 +2,32 @@
 
 #include <re2/re2.h>
 
+#include <algorithm>
+
 namespace cmq::cmd {
 namespace {
 
 // A `line` is a command up to a placeholder, with NUL before each word.
 
+std::string line_of_words(std::span<const std::string> words) {
+    std::string line(1, '\0');
+    for (const auto& word : words) line += word + '\0';
+    return line;
+}
+
+/// Returns a pattern for a line up to the name of its program, which may follow env, nice and the
+/// like.
+std::string before_program() {
+    const std::string folder = R"(\0([^\0=]*/)?)";
+    return "^(" + folder + "(env|nice|nohup|sudo|time|timeout)" +
+           R"((\0(-n|-?\d[\w.]*|\w+=[^\0]*))*)*)" + folder;
+}
+
+constexpr auto interpreter_options = R"((-\w*o\0\w+\0|-[^\0]*\0)*)";
+
 /// Only the program counts, not a later word: the gzip of `flock gzip -c` is a file.
 bool takes_data_after(const std::string& line, const std::string& option) {
-    static const std::string folder = R"(\0([^\0=]*/)?)";
-    static const std::string start = "^(" + folder + "(env|nice|nohup|sudo|time|timeout)" +
-                                     R"((\0(-n|-?\d[\w.]*|\w+=[^\0]*))*)*)" + folder;
+    static const std::string start = before_program();
     static const RE2 with_c(
         start + R"(((\w+-)*(gcc|g\+\+|clang|clang\+\+)(-[\d.]+)?|cc|c\+\+|)"
                 R"(g(un)?zip|b(un)?zip2|(un)?(xz|zstd|lz4)|tar|(md5|sha\d+|ck)sum|curl|wget|)"
@@ -27,7 +43,7 @@ bool takes_data_after(const std::string& line, const std::string& option) {
 bool follows_code_option(const std::string& line) {
     static const RE2 letter(R"(\0-([ce])(\0[^\0]*)?$)", RE2::Latin1);
     static const RE2 name(R"(\0--(eval|command)[\0=][^\0]*$)", RE2::Latin1);
-    static const std::string options = R"((-\w*o\0\w+\0|-[^\0]*\0)*)";
+    static const std::string options = interpreter_options;
     static const RE2 combined(
         R"([\0/]((a|ba|da|k|z|c|tc|fi)?sh|su|perl|python|ruby|node)[\d.]*\0)" + options +
             R"(-\w*[ceE]\w*(\0)" + options + R"()?[^\0]*$)",
@@ -60,8 +76,7 @@ bool is_path_shape(std::string shape, const IsProgram& is_program) {
 std::optional<std::string> danger_of_position(std::span<const std::string> before,
                                               std::string_view start) {
     if (before.empty()) return "the body would choose the program";
-    std::string line(1, '\0');
-    for (const auto& word : before) line += word + '\0';
+    auto line = line_of_words(before);
     // The ssh of `rsync -e ssh` or `grep ssh` does not get the body.
     if (RE2::PartialMatch(line, R"([\0/]ssh\0)") && !takes_data_after(line, "c"))
         return "ssh would run the body as shell code; leave out --replace and --arg, and read "
@@ -70,6 +85,16 @@ std::optional<std::string> danger_of_position(std::span<const std::string> befor
     return "after an option such as -c or -e, the body could run as code; pass it to a script as "
            "an argument: " +
            std::string(safe_shell_form);
+}
+
+std::optional<std::size_t> find_shell_script(std::span<const std::string> words) {
+    static const RE2 shell('(' + before_program() + R"((a|ba|da|k|mk|z)?sh\0)" +
+                               interpreter_options + R"(-\w*c\w*\0)" + interpreter_options +
+                               R"()[^\0])",
+                           RE2::Latin1);
+    std::string before;
+    if (!RE2::PartialMatch(line_of_words(words), shell, &before)) return {};
+    return static_cast<std::size_t>(std::ranges::count(before, '\0')) - 1;
 }
 
 bool is_plain_shape(const std::string& shape) {

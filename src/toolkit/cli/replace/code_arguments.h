@@ -3,6 +3,7 @@
 // Nothing can know that of every program, so these rules catch only the common mistakes.
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <optional>
 #include <span>
@@ -20,6 +21,9 @@ using IsProgram = std::function<bool(const std::string&)>;
 /// `start` of its own argument.
 std::optional<std::string> danger_of_position(std::span<const std::string> before,
                                               std::string_view start);
+
+/// Returns the index of the script if `words` certainly run a POSIX shell with -c.
+std::optional<std::size_t> find_shell_script(std::span<const std::string> words);
 
 // A `shape` is an argument with NUL for each byte of its placeholders.
 

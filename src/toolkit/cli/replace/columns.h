@@ -1,5 +1,7 @@
-// cli/replace/columns.h: splits the body of a job into columns, for --colsep and --csv.
+// cli/replace/columns.h: splits a row into columns and joins them, for --colsep and --csv.
 #pragma once
+
+#include <re2/re2.h>
 
 #include <cstdint>
 #include <string>
@@ -12,11 +14,18 @@ namespace cmq::cmd {
 
 enum class CellQuotes : std::uint8_t { literal, csv };  // csv: as in RFC 4180
 
+/// errors  invalid: `separator` is no regular expression, or matches the empty string.
+Status check_column_separator(const std::string& separator);
+
 /// Removes the white space around each column, except inside the quotes of CSV.
 ///
-/// separator  a valid regular expression.
-/// errors     invalid: the separator matches the empty string, or a quote is misplaced.
-Result<std::vector<std::string>> split_columns(std::string_view row, const std::string& separator,
+/// errors  invalid: the separator matches the empty string, or a quote is misplaced.
+Result<std::vector<std::string>> split_columns(std::string_view row, const RE2& separator,
                                                CellQuotes quotes);
+
+/// Returns a row of CSV that `split_columns` splits at commas into the same `columns`.
+std::string csv_row_of(const std::vector<std::string>& columns);
+
+bool are_all_empty(const std::vector<std::string>& columns);
 
 }  // namespace cmq::cmd

@@ -9,6 +9,7 @@
 
 #include "base/text.h"
 #include "cli/replace/columns.h"
+#include "cli/replace/shell_script.h"
 #include "cli/text.h"
 
 namespace cmq::cmd {
@@ -82,17 +83,23 @@ std::string quoted_argument(const std::string& word) {
 Result<std::vector<std::string>> columns_of_body(const Placeholders& rules,
                                                  const std::string& body) {
     if (!rules.has_columns()) return std::vector{body};
-    return split_columns(body, rules.separator.value_or(","),
-                         rules.is_csv ? CellQuotes::csv : CellQuotes::literal);
+    auto columns = split_columns(body, rules.separator.value_or(","),
+                                 rules.is_csv ? CellQuotes::csv : CellQuotes::literal);
+    if (!columns && rules.is_csv)
+        columns.error().message +=
+            "; check the row and --colsep, or send the table with cmq send --csv";
+    return columns;
 }
 
 /// Returns a text if the columns look as if they were split by the wrong rules.
-std::string advice_on_columns(const Placeholders& rules, const std::vector<std::string>& columns) {
+std::string advice_on_columns(const Placeholders& rules, const std::string& body,
+                              const std::vector<std::string>& columns) {
     const auto is_quoted = [](const std::string& cell) { return cell.starts_with('"'); };
     if (rules.separator && !rules.is_csv && std::ranges::any_of(columns, is_quoted))
         return "a column begins with a quote, which --colsep keeps; to read quoted cells, add "
                "--csv";
-    if (rules.is_csv && !rules.separator && columns[0].find_first_of(";\t|") != std::string::npos)
+    if (rules.is_csv && !rules.separator && !is_quoted(body) &&
+        columns[0].find_first_of(";\t|") != std::string::npos)
         return "--csv splits at commas; for semicolons, tabs or bars, add --colsep";
     return {};
 }
@@ -118,12 +125,28 @@ Result<std::string> placeholder_value(const PlaceholderUse& one, const Placehold
     return part_of_path(columns[column - 1], one.modifier);
 }
 
+bool has_slash_or_extension(const std::string& shape) {
+    static const RE2 slash_or_extension(R"(/|\.[\0\w]+$)", RE2::Latin1);
+    return RE2::PartialMatch(shape, slash_or_extension);
+}
+
+/// Returns the first form such as {title} if `word` is a path, and not a script; else nothing.
+std::optional<std::string> named_placeholder_in_path(const std::string& word) {
+    static const RE2 named(R"((\{[\pL_][\pL\pM\pN_ -]*[./]*\}))");
+    std::string name, shape = argument_shape(word);
+    // A blank after a slash is more likely awk, as in '/error/ {print}'.
+    if (!RE2::PartialMatch(word, named, &name) || word.find("/ ") != word.npos) return {};
+    RE2::GlobalReplace(&shape, named, std::string(1, '\0'));
+    const auto is_program = [](const std::string&) { return false; };
+    if (!has_slash_or_extension(shape) || !is_data_shape(shape, is_program)) return {};
+    return name;
+}
+
 /// `start` is the filled part of `word` before `one`. The query of a URL is not part of its path.
 bool is_in_path(const std::string& word, const PlaceholderUse& one, std::string_view start) {
-    static const RE2 slash_or_extension(R"(/|\.[\0\w]+$)", RE2::Latin1);
     if (word.find('?') < one.at) return false;
     return !one.modifier.empty() || start.ends_with('/') ||
-           RE2::PartialMatch(argument_shape(word), slash_or_extension);
+           has_slash_or_extension(argument_shape(word));
 }
 
 Result<Placeholders::Filled> fill_words(const Placeholders& rules,
@@ -156,6 +179,20 @@ Result<Placeholders::Filled> fill_words(const Placeholders& rules,
     return filled;
 }
 
+/// Returns `words` for a shell, with a word for $0 after the script, and then the body.
+std::string with_argument_zero(const Placeholders& rules, std::vector<std::string> words,
+                               std::size_t script) {
+    const auto zero = script + 1;
+    if (zero == words.size() || !placeholders_to_fill(rules, words[zero]).empty())
+        words.insert(words.begin() + static_cast<std::ptrdiff_t>(zero), "sh");
+    if (zero + 1 == words.size()) words.emplace_back("{}");
+    // A message escapes line breaks, so a copy of such a script would be a different script.
+    if (has_control_characters(words[script])) words[script] = "<your script>";
+    for (auto& word : words)
+        if (!is_plain_shape(argument_shape(word))) word = shell_word(word);
+    return "-- " + joined(words, " ");
+}
+
 }  // namespace
 
 Status Placeholders::check(const std::vector<std::string>& words,
@@ -164,11 +201,7 @@ Status Placeholders::check(const std::vector<std::string>& words,
         return fail(Code::invalid, is_csv ? "--csv needs --replace" : "--colsep needs --replace");
     if (!is_on) return {};
     if (words.empty()) return fail(Code::invalid, "--replace needs a program after --");
-    if (separator)
-        if (const RE2 pattern(*separator, RE2::Quiet); !pattern.ok() || !columns_of_body(*this, ""))
-            return fail(Code::invalid,
-                        R"(--colsep takes a regular expression such as '\t' or '\|': )" +
-                            (pattern.ok() ? "this one matches the empty string" : pattern.error()));
+    if (separator) CMQ_TRY(check_column_separator(*separator));
     std::vector<std::string> seen;
     for (const auto& word : with_placeholder(*this, words)) {
         seen.push_back(word);
@@ -180,9 +213,41 @@ Status Placeholders::check(const std::vector<std::string>& words,
     return {};
 }
 
+Status Placeholders::check_script(const std::vector<std::string>& words, BodyIn body) const {
+    const bool is_filled = body == BodyIn::arguments;
+    const auto all = is_filled ? with_placeholder(*this, words) : words;
+    const auto script = find_shell_script(all);
+    // Columns may fill $1 as well as $0.
+    if (!script || *script + 2 < all.size() || (has_columns() && all.back() == "{}") ||
+        !needs_first_argument(all[*script]))
+        return {};
+    return fail(
+        Code::invalid,
+        std::string("the script's $1 and $@ would be empty, because ") +
+            (is_filled ? "the first word after a script is its $0; write: "
+                       : "the body is on standard input; read it with $(cat), or write: --arg ") +
+            with_argument_zero(*this, words, *script));
+}
+
+std::optional<std::string> Placeholders::script_warning(
+    const std::vector<std::string>& words) const {
+    const auto all = with_placeholder(*this, words);
+    const auto script = find_shell_script(all);
+    if (!script || *script + 1 == all.size() ||
+        placeholders_to_fill(*this, all[*script + 1]).empty() ||
+        !ignores_argument_zero(all[*script]))
+        return {};
+    return "the first value after the script becomes its $0, not $1; write: " +
+           printable(with_argument_zero(*this, words, *script));
+}
+
 std::vector<std::string> Placeholders::warnings(const std::vector<std::string>& words) const {
     std::vector<std::string> all;
     for (const auto& word : words) {
+        if (const auto name = named_placeholder_in_path(word); name && is_on)
+            all.push_back(*name + " is not replaced inside " + quoted_argument(word) +
+                          (has_columns() ? "; name a column by its number, as in {2}"
+                                         : "; write {} for the body, or {2} for a column"));
         auto found = placeholders_in(word);
         if (is_on)
             for (const auto& filled : placeholders_to_fill(*this, word))
@@ -209,10 +274,9 @@ std::optional<std::string> Placeholders::code_warning(const std::vector<std::str
 Result<Placeholders::Filled> Placeholders::fill(const std::vector<std::string>& words,
                                                 const Job& job) const {
     const auto columns = CMQ_TRY(columns_of_body(*this, job.body));
-    if (has_columns() && std::ranges::all_of(columns, [](const auto& one) { return one.empty(); }))
-        return fail(Code::invalid, "all columns are empty");
+    if (has_columns() && are_all_empty(columns)) return Filled{};
     auto filled = fill_words(*this, words, job, columns);
-    const auto advice = advice_on_columns(*this, columns);
+    const auto advice = advice_on_columns(*this, job.body, columns);
     if (filled) filled->advice = advice;
     if (!filled && !advice.empty()) filled.error().message += "; " + advice;
     return filled;

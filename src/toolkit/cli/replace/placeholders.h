@@ -14,6 +14,8 @@
 
 namespace cmq::cmd {
 
+enum class BodyIn : std::uint8_t { input, arguments };
+
 /// In all functions, `words` are the program and its arguments.
 struct Placeholders {
     struct Job {
@@ -21,9 +23,9 @@ struct Placeholders {
         std::uint64_t slot = 1;
     };
     struct Filled {
-        std::vector<std::string> words{};
-        std::string warning{};  // about this job; may be empty
-        std::string advice{};   // about the options, so the same for many jobs; may be empty
+        std::vector<std::string> words{};  // empty: the body is an empty row, and nothing runs
+        std::string warning{};             // about this job; may be empty
+        std::string advice{};  // about the options, so the same for many jobs; may be empty
     };
 
     bool is_on = false;  // false: only an argument that is exactly {} is filled, as for --arg
@@ -33,6 +35,10 @@ struct Placeholders {
     bool has_columns() const { return separator || is_csv; }
     /// errors  invalid: a bad separator, or a placeholder that cannot be filled safely.
     Status check(const std::vector<std::string>& words, const IsProgram& is_program) const;
+    /// errors  invalid: a shell script needs $1, but nothing follows its $0.
+    Status check_script(const std::vector<std::string>& words, BodyIn body) const;
+    /// Returns a warning if `fill` puts a value into a $0 that the shell script does not read.
+    std::optional<std::string> script_warning(const std::vector<std::string>& words) const;
     /// Returns a warning for each argument with a placeholder that stays as it is.
     std::vector<std::string> warnings(const std::vector<std::string>& words) const;
     /// Returns a warning if `fill` makes the body an argument that could run as code.

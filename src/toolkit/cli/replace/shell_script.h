@@ -1,0 +1,18 @@
+// cli/replace/shell_script.h: tells which arguments the script of `sh -c` reads.
+//
+// The first word after the script becomes $0, not $1. A script that expects the body in $1 then
+// gets an empty text, which turns `rm -r "out/$1"` into `rm -r out/`.
+#pragma once
+
+#include <string>
+
+namespace cmq::cmd {
+
+/// Returns whether `script` certainly expands its own $1, $@ or $*, and does not allow for their
+/// absence. A command is refused for this, so every doubt gives false.
+bool needs_first_argument(const std::string& script);
+
+/// Returns whether `script` mentions $1 or a later argument, but not $0.
+bool ignores_argument_zero(const std::string& script);
+
+}  // namespace cmq::cmd
