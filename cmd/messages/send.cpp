@@ -288,7 +288,8 @@ private:
         const auto tickets = CMQ_TRY(list_tickets(
             client, target, "send to", "--ticket, --halt, --unordered and --redeliveries"));
         const auto old = std::ranges::find(tickets, common.ticket, &broker::TicketCounts::name);
-        if (old == tickets.end() || (reruns && old->is_printed)) return broker::TicketCounts{};
+        if (old == tickets.end()) return broker::TicketCounts{};
+        if (reruns && may_rerun(*old)) return broker::TicketCounts{.is_read = old->is_read};
         if (old->finished > 0)
             context.err << "cmq: ticket " << in_quotes(old->name) << ": " << old->finished << " of "
                         << counted(old->jobs, "job")
@@ -296,18 +297,28 @@ private:
         return *old;
     }
 
+    /// A sender that waits must print what a killed sender has not, whoever has looked meanwhile.
+    bool may_rerun(const broker::TicketCounts& old) const {
+        return old.is_printed || (result_options.is_detached && old.is_read == true);
+    }
+
     std::string advice_on_other_input(const Context& context,
                                       const broker::TicketCounts& old) const {
-        return ". To print the stored batch: " + results_command(context, target, old.name) +
-               "; add --retry to run its failed jobs again, or --delete to discard it" +
-               (old.is_printed ? ". To replace it with this input, send with --rerun" : "");
+        const auto command = results_command(context, target, old.name);
+        return ". To print the stored batch: " + command +
+               "; add --retry to run its failed jobs again. To replace it with this input, " +
+               (may_rerun(old) ? "send with --rerun" : "first: " + command + " --delete");
     }
 
     void say_nothing_ran(const Context& context, const broker::TicketCounts& old) const {
         const std::chrono::seconds age{old.unchanged_for.value_or(old.age)};
         context.err << "cmq: warning: nothing ran; the results are "
                     << (old.unchanged_for ? "" : "up to ") << to_table_text(age) << " old. ";
-        if (!old.unchanged_for || (reruns && result_options.is_detached))
+        if (reruns && result_options.is_detached && old.is_read)
+            context.err << "--rerun starts afresh once a command has printed them all. To discard "
+                           "them unread, first: "
+                        << results_command(context, target, old.name) << " --delete\n";
+        else if (!old.unchanged_for || (reruns && result_options.is_detached))
             context.err << "To run the batch again, first: "
                         << results_command(context, target, old.name) << " --delete\n";
         else if (reruns)
@@ -331,7 +342,10 @@ private:
         if (is_named) {
             pace(context, client);  // for its warnings
             if (!file && body.value_or("-") == "-") say_reading(context);
-            BatchSender batch(results, reruns && earlier.jobs == 0);
+            using enum client::Ticket::PrintedBy;
+            const auto by = result_options.is_detached && earlier.is_read ? anybody : sender;
+            BatchSender batch(results,
+                              reruns && earlier.jobs == 0 ? std::optional(by) : std::nullopt);
             auto ended = batch.finish(put_named(context, batch, results));
             if (earlier.jobs == 0) return ended;
             if (!ended && api::is(ended.error(), broker::Reason::ticket_conflict))
@@ -637,8 +651,8 @@ struct Send : Putting {
             .goes_with("--results");
         arguments
             .flag("--rerun", reruns,
-                  "start the batch afresh if a sender has printed all its results; otherwise "
-                  "resume it")
+                  "start the batch afresh if a sender, or with --detach any command, has printed "
+                  "all its results; otherwise resume it")
             .goes_with("--ticket");
         arguments
             .flag("--detach", result_options.is_detached,

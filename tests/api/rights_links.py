@@ -343,7 +343,7 @@ def a_parent_key_reaches_the_tickets_of_its_temporary_keys():
     parent, ticket = key_with("send:batch"), {"ticket": "ci", "queueName": "batch"}
     child, sibling = (key_from(parent, ttlSeconds=3600) for _ in range(2))
     assert send_jobs(child, "a", **ticket).error is None
-    for operation in ("markPrinted", "restart"):
+    for operation in ("markPrinted", "restart", "markRead", "restartIfRead"):
         refused(sibling.cmq("ChangeTicket", operation=operation, **ticket), "manage:batch")
     refused(send_jobs(sibling, "a", haltAfter=1, **ticket), "manage:batch")
     assert send_jobs(parent, "ab", **ticket).error is None

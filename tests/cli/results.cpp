@@ -292,8 +292,11 @@ TEST_SUITE("cli") {
             return good(own.cmq(words));
         };
         send({"--rerun", "--detach"});
-        CHECK(good(own.cmq({"results", "q", "nightly"})).out == "1\n");
+        await("the job", [&] {
+            return own.cmq({"results", "q", "-o", "template={done}"}).out == "1\n";
+        });
         CHECK(has(send({"--rerun", "--detach"}).err, "first: cmq results q nightly --delete"));
+        CHECK(good(own.cmq({"results", "q", "nightly"})).out == "1\n");
         CHECK(send({"--rerun"}).out == "1\n");
         CHECK(own.cmq({"send", "q", "--file=missing", "--results", "--ticket=nightly", "--rerun"})
                   .status == 2);
@@ -309,6 +312,30 @@ TEST_SUITE("cli") {
         good(own.cmq({"clock", "advance", "2d"}));
         await("the expiry", [&] { return own.cmq({"results", "q"}).out.empty(); });
         CHECK(send({}).out == "3\n");
+    }
+
+    TEST_CASE("a detached batch with --rerun runs again once any command has printed it") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q", "--results=on"}));
+        const auto worker = own.start_cmq({"receive", "q", "--follow", "--", "sh"});
+        const auto send = [&](const std::string& jobs, Words words) {
+            words.insert(words.begin(), {"send", "q", "--lines", "--results", "--ticket=n",
+                                         "--detach", "--attempts=1"});
+            return own.cmq(words, jobs);
+        };
+        const std::string count = "echo >> nights; wc -l < nights\n";
+        for (const auto* night : {"1\n", "2\n", "3\n"}) {
+            CHECK_FALSE(has(good(send(count, {"--rerun"})).err, "nothing ran"));
+            CHECK(good(own.cmq({"results", "q", "n"})).out == night);
+        }
+        CHECK(has(send("echo other\n", {}).err, "send with --rerun"));
+        good(send("false\nsleep 1\n", {"--rerun", "--halt=1"}));
+        const auto refused = send("echo other\n", {"--rerun"});
+        CHECK(refused.status == 7);
+        CHECK(has(refused.err, "first: cmq results q n --delete"));
+        CHECK(own.cmq({"results", "q", "n"}).status == 1);
+        good(send("echo other\n", {"--rerun"}));
+        CHECK(good(own.cmq({"results", "q", "n"})).out == "other\n");
     }
 
     TEST_CASE("with an older broker, a sender halts by itself and says what the broker cannot do") {

@@ -1,7 +1,10 @@
 // Random histories of a named ticket, through the binary. SEED=n replays one, SEEDS=n tries more.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <csignal>
+#include <filesystem>
+#include <fstream>
 #include <map>
 #include <memory>
 #include <random>
@@ -202,6 +205,161 @@ private:
     int failures_ = 0;  // that certainly count towards `halt_`
 };
 
+/// Several workers with parallel slots work on one ticket. Each run waits until the test ends it.
+class TeamHistory {
+public:
+    explicit TeamHistory(std::uint64_t seed) : random_(seed) {
+        good(cmq({"queue", "create", "dead"}));
+        good(cmq({"queue", "create", "q", "--results=on", "--dead-letter=dead",
+                  "--retry-delay=1s..1s", "--max-receives=" + std::to_string(attempts)}));
+        good(cmq({"send", "q", "--lines", "--results", "--ticket=t", "--detach", some_halt()},
+                 numbered_lines(job_count)));
+        for (int left = 2 + below(2); left > 0; --left) add_worker(1 + below(3));
+    }
+
+    void play() {
+        INFO(story_);
+        for (int left = 16; left > 0; --left) {
+            await_rest();
+            step();
+        }
+        await("the last jobs", [this] {
+            for (const auto& run : running()) end(run, below(2) == 0);
+            return broker_.cmq({"results", "q", "-o", "template={waiting}"}).out == "0\n";
+        });
+        check_dead_letters();
+    }
+
+private:
+    using Line = std::vector<std::string>;
+    static constexpr int job_count = 6, attempts = 3;
+    struct Worker {
+        int slots = 0;
+        std::set<int> failed{};  // the jobs since its last success
+        std::unique_ptr<Process> process{};
+    };
+    /// While it lasts, a run has the file "run WORKER JOB PROCESS".
+    struct Run {
+        std::filesystem::path file;
+        std::size_t worker = 0;
+        int job = 0;
+    };
+
+    int below(int limit) { return static_cast<int>(random_() % limit); }
+    std::string some_halt() { return "--halt=" + std::to_string(1 + below(3)); }
+    std::filesystem::path log_of(std::size_t worker) const {
+        return broker_.options().directory / ("log" + std::to_string(worker));
+    }
+
+    Outcome cmq(const Line& words, const std::string& input = {}) {
+        for (const auto& word : words) story_ += word + ' ';
+        story_ += '\n';
+        return broker_.cmq(words, input);
+    }
+
+    void add_worker(int slots) {
+        const auto* script = R"(run="run $0 $(cat) $$"; : > "$run"; left=9000
+            while [ -e "$run" ] && [ $((left -= 1)) -gt 0 ]; do sleep 0.05; done; rm "good $run" 2> /dev/null)";
+        auto options = broker_.options();
+        options.error_file = log_of(workers_.size());
+        const Line words{cmq_binary(),
+                         "receive",
+                         "q",
+                         "--follow",
+                         "--parallel",
+                         std::to_string(slots),
+                         "--",
+                         "sh",
+                         "-c",
+                         script,
+                         std::to_string(workers_.size())};
+        workers_.push_back({.slots = slots, .process = std::make_unique<Process>(words, options)});
+        story_ += "a worker has " + std::to_string(slots) + " slots\n";
+    }
+
+    std::vector<Run> running() const {
+        std::vector<Run> runs;
+        for (const auto& entry : std::filesystem::directory_iterator(broker_.options().directory)) {
+            std::istringstream name(entry.path().filename());
+            std::string kind;
+            if (Run run{entry}; name >> kind >> run.worker >> run.job && kind == "run")
+                runs.push_back(run);
+        }
+        std::ranges::sort(runs, {}, &Run::job);
+        return runs;
+    }
+
+    void end(const Run& run, bool succeeds) {
+        story_ += run.file.filename().string() + (succeeds ? " succeeds\n" : " fails\n");
+        if (succeeds)
+            std::ofstream(run.file.parent_path() / ("good " + run.file.filename().string()))
+                .flush();
+        std::filesystem::remove(run.file);
+        auto& failed = workers_[run.worker].failed;
+        succeeds ? failed.clear() : void(failed.insert(run.job));
+    }
+
+    void step() {
+        const auto runs = running();
+        const int choice = below(12);
+        if (choice < 10 && !runs.empty())
+            return end(runs[below(static_cast<int>(runs.size()))], choice < 2);
+        if (choice == 10) return void(good(cmq({"results", "q", "t", "--cancel"})));
+        if (below(2) == 0) return void(good(cmq({"queue", "redrive", "dead"})));
+        good(cmq({"results", "q", "t", "--retry", "--detach", some_halt()}));
+    }
+
+    bool has_idle_sound_worker(const std::vector<Run>& runs) const {
+        for (std::size_t at = 0; at < workers_.size(); ++at)
+            if (workers_[at].failed.size() < 3 &&
+                std::ranges::count(runs, at, &Run::worker) < workers_[at].slots)
+                return true;
+        return false;
+    }
+
+    /// Beside an idle, sound worker, only a last attempt may wait, and a worker must say why. The
+    /// broker would keep any other job for longer than this waits.
+    void await_rest() {
+        await("every job to run, or to wait for a stated reason", [this] {
+            const auto runs = running();
+            std::istringstream messages(
+                broker_.cmq({"queue", "peek", "q", "-o", "template={phase} {receives}"}).out);
+            bool is_explained = false;
+            for (std::size_t at = 0; at < workers_.size(); ++at)
+                is_explained |= has(read_file(log_of(at)), "only one attempt left");
+            std::size_t in_flight = 0;
+            std::string phase;
+            for (int receives = 0; messages >> phase >> receives;) {
+                const bool may_wait =
+                    !has_idle_sound_worker(runs) || (receives + 1 >= attempts && is_explained);
+                if (phase == "in-flight")
+                    ++in_flight;
+                else if (phase != "ready" || !may_wait)
+                    return false;
+            }
+            return in_flight == runs.size();
+        });
+    }
+
+    /// The dead-letter queue always has room, so no failed job may have been dropped.
+    void check_dead_letters() {
+        for (std::size_t at = 0; at < workers_.size(); ++at)
+            CHECK_FALSE(has(read_file(log_of(at)), "failed permanently"));
+        const auto report = cmq({"results", "q", "t", "-o", "template={job} {outcome}"}).out;
+        const auto dead = cmq({"queue", "peek", "dead", "-o", "template={body} failed"}).out;
+        INFO(report, dead);
+        for (int job = 1; job <= job_count; ++job) {
+            const auto line = std::to_string(job) + " failed";
+            CHECK(has(report, line) == has(dead, line));
+        }
+    }
+
+    const Broker broker_;
+    std::mt19937_64 random_;
+    std::string story_;
+    std::vector<Worker> workers_;
+};
+
 }  // namespace
 
 TEST_SUITE("cli") {
@@ -210,6 +368,13 @@ TEST_SUITE("cli") {
         cmq::simulation::for_seeds(5, [&](std::uint64_t seed) {
             INFO("SEED=", seed);
             TicketHistory(own, seed).play();
+        });
+    }
+
+    TEST_CASE("with several workers, no failed job is dropped, and no job waits unexplained") {
+        cmq::simulation::for_seeds(3, [](std::uint64_t seed) {
+            INFO("SEED=", seed);
+            TeamHistory(seed).play();
         });
     }
 }

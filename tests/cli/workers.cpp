@@ -481,6 +481,72 @@ TEST_SUITE("cli") {
         }
     }
 
+    TEST_CASE("beside a busy worker a retry is prompt, and the wait of the last one is explained") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q", "--results=on"}));
+        good(own.cmq({"send", "q", "long"}));
+        Process busy(worker_words("q", {"--follow"}, "echo begun; await go"), own.options());
+        REQUIRE(busy.read_line() == "begun");
+        auto options = own.options();
+        options.error_file = options.directory / "log";
+        const Process idle(worker_words("q", {"--follow"}, "[ $CMQ_MESSAGE_RECEIVES = 2 ]"),
+                           options);
+        good(own.cmq({"send", "q", "flaky", "--results", "--timeout=2m"}));
+        CHECK_FALSE(has(read_file(*options.error_file), "waiting"));
+
+        auto of_sender = own.options();
+        of_sender.error_file = options.directory / "sender";
+        Process sender({cmq_binary(), "send", "q", "flaky", "--results", "--attempts=2"},
+                       of_sender);
+        for (const auto& log : {*options.error_file, *of_sender.error_file})
+            await("the reason", [&] { return has(read_file(log), "only one attempt left"); });
+        std::ofstream(options.directory / "go").flush();
+        CHECK(sender.finish().status == 0);
+    }
+
+    TEST_CASE("jobs that fail after a halt become dead letters with their standard error") {
+        good({"queue", "create", "halted-dead"});
+        good({"queue", "create", "halted", "--results=on", "--dead-letter=halted-dead",
+              "--max-receives=1"});
+        good({"send", "halted", "--lines", "--results", "--ticket=t", "--detach", "--halt=1"},
+             numbered_lines(6));
+        run_jobs("halted", {"--until-empty", "--parallel=4"},
+                 "echo >> begun; retry '[ $(wc -l < begun) = 4 ]'; echo broken >&2; false");
+        CHECK(counts_of("halted-dead") == "4 0 0\n");
+        CHECK(count(good({"queue", "peek", "halted-dead", "-o", "ndjson"}).out, "broken") == 4);
+        CHECK(broker().cmq({"results", "halted", "t", "-o", "template={outcome}"}).out ==
+              "failed\nfailed\nfailed\nfailed\ncancelled\ncancelled\n");
+    }
+
+    TEST_CASE("doctor's remedy finds the job that kills its worker among its neighbours") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "dead"}));
+        good(own.cmq({"queue", "create", "q", "--dead-letter=dead", "--max-receives=1"}));
+        good(own.cmq({"send", "q", "--lines"}, "a\nhuge\nb\nc\n"));
+        const auto work = [&](const char* parallel, const std::string& script) {
+            const auto ended =
+                run(worker_words("q", {"--until-empty", parallel}, script), own.options());
+            good(own.cmq({"clock", "advance", "1m"}));
+            return ended.status;
+        };
+        const auto dead = [&] {
+            return good(own.cmq({"queue", "peek", "dead", "-o", "template={body}"})).out;
+        };
+        work("--parallel=4",
+             "echo >> begun; retry '[ $(wc -l < begun) = 4 ]'; ! grep -q huge || kill -9 $PPID; "
+             "await never");
+        REQUIRE(count(dead(), "\n") == 4);
+        const auto advice = own.cmq({"doctor"}).out;
+        CHECK_MESSAGE(has(advice, "cmq queue redrive dead"), advice);
+        CHECK_MESSAGE(has(advice, "--parallel 1"), advice);
+
+        good(own.cmq({"queue", "redrive", "dead"}));
+        const std::string job = "! grep -q huge || kill -9 $PPID";
+        CHECK(work("--parallel=1", job) != 0);
+        CHECK(work("--parallel=1", job) == 0);
+        CHECK(dead() == "huge\n");
+    }
+
     TEST_CASE("with --attempts 1 a broken worker backs off") { check_back_off(broker()); }
 
     TEST_CASE(

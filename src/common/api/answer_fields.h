@@ -257,11 +257,18 @@ void fields(auto& visit, Extends<HealthyWorker> auto& worker) {
     visit(2, "busy", worker.is_busy);
 }
 
+void fields(auto& visit, Extends<Withholding> auto& withholding) {
+    visit(1, "workerId", withholding.worker, Shown::digits);
+    visit(2, "withheldMsgNum", withholding.messages);
+    visit(3, "failing", withholding.is_failing);
+}
+
 void fields(auto& visit, Extends<ConsumerList> auto& list) {
     visit(1, "consumerList", list.consumers);
     visit(2, "unattributedMsgNum", list.unattributed);
     visit({3, Since{17}}, "tracksWorkers", list.tracks_workers, Shown::if_set);
     visit({4, Since{17}}, "healthyWorkerList", list.healthy_workers, Shown::if_set);
+    visit({5, Since{18}}, "withholdingList", list.withholdings, Shown::if_set);
 }
 
 /// These follow the fields that a peeked message shares with a received one.
@@ -286,6 +293,7 @@ void fields(auto& visit, Extends<TicketCounts> auto& counts) {
     visit({13, Since{17}}, "halted", counts.is_halted, Shown::if_set);
     visit({14, Since{17}}, "printed", counts.is_printed, Shown::if_set);
     visit({15, Since{17}}, "unchangedSeconds", counts.unchanged_for);
+    visit({16, Since{18}}, "read", counts.is_read);
 }
 
 void fields(auto& visit, Extends<TicketList> auto& list) {

@@ -67,12 +67,21 @@ struct HealthyWorker {
     bool is_busy = false;  // It holds a message, or has just finished one.
 };
 
+/// Ready messages that a worker is asking for in vain, because they wait for a better worker.
+struct Withholding {
+    std::uint64_t worker = 0, messages = 0;
+    /// Three different jobs have failed there in a row. Otherwise the messages have one attempt
+    /// left.
+    bool is_failing = false;
+};
+
 /// The state fills in only `id` and `held`, and the leader the rest.
 struct ConsumerList {
     std::vector<ConsumerView> consumers{};  // those that hold most come first
     std::uint64_t unattributed = 0;         // messages in flight that none of them holds
     bool tracks_workers = false;            // true since version 18
     std::vector<HealthyWorker> healthy_workers{};
+    std::vector<Withholding> withholdings{};  // since version 19
 };
 
 }  // namespace cmq::broker

@@ -119,6 +119,8 @@ struct QueueFacts {
     std::optional<std::chrono::seconds> failing_for{};  // of an endpoint that has worked before
     std::optional<std::uint64_t> body_bytes{};          // of a schedule's message
     bool delay_fits = false;                            // It is shorter than the retention.
+    /// The lease of one of its first dead letters had expired. Since version 19.
+    bool has_timed_out_letter = false;
 };
 
 struct ShardFacts {

@@ -69,6 +69,9 @@
 //         queues count failed attempts; every message keeps why it failed last
 //         a queue knows since when its history is complete
 //         the question PeekChange
+//     19  format_19: a retry is withheld from a sound worker only briefly, unless it is the last
+//         a job that fails after a halt or a cancel becomes a dead letter
+//         tickets know whether any command has printed their results
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -92,7 +95,7 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{18};
+inline constexpr FormatVersion latest_format{19};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
@@ -115,6 +118,7 @@ inline constexpr FormatVersion shard_format{15};
 inline constexpr FormatVersion ledger_format{16};
 inline constexpr FormatVersion successor_format{17};
 inline constexpr FormatVersion outcome_format{18};
+inline constexpr FormatVersion format_19{19};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).

@@ -77,6 +77,9 @@ struct TicketCounts {
     bool is_halted = false;
     bool is_printed = false;  // A sender has printed all results since the last change.
     std::optional<std::int64_t> unchanged_for{};  // s; nothing: version 18 is not in force
+    /// Any command has printed all results since the last change; nothing: version 19 is not in
+    /// force.
+    std::optional<bool> is_read{};
 };
 
 struct TicketList {

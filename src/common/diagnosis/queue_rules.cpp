@@ -80,6 +80,10 @@ std::string redrive_of(const Report& report, const QueueFacts& queue) {
         return report.command("queue redrive", queue, "--id ID") +
                "   # check each first, as some may be transactions that were never committed: " +
                report.command("queue peek", queue);
+    if (queue.has_timed_out_letter)
+        return report.command("queue redrive", queue) +
+               "   # then run one worker with --parallel 1: some timed out, as do all jobs of a "
+               "worker that one of them kills, and only that one will fail again";
     return report.command("queue redrive", queue) +
            "   # once the cause is fixed; for messages sent there directly: " +
            report.command("queue drain", queue) + " QUEUE";

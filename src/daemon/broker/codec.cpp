@@ -371,6 +371,7 @@ struct Put : PutFields {
         if (version < outcome_format) return;
         FieldWriter{out}.put(receive.worker);
         FieldWriter{out}.put(receive.peers);
+        if (version >= format_19) FieldWriter{out}.put(receive.just_failed);
     }
     void operator()(const DeleteMessages& command) const {
         put(tag(tag_delete_messages).text(command.queue), command.handles);
@@ -593,6 +594,7 @@ void get_receive(Decoder& in, FormatVersion version, Receive& receive) {
     if (version < outcome_format) return;
     FieldReader{in}.get(receive.worker);
     FieldReader{in}.get(receive.peers);
+    if (version >= format_19) FieldReader{in}.get(receive.just_failed);
 }
 
 void get_delete_messages(Decoder& in, FormatVersion version, DeleteMessages& command,

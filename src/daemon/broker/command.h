@@ -193,9 +193,12 @@ struct Receive {
     // Since version 18, and not with `sqs_rules`. The leader fills in all but the worker's id.
     Worker worker{};
     std::vector<Worker> peers{};  // the best of the other active workers
+    /// If set, only these messages and those with one attempt left are withheld. Since version 19.
+    std::optional<std::vector<MessageId>> just_failed{};
 
     Traits traits() const {
-        const auto format = worker.id != WorkerId{}   ? outcome_format
+        const auto format = just_failed               ? format_19
+                            : worker.id != WorkerId{} ? outcome_format
                             : sqs_rules               ? sqs_format
                             : visibility_timeout != 0 ? transaction_format
                                                       : oldest_format;
@@ -267,10 +270,14 @@ enum class TicketOperation : std::uint8_t {
     // Since version 18:
     set_halt,
     mark_printed,
-    restart
+    restart,
+    // Since version 19:
+    mark_read,
+    restart_if_read
 };
-inline constexpr auto ticket_operation_names = std::to_array<std::string_view>(
-    {"endInput", "retry", "cancel", "delete", "setHalt", "markPrinted", "restart"});
+inline constexpr auto ticket_operation_names =
+    std::to_array<std::string_view>({"endInput", "retry", "cancel", "delete", "setHalt",
+                                     "markPrinted", "restart", "markRead", "restartIfRead"});
 /// Ours: acts on a bounded number of a ticket's jobs. The reply is Moved. Since version 17.
 struct ChangeTicket {
     std::string_view queue{}, ticket{};
@@ -281,10 +288,14 @@ struct ChangeTicket {
 
     Traits traits() const {
         const bool retries = operation == TicketOperation::retry;
-        const bool is_new = halt_after || (operation >= TicketOperation::set_halt &&
-                                           operation <= TicketOperation::restart);
-        return Traits(is_new ? outcome_format : successor_format,
-                      retries ? Repetition::harmful : Repetition::no_effect, Issuer::client,
+        const auto is_within = [this](TicketOperation first, TicketOperation last) {
+            return first <= operation && operation <= last;
+        };
+        using enum TicketOperation;
+        const auto format = is_within(mark_read, restart_if_read)        ? format_19
+                            : halt_after || is_within(set_halt, restart) ? outcome_format
+                                                                         : successor_format;
+        return Traits(format, retries ? Repetition::harmful : Repetition::no_effect, Issuer::client,
                       Cost::control, retries ? Effect::uses_ids : Effect::other, queue, no_payload,
                       retries ? Needs(Verb::send) : Needs(Verb::send).or_else(Verb::manage));
     }

@@ -42,4 +42,11 @@ std::string final_outcome_text(const broker::LeaseOutcome& lease) {
     return outcome == outcomes::cancelled ? "cancelled by --halt" : "";
 }
 
+std::string withholding_text(const broker::Withholding& withholding) {
+    return std::string("a failed job is kept for another worker, which is busy, because ") +
+           (withholding.is_failing ? "the idle worker has failed three different jobs in a row"
+                                   : "the job has only one attempt left") +
+           "; the wait ends when that worker has made no progress for five minutes";
+}
+
 }  // namespace cmq::cmd

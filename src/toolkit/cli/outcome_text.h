@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "api/consumers.h"
 #include "api/outcomes.h"
 
 namespace cmq::cmd {
@@ -14,5 +15,8 @@ std::string outcome_text(const broker::LeaseOutcome& lease);
 /// Returns what follows a number of messages that have no attempt left: "moved to \"dead\"".
 /// Empty for any other outcome.
 std::string final_outcome_text(const broker::LeaseOutcome& lease);
+/// Returns why ready jobs are not given to an idle worker. The text has no count, so it is said
+/// once.
+std::string withholding_text(const broker::Withholding& withholding);
 
 }  // namespace cmq::cmd

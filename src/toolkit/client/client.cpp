@@ -469,13 +469,13 @@ Status Ticket::end_input(std::uint64_t jobs) {
     return {};
 }
 
-Status Ticket::mark_printed(std::uint64_t jobs) {
-    CMQ_TRY(change("markPrinted", jobs));
+Status Ticket::mark_printed(std::uint64_t jobs, PrintedBy by) {
+    CMQ_TRY(change(by == PrintedBy::sender ? "markPrinted" : "markRead", jobs));
     return {};
 }
 
-Status Ticket::restart() {
-    CMQ_TRY(change("restart", 0));
+Status Ticket::restart(PrintedBy by) {
+    CMQ_TRY(change(by == PrintedBy::sender ? "restart" : "restartIfRead", 0));
     return {};
 }
 

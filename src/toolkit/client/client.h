@@ -255,8 +255,10 @@ public:
     Status end_input(std::uint64_t jobs);
     /// Queues some of the jobs behind `after` again that have ended without success.
     Result<Moved> retry(std::uint64_t after, std::int64_t halt);
-    Status mark_printed(std::uint64_t jobs);
-    Status restart();  // deletes the ticket if it is marked as printed
+    /// Who has printed all results. A broker knows `anybody` if it reports TicketCounts::is_read.
+    enum class PrintedBy : std::uint8_t { sender, anybody };
+    Status mark_printed(std::uint64_t jobs, PrintedBy by);
+    Status restart(PrintedBy by);  // deletes the ticket if it is marked as printed
 
     // For both kinds.
     Result<ResultPage> results_after(std::uint64_t job);  // up to the first that has not ended

@@ -243,6 +243,17 @@ bool Execution::backs_off() {
     return true;
 }
 
+/// Says why ready jobs do not come to this worker.
+void Execution::note_idle() {
+    if (now() >= retry_overdue_) retry_overdue_ = Steady::max();
+    if (!retries()) return;
+    const auto list = client_.admin().consumers(queue());
+    if (!list) return;  // The next receive reports an outage.
+    for (const auto& one : list->withholdings)
+        if (one.worker == options_.worker_id)
+            environment_.progress.say_news("waiting: " + withholding_text(one));
+}
+
 void Execution::release_unrun(const std::vector<client::Message>& messages) {
     std::vector<std::string> handles;
     handles.reserve(messages.size());
@@ -478,6 +489,7 @@ std::string Execution::note_release(const client::Message& message,
     leases_.let_go(message.handle);
     account_.note_outcome(released.value_or(client::LeaseOutcome{}),
                           options_.until == Until::empty ? &message : nullptr);
+    if (released && retries()) retry_overdue_ = now() + seconds{released->delay + 2};
     if (released) return outcome_text(*released);
     if (released.error().code == Code::not_found) return "its lease had already ended";
     return "not released before its lease ends: " + released.error().message;

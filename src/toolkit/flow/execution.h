@@ -124,6 +124,8 @@ public:
     }
     Status take(const std::vector<client::Message>& received, const LastDelete& last) override;
     bool backs_off() override;
+    Steady wakes_at() const override { return retry_overdue_; }
+    void note_idle() override;
     std::uint64_t taken() const override { return account_.taken; }
     void close() override { function_.reset(); }
     Status finish() override;
@@ -179,6 +181,7 @@ private:
     /// What others have left in the pipe before the first job; 0 once that has changed.
     std::uint64_t foreign_bytes_ = options_.output ? options_.output->unread_bytes() : 0;
     Steady attributes_read_ = now();
+    Steady retry_overdue_ = Steady::max();  // of the job that failed last
     std::vector<std::pair<std::string, client::Failure>> to_release_;  // with their handles
 };
 

@@ -320,7 +320,7 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
     const auto note_lost = [this, wanted] {
         if (options_.until == Until::drained) options_.quota->note_lost(wanted);
     };
-    auto messages = client_.receive(options_.queue, {wanted, next_wait(), note_lost});
+    auto messages = client_.receive(options_.queue, {wanted, next_wait(sink), note_lost});
     const auto came = messages ? static_cast<std::uint32_t>(messages->size()) : 0;
     options_.quota->give_back(wanted - std::min(wanted, came));
     const bool is_empty = !messages && messages.error().code == Code::empty;
@@ -338,6 +338,7 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
         if (options_.takes_one_batch && !messages->empty()) options_.quota->complete();
         return true;
     }
+    if (is_empty && !is_trial) sink.note_idle();
     if (is_empty && options_.until == Until::empty) CMQ_TRY(check_empty(sink));
     if (is_empty && options_.until == Until::drained && options_.has_rate) {
         const auto queue = client_.queue(options_.queue);
@@ -575,12 +576,13 @@ void Receiving::note_answer() {
 }
 
 /// How long the broker may hold the next request; nothing: the setting of the queue.
-std::optional<milliseconds> Receiving::next_wait() const {
+std::optional<milliseconds> Receiving::next_wait(const Sink& sink) const {
     if (options_.until == Until::drained && !options_.has_rate && !options_.quota->awaits_hidden())
         return milliseconds{0};
     if (is_trying()) return milliseconds{0};
     auto longest = poll_max;
     if (options_.deadline) longest = std::min(longest, left_until(*options_.deadline));
+    if (sink.wakes_at() != Steady::max()) longest = std::min(longest, left_until(sink.wakes_at()));
     if (options_.until == Until::interrupted) return longest;
     if (options_.until == Until::drained) return std::min(longest, idle_poll);
     if (options_.until == Until::empty)

@@ -46,6 +46,10 @@ public:
     virtual void settle() {}
     /// Whether it wants no message at the moment. It is asked again shortly.
     virtual bool backs_off() { return false; }
+    /// Returns when a request that gets nothing should end at the latest.
+    virtual Steady wakes_at() const { return Steady::max(); }
+    /// Called after a request that got nothing.
+    virtual void note_idle() {}
     /// Messages taken so far, whatever their outcome.
     virtual std::uint64_t taken() const = 0;
     /// Those of them that stay in flight, perhaps until `finish`.
@@ -241,7 +245,7 @@ private:
         return broker_ != Broker::there && (options_.until == Until::interrupted ||
                                             (options_.until == Until::counted && !has_limit));
     }
-    std::optional<std::chrono::milliseconds> next_wait() const;
+    std::optional<std::chrono::milliseconds> next_wait(const Sink& sink) const;
     std::chrono::milliseconds left_until(Time end) const;
     std::chrono::milliseconds rest_of_wait() const;
     bool is_wait_over() const;

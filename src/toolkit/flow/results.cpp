@@ -7,6 +7,7 @@
 #include "api/errors.h"
 #include "base/text.h"
 #include "cli/errors.h"
+#include "cli/outcome_text.h"
 #include "cli/print.h"
 #include "cli/text.h"
 
@@ -95,8 +96,10 @@ std::string cause_of_stall(client::Client& client, const std::string& name) {
             dead && std::cmp_greater_equal(dead->undeleted(), dead->attributes.max_messages))
             return "the dead-letter queue " + in_quotes(target) +
                    " is full, and jobs that have used up their attempts wait for it";
-    if (queue->ready == 0 || queue->in_flight > 0) return {};
+    if (queue->ready == 0) return {};
     const auto list = client.admin().consumers(name);
+    if (list && !list->withholdings.empty()) return withholding_text(list->withholdings.front());
+    if (queue->in_flight > 0) return {};
     const auto is_receiving = [](const auto& one) { return one.waiting + one.held > 0; };
     if (!list || std::ranges::any_of(list->consumers, is_receiving)) return {};
     return "no worker is receiving from " + in_quotes(name);
@@ -173,7 +176,9 @@ Error with_quota_advice(const Context& context, client::Client& client, const st
 void ResultOptions::describe(Arguments& arguments, const std::string& partner) {
     constexpr broker::Range failures{1, broker::halt_failures.most, 1};
     arguments
-        .option("--halt", halt, "cancel the remaining jobs once this many have failed",
+        .option("--halt", halt,
+                "cancel the remaining jobs once this many have failed their last attempt (with "
+                "send --attempts 1, their first)",
                 count_within(failures))
         .partner = partner;
     arguments.flag("--unordered", is_unordered, "print each result as soon as its job has ended")
@@ -484,8 +489,11 @@ Status ResultCollector::finish() {
 
 void ResultCollector::close_ticket() {
     if (!is_named_ && acknowledge()) (void)ticket_.close();  // It is empty, and otherwise expires.
-    if (!is_sender_ || !counts_.unchanged_for || counts_.is_printed || !context_.flush()) return;
-    if (const auto marked = ticket_.mark_printed(printed_); !marked)
+    using enum client::Ticket::PrintedBy;
+    const bool is_news = is_sender_ ? counts_.unchanged_for && !counts_.is_printed
+                                    : is_named_ && counts_.is_read == false;
+    if (!is_news || !context_.flush()) return;
+    if (const auto marked = ticket_.mark_printed(printed_, is_sender_ ? sender : anybody); !marked)
         progress_.say("warning: --rerun may print these results again: " + marked.error().message);
 }
 
@@ -605,7 +613,8 @@ Status BatchSender::flush() {
 }
 
 Status BatchSender::restart_once() {
-    return std::exchange(restarts_, false) ? results_.ticket_.restart() : Status{};
+    const auto by = std::exchange(restarts_, std::nullopt);
+    return by ? results_.ticket_.restart(*by) : Status{};
 }
 
 Status BatchSender::send(std::span<const OutgoingMessage> jobs) {

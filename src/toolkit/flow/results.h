@@ -140,8 +140,10 @@ private:
 /// A job that is refused ends the sending, so that the corrected input begins with the stored one.
 class BatchSender {
 public:
+    using Restart = std::optional<client::Ticket::PrintedBy>;
+
     /// restarts  replace a ticket that was printed, but not before the input has proved readable.
-    explicit BatchSender(ResultCollector& results, bool restarts = false)
+    explicit BatchSender(ResultCollector& results, Restart restarts = {})
         : results_(results), restarts_(restarts) {
         results.is_sender_ = true;
     }
@@ -158,7 +160,7 @@ private:
     Status restart_once();
 
     ResultCollector& results_;
-    bool restarts_;
+    Restart restarts_;
     std::vector<OutgoingMessage> waiting_{};
     std::size_t waiting_bytes_ = 0;
 };

@@ -280,6 +280,10 @@ private:
             if (id == own) receive.worker = worker;
             if (id != own && random_.below(3) != 0) receive.peers.push_back(worker);
         }
+        if (state_->format() < format_19 || random_.below(3) == 0) return receive;
+        auto& just_failed = receive.just_failed.emplace();
+        for (std::uint64_t id = 1 + random_.below(2); id < 400; id += 2)
+            just_failed.push_back({id});
         return receive;
     }
 
@@ -309,7 +313,10 @@ private:
     void end_batch(const char* name) {
         using enum TicketOperation;
         const auto jobs = count_of(name, &ModelQueue::jobs_sent);
-        for (const auto operation : {end_input, mark_printed, end_input, restart})
+        const bool has_read = state_->format() >= format_19;
+        const auto mark = has_read ? random_.pick({mark_printed, mark_read}) : mark_printed;
+        const auto rerun = has_read ? random_.pick({restart, restart_if_read}) : restart;
+        for (const auto operation : {end_input, mark, end_input, rerun})
             if (random_.below(3) != 0 && (has_outcomes() || operation == end_input))
                 run(ChangeTicket{name, "friday", operation,
                                  jobs == 0 || random_.below(8) == 0 ? jobs + 1 : jobs});

@@ -49,6 +49,31 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.counts().failed == 1);
     }
 
+    SCENARIO("a job that fails after a halt or a cancel is a dead letter, if there is room") {
+        for (const auto format : {outcome_format, format_19})
+            for (const bool halts : {true, false}) {
+                JobQueue broker({.max_receives = 3, .dead_letters = "dead"}, format);
+                broker.send_jobs(4, halts ? 1 : 0);
+                const auto running = broker.take(3);
+                if (halts)
+                    REQUIRE(broker.apply(DeleteMessages{.queue = "q",
+                                                        .handles = {running[2].handle.value},
+                                                        .report = Report{{.status = 1}, {""}}}));
+                else
+                    broker.change_ticket(TicketOperation::cancel);
+                const auto fail = [&](std::size_t at) {
+                    return std::get<VisibilityChanged>(
+                               broker.change(running[at].handle.value, 0).value())
+                        .lease.outcome;
+                };
+                CHECK(fail(0) ==
+                      (format == format_19 ? outcomes::dead_lettered : outcomes::failed));
+                CHECK(fail(1) == outcomes::failed);
+                broker.settle();
+                CHECK(broker.counts().cancelled == 1);
+            }
+    }
+
     SCENARIO("a large ticket halts at once, and is cancelled in steps across a restart") {
         constexpr std::uint64_t jobs = due_at_once_max + 100;
         for (const auto* ticket : {"friday", "0123456789abcdef0123456789abcdef"}) {

@@ -225,7 +225,7 @@ void ModelTicket::count(std::optional<std::uint64_t> limit, std::uint64_t failur
 
 void ModelTicket::renew(Stamp now) {
     changed = now;
-    is_printed = false;
+    is_printed = is_read = false;
 }
 
 bool ModelQueue::conclude(const ModelMessage& message, JobOutcome outcome) {
@@ -371,6 +371,8 @@ LeaseOutcome ModelQueue::come_back(ModelMessage& message, Stamp at,
     if (job && (job->result.is_cancelled || is_halted(message) ||
                 (attributes.dead_letters.empty() &&
                  message.receives >= job->result.attempts_max + job->result.redeliveries))) {
+        if (has_format_19 && !attributes.dead_letters.empty())
+            return {outcomes::dead_lettered, 0, attributes.dead_letters};
         conclude(message, JobOutcome::failed);
         message.phase = Phase::done;
         message.until = at;
@@ -518,7 +520,17 @@ std::vector<std::uint64_t> ModelQueue::withheld_from(
             return std::tuple(worker.standing == Standing::broken,
                               std::ranges::count(message.workers, worker.id) > 0, worker.standing);
         };
-        if (rank(std::ranges::min(receive.peers, {}, rank)) < rank(receive.worker))
+        const auto* job = pending(message);
+        const auto next_receive = message.receives + 1;
+        const bool is_last =
+            (attributes.max_receives > 0 &&
+             next_receive - message.earlier >= attributes.max_receives) ||
+            (job && (job->result.is_cancelled || is_halted(message) ||
+                     (attributes.dead_letters.empty() &&
+                      next_receive >= job->result.attempts_max + job->result.redeliveries)));
+        const bool may_wait = !receive.just_failed || is_last ||
+                              std::ranges::count(*receive.just_failed, message.id) > 0;
+        if (may_wait && rank(std::ranges::min(receive.peers, {}, rank)) < rank(receive.worker))
             withheld.push_back(message.sequence);
         else
             others.push_back(message.sequence);
@@ -626,6 +638,7 @@ void Model::raise_format(FormatVersion to) {
     for (auto& [name, queue] : queues_) {
         if (format_ < ledger_format) queue.ledger = {.entered = queue.present()};
         queue.has_outcomes = to >= outcome_format;
+        queue.has_format_19 = to >= format_19;
     }
     format_ = to;
 }
@@ -711,6 +724,7 @@ Outcome Model::on(const CreateQueue& command, Stamp now) {
     queue.id = QueueId{next_queue_++};
     queue.name = command.queue;
     queue.has_outcomes = format_ >= outcome_format;
+    queue.has_format_19 = format_ >= format_19;
     queue.attributes = *attributes;
     queue.created = queue.modified = now;
     return QueueCreated{queue.id};
@@ -1056,7 +1070,8 @@ Moved Model::retry_jobs(ModelQueue& queue, const ChangeTicket& command) {
 Outcome Model::on(ModelQueue& queue, const ChangeTicket& command, Stamp now) {
     using enum TicketOperation;
     auto& ticket = queue.ticket;
-    if (queue.jobs_sent == 0 && command.operation != restart)
+    if (queue.jobs_sent == 0 && command.operation != restart &&
+        command.operation != restart_if_read)
         return refusal(Reason::ticket_missing);
     Moved changed;
     switch (command.operation) {
@@ -1070,13 +1085,16 @@ Outcome Model::on(ModelQueue& queue, const ChangeTicket& command, Stamp now) {
             if (!std::exchange(ticket.is_complete, true) || !queue.has_outcomes) ticket.renew(now);
             break;
         case mark_printed:
+        case mark_read:
             if (command.after != queue.jobs_sent || !queue.have_all_jobs_ended() ||
                 !(ticket.is_complete || ticket.is_halted()))
                 break;
-            ticket.is_printed = true;
+            ticket.is_printed |= command.operation == mark_printed;
+            ticket.is_read = true;
             return Moved{1};
         case restart:
-            if (!ticket.is_printed) break;
+        case restart_if_read:
+            if (!(command.operation == restart ? ticket.is_printed : ticket.is_read)) break;
             queue.drop_ticket();
             return Moved{1};
         case cancel:

@@ -67,7 +67,7 @@ struct ModelJob {
 struct ModelTicket {
     std::uint64_t halt_after = 0, failed = 0, cancelled = 0, halts = 0;
     bool is_cancelling = false;  // after a halt, until the next Tick
-    bool is_complete = false, is_printed = false;
+    bool is_complete = false, is_printed = false, is_read = false;
     Stamp changed{};
 
     bool is_halted() const { return halt_after > 0 && failed >= halt_after; }
@@ -100,7 +100,8 @@ struct ModelQueue {
     std::deque<ModelJob> jobs;    // of the queue's only ticket, as far as they are not collected
     std::uint64_t jobs_sent = 0;  // 0: there is no ticket
     ModelTicket ticket;
-    bool has_outcomes = false;                                          // That format is in force.
+    bool has_outcomes = false;  // That format is in force.
+    bool has_format_19 = false;
     std::deque<std::pair<std::uint64_t, LeaseOutcome>> lease_outcomes;  // of the latest handles
 
     ModelJob* pending(const ModelMessage& message);

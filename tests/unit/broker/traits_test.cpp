@@ -162,6 +162,7 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<Receive>([](auto& c) { c.worker.id = {1}; }) == 18);
         CHECK(version_with<ChangeTicket>([](auto& c) { c.halt_after = 0; }) == 18);
         CHECK(ChangeTicket{"q", "t", TicketOperation::restart}.traits().format == outcome_format);
+        CHECK(ChangeTicket{"q", "t", TicketOperation::mark_read}.traits().format == format_19);
     }
 
     TEST_CASE("traits: only receives and commands that name what they change can be repeated") {

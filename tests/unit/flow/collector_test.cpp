@@ -216,6 +216,7 @@ TEST_SUITE("unit/flow") {
         CHECK(interrupted.context.status == 130);
         CHECK(is_partial(reader.results.finish(), "1 of 5 jobs"));
         CHECK_FALSE(reader.counts().is_printed);
+        CHECK(reader.counts().is_read == true);
         CHECK(retrying.results.retry().has_value());
         CHECK(reader.counts().is_printed);
         CHECK(queue.runs == 6);

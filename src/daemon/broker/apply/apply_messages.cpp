@@ -159,7 +159,10 @@ void note_release(Core& core, const Context& context, Queue& queue, Held& held,
     held.has_failed = !change.reason.empty() || change.report || change.dead_letter;
     if (!change.report || !queue.attributes.results) return;
     note_report(core, context, queue, held, *change.report);
-    if (!change.dead_letter && !is_spent(queue, held) && queue.attributes.max_age == 0) return;
+    const bool is_last = core.format >= format_19
+                             ? is_last_attempt(core, queue, held, held.receives)
+                             : is_spent(queue, held);
+    if (!change.dead_letter && !is_last && queue.attributes.max_age == 0) return;
     core.store.flush.touch(held);
     held.errors = std::make_unique<const std::string>(change.report->errors);
 }

@@ -420,7 +420,7 @@ LeaseOutcome Core::come_back(Queue& queue, Held& held, Stamp at, Happening why,
         if (was_leased) record_lease_end(*this, queue, lease, by, outcome);
         return outcome;
     };
-    if (fail_if_exhausted(*this, queue, held)) return ended({outcomes::failed});
+    if (auto outcome = fail_if_exhausted(*this, queue, held)) return ended(*std::move(outcome));
     const bool is_dead = is_spent(queue, held) && !queue.attributes.sqs_redrive;
     const auto pause = wait.value_or(retry_pause(queue, held));
     if (is_dead || pause.count() == 0)

@@ -122,7 +122,7 @@ void renew_ticket(Core& core, Queue& ticket) {
     CMQ_CHECK(ticket.role == QueueRole::ticket);
     core.store.flush.touch(ticket);
     ticket.modified = core.clock;
-    ticket.jobs.control.is_printed = false;
+    ticket.jobs.control.is_printed = ticket.jobs.control.is_read = false;
 }
 
 /// Sets the two numbers that decide whether `ticket` is halted, and starts or stops cancelling.
@@ -377,6 +377,7 @@ TicketCounts with_control(const Core& core, const Queue& ticket, Stamp now, Tick
     counts.cancelled = control.cancelled;
     counts.is_halted = control.is_halted();
     counts.is_printed = control.is_printed;
+    if (core.format >= format_19) counts.is_read = control.is_read || control.is_printed;
     counts.unchanged_for = std::chrono::floor<std::chrono::seconds>(now - ticket.modified).count();
     return counts;
 }
@@ -391,13 +392,15 @@ TicketCounts describe_ticket(Core& core, Queue& queue, const Queue& ticket, Stam
          ticket.jobs.owner, ticket.stored_bytes(), age.count(), ticket.jobs.is_complete});
 }
 
-Moved mark_as_printed(Core& core, Queue& queue, Queue& ticket, std::uint64_t printed) {
+/// Notes that a command has printed all results, if it has and no more will come.
+Moved mark_as_printed(Core& core, Queue& queue, Queue& ticket, const ChangeTicket& command) {
     const auto counts = describe_ticket(core, queue, ticket, core.clock);
-    if (printed != counts.jobs || counts.finished < counts.jobs ||
+    if (command.after != counts.jobs || counts.finished < counts.jobs ||
         !(counts.is_complete || counts.is_halted))
         return {};
     core.store.flush.touch(ticket);
-    ticket.jobs.control.is_printed = true;
+    auto& control = ticket.jobs.control;
+    (command.operation == TicketOperation::mark_read ? control.is_read : control.is_printed) = true;
     return {1};
 }
 
@@ -641,7 +644,14 @@ void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome
         update_halt(core, entry->ticket, control.halt_after, control.failed + 1);
 }
 
-bool fail_if_exhausted(Core& core, Queue& queue, Held& held) {
+bool is_last_attempt(Core& core, const Queue& queue, const Held& held, std::uint32_t receives) {
+    const auto of_job = report_wanted(core, queue, held).value_or(ReportWanted{}).attempts_max;
+    const auto of_queue = queue.attributes.max_receives;
+    return (of_job > 0 && receives >= of_job) ||
+           (of_queue > 0 && receives - held.earlier >= of_queue);
+}
+
+std::optional<LeaseOutcome> fail_if_exhausted(Core& core, Queue& queue, Held& held) {
     if (const auto entry = pending_entry(core, queue, held);
         entry && !entry->result().run &&
         entry->result().redeliveries < entry->result().redeliveries_max) {
@@ -649,13 +659,16 @@ bool fail_if_exhausted(Core& core, Queue& queue, Held& held) {
         ++entry->result().redeliveries;
     }
     const auto most = report_wanted(core, queue, held).value_or(ReportWanted{}).attempts_max;
-    if (most == 0 || held.receives < most) return false;
+    if (most == 0 || held.receives < most) return std::nullopt;
+    if (core.format >= format_19 && !queue.attributes.dead_letters.empty() &&
+        dead_letter(core, queue, held, core.clock))
+        return dead_letter_outcome(core, queue);
     const bool was_full = !has_room(queue, 1);
     core.track(queue, held.stored.id, Happening::dropped, "the job's last attempt failed");
     conclude_job(core, queue, held, JobOutcome::failed);
     finish(core.store, queue, held, Ending::final_answer, Fate::deleted);
     if (was_full) core.feed(queue);
-    return true;
+    return LeaseOutcome{outcomes::failed};
 }
 
 void note_dead_letter(Core& core, const Queue& queue, const Held& held, const Queue& to) {
@@ -836,20 +849,24 @@ Outcome on(Core& core, const Context& context, const ChangeTicket& command) {
     using enum TicketOperation;
     auto& queue = *CMQ_TRY(core.reach(context, command.queue));
     const auto operation = command.operation;
-    if (operation > restart) return refuse(Reason::out_of_range, "operation");
+    if (operation > restart_if_read) return refuse(Reason::out_of_range, "operation");
     if (operation != retry && command.halt_after.has_value() != (operation == set_halt))
         return refuse(Reason::out_of_range, "haltAfter");
     if ((operation <= retry || operation >= mark_printed) && !is_ticket_name(command.ticket))
         return refuse(Reason::out_of_range, "ticket: only a named ticket keeps its inputs");
     auto* ticket = CMQ_TRY(open_ticket(core, context, queue, command.ticket));
     if (operation == end_input) return complete_ticket(core, context, queue, ticket, command);
-    if (operation == restart) {
-        if (!ticket || !ticket->jobs.control.is_printed) return Moved{};
+    if (operation == restart || operation == restart_if_read) {
+        if (!ticket) return Moved{};
+        const auto& control = ticket->jobs.control;
+        if (!control.is_printed && !(control.is_read && operation == restart_if_read))
+            return Moved{};
         delete_ticket(core, queue, *ticket);
         return Moved{1};
     }
     if (!ticket) return refuse(Reason::ticket_missing);
-    if (operation == mark_printed) return mark_as_printed(core, queue, *ticket, command.after);
+    if (operation == mark_printed || operation == mark_read)
+        return mark_as_printed(core, queue, *ticket, command);
     if (operation == retry) return retry_ticket(core, context, queue, *ticket, command);
     if (operation != set_halt) return change_jobs(core, context, queue, *ticket, command);
     update_halt(core, *ticket, command.halt_after.value_or(0), ticket->jobs.control.failed);

@@ -44,9 +44,11 @@ void note_report(Core& core, const Context& context, const Queue& queue, const H
                  const Report& report);
 /// Call it before `held` leaves `queue`.
 void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome);
-/// Ends a job whose last attempt has failed, unless there is a dead-letter queue to decide that.
-/// Returns whether it did.
-bool fail_if_exhausted(Core& core, Queue& queue, Held& held);
+/// Returns whether the receive with that number is the last one that `held` gets.
+bool is_last_attempt(Core& core, const Queue& queue, const Held& held, std::uint32_t receives);
+/// Ends a failed job to which its ticket allows no further attempt, and returns the outcome. The
+/// job becomes a dead letter if there is room for it; otherwise it is dropped.
+std::optional<LeaseOutcome> fail_if_exhausted(Core& core, Queue& queue, Held& held);
 
 /// Call it before `held` becomes the next message of `to`, so that a retry finds it there.
 void note_dead_letter(Core& core, const Queue& queue, const Held& held, const Queue& to);

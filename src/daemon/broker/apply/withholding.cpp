@@ -13,8 +13,11 @@ namespace {
 /// gets no new ones until its peers have caught up.
 constexpr std::size_t failures_examined_max = 64;
 
-bool is_withheld(const Held* held, const Receive& receive) {
+bool is_withheld(Core& core, const Queue& queue, const Held* held, const Receive& receive) {
     if (!held || !held->workers) return false;
+    if (receive.just_failed && std::ranges::count(*receive.just_failed, held->stored.id) == 0 &&
+        !is_last_attempt(core, queue, *held, held->receives + 1))
+        return false;
     const auto cost = [held](const Worker& worker) {
         constexpr int repeat_cost = static_cast<int>(Standing::failing) + 1;
         static_assert(static_cast<int>(Standing::broken) == 2 * repeat_cost);
@@ -32,7 +35,7 @@ MessageChoice choose_messages(Core& core, Queue& queue, const Receive& receive) 
     if (receive.peers.empty() || queue.in_order) return choice;
     if (choice.only) {
         std::erase_if(*choice.only, [&](std::uint64_t sequence) {
-            return is_withheld(queue.held.find(sequence), receive);
+            return is_withheld(core, queue, queue.held.find(sequence), receive);
         });
         return choice;
     }
@@ -42,7 +45,8 @@ MessageChoice choose_messages(Core& core, Queue& queue, const Receive& receive) 
     for (auto left = failures_examined_max; left > 0 && next != failed.end(); --left, ++next) {
         if (waits_for_group(core.store, queue, *next)) continue;
         auto* held = queue.held.find(*next);
-        is_withheld(held, receive) ? choice.withheld.push_back(held) : others.push_back(*next);
+        is_withheld(core, queue, held, receive) ? choice.withheld.push_back(held)
+                                                : others.push_back(*next);
     }
     if (next != failed.end() && !choice.withheld.empty()) choice.only = std::move(others);
     return choice;

@@ -2,7 +2,8 @@
 //
 // A worker that has not had the message suits it better than one that has, unless it is broken.
 // Otherwise the better Standing decides. A message is withheld from a receive only if one of
-// Receive::peers suits it strictly better, so workers never wait for each other.
+// Receive::peers suits it strictly better, so workers never wait for each other. The leader
+// limits that wait through Receive::just_failed.
 #pragma once
 
 #include <cstdint>

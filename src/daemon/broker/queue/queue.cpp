@@ -85,14 +85,15 @@ std::string Queue::encoded() const {
     const bool has_failures =
         failed_attempts > 0 || last_failure != Stamp{} || failures_from != Stamp{};
     const auto version =
-        std::max(version_of(attributes), jobs.control != TicketControl{}  ? outcome_format
-                                         : has_failures || complete_since ? outcome_format
-                                         : jobs.needs_successor_format()  ? successor_format
-                                         : ledger                         ? ledger_format
-                                         : limit_needs_repair             ? digest_format
-                                         : is_new()                       ? topic_format
-                                         : dedup.first > 0                ? with_first_dedup
-                                                                          : oldest_format);
+        std::max(version_of(attributes), jobs.control.is_read              ? format_19
+                                         : jobs.control != TicketControl{} ? outcome_format
+                                         : has_failures || complete_since  ? outcome_format
+                                         : jobs.needs_successor_format()   ? successor_format
+                                         : ledger                          ? ledger_format
+                                         : limit_needs_repair              ? digest_format
+                                         : is_new()                        ? topic_format
+                                         : dedup.first > 0                 ? with_first_dedup
+                                                                           : oldest_format);
     out.u8(byte_of(version)).varint(space.value).text(name);
     encode_fixed(attributes, oldest_format, oldest_format, out);
     out.zigzag(milliseconds_of(created)).zigzag(milliseconds_of(modified)).u8(ended ? 1 : 0);
@@ -122,6 +123,7 @@ std::string Queue::encoded() const {
             .zigzag(milliseconds_of(last_failure))
             .zigzag(milliseconds_of(failures_from));
     if (version >= outcome_format) FieldWriter{out}.put(complete_since);
+    if (version >= format_19) out.u8(jobs.control.is_read ? 1 : 0);
     return bytes;
 }
 
@@ -182,8 +184,9 @@ bool Queue::decode(std::string_view bytes) {
         failures_from = stamp_of(in.zigzag());
     }
     if (version >= outcome_format.value) FieldReader{in}.get(complete_since);
+    if (version >= format_19.value) jobs.control.is_read = in.u8() != 0;
     make_groups();
-    return can_read_row(version, std::max(outcome_format, queue_table.newest())) && in.done();
+    return can_read_row(version, std::max(format_19, queue_table.newest())) && in.done();
 }
 
 }  // namespace cmq::broker

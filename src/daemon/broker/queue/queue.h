@@ -97,6 +97,7 @@ struct TicketControl {
     std::uint64_t last_at_halt = 0;              // TicketJobs::last when the latest halt began
     bool is_printed = false;
     std::string parent{};  // KeyDefinition::series of the key that made its temporary owner
+    bool is_read = false;  // as in TicketCounts; since version 19
 
     bool is_halted() const { return halt_after > 0 && failed >= halt_after; }
     void encode(Encoder& out) const;

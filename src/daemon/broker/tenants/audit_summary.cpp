@@ -205,8 +205,10 @@ struct Summarize {
     }
     Summary operator()(const ChangeTicket& command) const {
         using enum TicketOperation;
-        if (command.operation == end_input || command.operation == mark_printed ||
-            (command.operation == restart && std::get<Moved>(reply).count == 0))
+        const auto operation = command.operation;
+        const bool restarts = operation == restart || operation == restart_if_read;
+        if (operation == end_input || operation == mark_printed || operation == mark_read ||
+            (restarts && std::get<Moved>(reply).count == 0))
             return std::nullopt;
         AuditDetail detail;
         detail.text("operation",

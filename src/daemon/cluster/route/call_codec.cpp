@@ -153,6 +153,9 @@ auto lease_members(is<broker::Deleted> auto& r) { return std::tie(r.outcomes); }
 auto lease_members(is<broker::VisibilityChanged> auto& r) { return std::tie(r.lease); }
 auto lease_members(is<broker::ReportWanted> auto& r) { return std::tie(r.is_redriven); }
 
+// And those since `answers_18`.
+auto members_18(is<broker::QueueFacts> auto& r) { return std::tie(r.has_timed_out_letter); }
+
 /// Writes or reads the listed fields of one struct (api/fields.h), in the order of their positions.
 template <class Codec, class Pointer>
 class ListedFields {
@@ -338,6 +341,9 @@ private:
         if constexpr (requires { lease_members(all); }) {
             if (version_ >= outcome_answers) put_each(lease_members(all));
         }
+        if constexpr (requires { members_18(all); }) {
+            if (version_ >= answers_18) put_each(members_18(all));
+        }
     }
     void put_each(const auto& tied) {
         std::apply([&](const auto&... each) { (put(each), ...); }, tied);
@@ -497,6 +503,9 @@ private:
         }
         if constexpr (requires { lease_members(all); }) {
             if (version_ >= outcome_answers) get_each(lease_members(all));
+        }
+        if constexpr (requires { members_18(all); }) {
+            if (version_ >= answers_18) get_each(members_18(all));
         }
     }
     void get_each(const auto& tied) {

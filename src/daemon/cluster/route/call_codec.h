@@ -30,6 +30,8 @@
 //     17  outcomes of leases; healthy workers; halted tickets; dead letters that a retry leaves
 //         the keys of following backups
 //         failed attempts and the latest drop of a queue; the last error of a message
+//     18  messages that are withheld from workers; tickets that were read; dead letters that timed
+//     out
 //
 // An older leader must be able to read a call. So a member that only shards use ends the call, and
 // is left out unless it is set.
@@ -51,7 +53,8 @@ using AnswerVersion = Id<struct AnswerVersionTag>;
 inline constexpr AnswerVersion first_answers{5}, tagged_answers{10}, amazon_answers{11};
 inline constexpr AnswerVersion tenant_answers{12}, shard_answers{13}, console_answers{14};
 inline constexpr AnswerVersion ledger_answers{15}, successor_answers{16}, outcome_answers{17};
-inline constexpr AnswerVersion newest_answers = outcome_answers;
+inline constexpr AnswerVersion answers_18{18};
+inline constexpr AnswerVersion newest_answers = answers_18;
 
 struct WaitingCall {
     Call call;

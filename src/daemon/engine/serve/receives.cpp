@@ -133,6 +133,7 @@ Continuation Receives::naming_consumers(const broker::Query& query, Continuation
             auto in_flight = list->unattributed;
             for (const auto& one : list->consumers) in_flight += one.held;
             list->healthy_workers = workers_.healthy(id, group_.now(), in_flight);
+            list->withholdings = workers_.withholdings(id, group_.now());
         }
         done(std::move(answer));
     };

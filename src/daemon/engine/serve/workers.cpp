@@ -14,6 +14,10 @@ constexpr std::chrono::seconds worker_gap_max{2};  // between two requests of on
 /// A worker that has neither begun nor ended a job for this long may hang, so nobody waits for it.
 constexpr std::chrono::minutes worker_stall_max{5};
 constexpr std::size_t failure_streak = 3;
+/// How long a failed message waits for a better worker, unless the worker that asks has a streak of
+/// failures or the attempt is the last. With the pause between two reviews it is two seconds.
+constexpr std::chrono::milliseconds brief_withholding{1'750};
+constexpr std::size_t logged_failures_max = 64;
 /// It is one more than a message remembers, so a peer that has not had it is never left out.
 constexpr std::size_t logged_peers_max = 9;
 
@@ -85,9 +89,12 @@ void WorkerTable::end_run(OfQueue& queue, std::uint64_t handle, Run run, Steady 
     if (run == Run::succeeded) {
         known.has_succeeded = true;
         known.failed.clear();
-    } else if (known.failed.size() < failure_streak) {
-        known.failed.insert(lease.mapped().message);
+        return;
     }
+    const auto message = lease.mapped().message;
+    if (known.failed.size() < failure_streak) known.failed.insert(message);
+    queue.failures.emplace_back(now, message);
+    if (queue.failures.size() > logged_failures_max) queue.failures.pop_front();
 }
 
 /// A lease must hold by both clocks, as that of the state may stand still or jump.
@@ -105,8 +112,8 @@ std::vector<WorkerTable::Active> WorkerTable::active(broker::QueueId queue, Stea
         const bool is_busy =
             known.progressed != Steady{} &&
             now < known.progressed + (holding.contains(id) ? worker_stall_max : worker_gap_max);
-        if (is_busy || parked.contains(id) || now < known.seen + worker_gap_max)
-            all.push_back({{id, known.standing()}, is_busy});
+        const bool is_asking = parked.contains(id) || now < known.seen + worker_gap_max;
+        if (is_busy || is_asking) all.push_back({{id, known.standing()}, is_busy, is_asking});
     }
     std::ranges::stable_sort(all, {}, [](const Active& one) { return one.worker.standing; });
     return all;
@@ -120,7 +127,7 @@ void WorkerTable::complete(broker::QueueId queue, broker::Receive& receive, Stea
         std::ranges::find(all, receive.worker.id, [](const Active& one) { return one.worker.id; });
     if (own == all.end()) return;
     receive.worker = own->worker;
-    for (auto [peer, is_busy] : all) {
+    for (auto [peer, is_busy, is_asking] : all) {
         if (receive.peers.size() == logged_peers_max) break;
         if (peer.id == receive.worker.id || peer.id == broker::WorkerId{}) continue;
         // A first job that has not failed yet is a better sign than no job at all.
@@ -128,6 +135,28 @@ void WorkerTable::complete(broker::QueueId queue, broker::Receive& receive, Stea
             peer.standing = broker::Standing::succeeding;
         receive.peers.push_back(peer);
     }
+    const bool has_streak =
+        found->second.workers.at(receive.worker.id).failed.size() == failure_streak;
+    if (has_streak || state_.format() < broker::format_19) return;
+    auto& just_failed = receive.just_failed.emplace();
+    for (const auto& [at, message] : found->second.failures)
+        if (now < at + brief_withholding) just_failed.push_back(message);
+}
+
+std::vector<broker::Withholding> WorkerTable::withholdings(broker::QueueId queue,
+                                                           Steady now) const {
+    std::vector<broker::Withholding> found;
+    const auto ready = state_.ready(queue);
+    if (ready == 0 || state_.format() < broker::format_19) return found;
+    for (const auto& [worker, is_busy, is_asking] : active(queue, now)) {
+        if (!is_asking || worker.id == broker::WorkerId{}) continue;
+        broker::Receive receive{.queue = {}, .worker = worker};
+        complete(queue, receive, now);
+        if (receive.just_failed) receive.just_failed->clear();
+        if (state_.ready(queue, &receive) == 0)
+            found.push_back({worker.id.value, ready, !receive.just_failed});
+    }
+    return found;
 }
 
 std::vector<broker::HealthyWorker> WorkerTable::healthy(broker::QueueId queue, Steady now,
@@ -142,7 +171,7 @@ std::vector<broker::HealthyWorker> WorkerTable::healthy(broker::QueueId queue, S
         return one.poll.worker == broker::WorkerId{};
     });
     std::vector<broker::HealthyWorker> found;
-    for (const auto& [worker, is_busy] : active(queue, now)) {
+    for (const auto& [worker, is_busy, is_asking] : active(queue, now)) {
         if (worker.id == broker::WorkerId{}) {
             others_poll = true;
         } else if (worker.standing < broker::Standing::failing) {

@@ -5,8 +5,10 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "broker/state.h"
@@ -24,8 +26,10 @@ public:
     void note_poll(const Waiter& waiter, Steady now);
     void note_applied(const broker::Command& command, const broker::Reply& reply, Steady now);
 
-    /// Fills in the standing of Receive::worker, and its peers.
+    /// Fills in the standing of Receive::worker, its peers, and the messages that have just failed.
     void complete(broker::QueueId queue, broker::Receive& receive, Steady now) const;
+    /// Returns the workers from which messages are withheld for longer than a moment.
+    std::vector<broker::Withholding> withholdings(broker::QueueId queue, Steady now) const;
     /// All consumers without an id count as one untried worker with the id 0. It is nobody's peer.
     std::vector<broker::HealthyWorker> healthy(broker::QueueId queue, Steady now,
                                                std::uint64_t in_flight = 0) const;
@@ -44,12 +48,14 @@ private:
     };
     struct OfQueue {
         std::map<broker::WorkerId, Known> workers{};
-        std::map<std::uint64_t, Lease> leases{};  // by handle
+        std::map<std::uint64_t, Lease> leases{};                      // by handle
+        std::deque<std::pair<Steady, broker::MessageId>> failures{};  // the latest, oldest first
     };
     enum class Run { succeeded, failed, undone };
     struct Active {
         broker::Worker worker{};
         bool is_busy = false;
+        bool is_asking = false;  // It has a receive waiting, or has just made a request.
     };
 
     Known& note_seen(broker::QueueId queue, broker::WorkerId worker, Steady now);
