@@ -88,7 +88,7 @@ def list_cases(command: list[str]) -> list[Case]:
 
 def failed_checks(output: str) -> dict[str, list[str]]:
     """Returns the failed checks of each failed case, from the summary that tests/main.cpp prints after doctest's."""
-    summary = output.rpartition("[doctest] Status: ")[2]
+    summary = re.sub(r"\n\d+ passed, .*\n$", "", output.rpartition("[doctest] Status: ")[2])
     parts = re.split(r"^failed: (.*)\n(?=  \S*:\d+: )", summary, flags=re.MULTILINE)
     return {plain_name(name): re.split(r"\n(?=  \S*:\d+: )", checks) for name, checks in zip(parts[1::2], parts[2::2])}
 
