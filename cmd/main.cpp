@@ -13,7 +13,7 @@
 #include "cli/output.h"
 #include "cmd/commands.h"
 #include "cmd/messages/junit.h"
-#include "flow/child.h"
+#include "flow/process/child.h"
 #include "launch/restart_advice.h"
 #include "net/budget.h"
 

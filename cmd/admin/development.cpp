@@ -1,11 +1,13 @@
-// `cmq clock ...`, `cmq wait` and `cmq chaos`: time and faults of a broker in development, for
-// tests of those who use it.
+// `cmq clock ...` and `cmq chaos`: time and faults of a broker in development, for tests of those
+// who use it. `cmq wait`, which works on any broker.
 #include "api/limits.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "client/endpoint.h"
 #include "cmd/commands.h"
-#include "flow/stepping.h"
+#include "flow/inspect/emptiness.h"
+#include "flow/send/outgoing.h"
+#include "flow/testing/stepping.h"
 
 namespace cmq::cmd {
 namespace {
@@ -115,25 +117,44 @@ private:
     }
 };
 
-struct WaitUntilIdle final : Command {
-    WaitUntilIdle() : Command("wait", "Wait until the broker is idle") {}
+struct Wait final : Command {
+    Wait() : Command("wait", "Wait until a queue is empty, or the broker is idle") {}
+    std::optional<std::string> queue;
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Returns once no message is in flight, being pushed, on its way to another shard, or "
-            "ready for a consumer. Messages that are delayed, blocked, paused or held by a rate "
-            "limit do not count, nor do messages in a queue that has had no consumer for two "
-            "seconds. When --timeout expires, the command reports what is busy and exits with 5. "
-            "The command covers all namespaces, and needs an operator's key.");
-        arguments.connects();
+            "`cmq wait QUEUE` returns once no message of the queue is ready, in flight or waiting "
+            "for a retry. Messages that were sent with a delay do not count. Exit status 0 does "
+            "not mean that jobs succeeded: they may have become dead letters, or expired. Any "
+            "right on the queue is enough.");
+        arguments.about(
+            "Without QUEUE, it waits until the broker is idle, which it may be with work left: no "
+            "message is in flight, being pushed, on its way to another shard, or ready for a "
+            "consumer. Messages that are delayed, blocked, paused or held by a rate limit do not "
+            "count, nor do messages in a queue that has had no consumer for two seconds. This form "
+            "covers all namespaces, and needs an operator's key.");
+        arguments.about(
+            "When --timeout expires, the command reports what is left and exits with 5.");
+        arguments.optional("queue", queue, "queue name").offers(Offer::queue).never_empty();
+        arguments.retries("1m, or 10s without QUEUE");
+        arguments.connects_to_namespace();
+        arguments.example("cmq wait orders --timeout 10m",
+                          "wait up to ten minutes for the workers to empty the queue");
         arguments.example("cmq with --queue jobs -- cmq wait --timeout 30s",
                           "wait up to 30 seconds for work in progress");
     }
 
     Status run(Context& context) override {
         auto options = CMQ_TRY(context.client_options());
+        const auto deadline = options.deadline.value_or(Steady::max());
         const bool checks_once = CMQ_TRY(context.timeout()) == milliseconds{0};
         if (checks_once) options.deadline = {};
+        if (queue) {
+            options.patience = stream_patience;
+            auto client = CMQ_TRY(client::Client::open(options));
+            return await_empty(client, *queue, deadline, context.err);
+        }
+        if (!options.retry_for) options.notices.reset();  // With them, it would outlast outages.
         auto client = CMQ_TRY(client::Client::open(options));
         CMQ_TRY(await_idle(client, context.err, checks_once));
         return {};
@@ -268,7 +289,7 @@ private:
 
 }  // namespace
 
-MadeCommand make_wait() { return std::make_unique<WaitUntilIdle>(); }
+MadeCommand make_wait() { return std::make_unique<Wait>(); }
 MadeCommand make_clock_advance() { return std::make_unique<ClockAdvance>(); }
 MadeCommand make_clock_freeze() { return std::make_unique<ClockFreeze>(); }
 MadeCommand make_clock_resume() { return std::make_unique<ClockResume>(); }

@@ -13,7 +13,7 @@
 #include "cli/output.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
-#include "flow/observing.h"
+#include "flow/inspect/observing.h"
 
 namespace cmq::cmd {
 namespace {

@@ -17,7 +17,7 @@
 #include "cli/screen.h"
 #include "cli/shard_table.h"
 #include "cmd/commands.h"
-#include "flow/observing.h"
+#include "flow/inspect/observing.h"
 
 namespace cmq::cmd {
 namespace {

@@ -18,7 +18,7 @@
 #include "config/variables.h"
 #include "config/yaml.h"
 #include "expect/expectation.h"
-#include "flow/child.h"
+#include "flow/process/child.h"
 #include "flow/testing/expecting.h"
 #include "launch/ready_file.h"
 

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "cli/errors.h"
 #include "expect/flow_table.h"
-#include "flow/observing.h"
+#include "flow/inspect/observing.h"
 
 namespace cmq::cmd {
 namespace {

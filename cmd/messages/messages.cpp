@@ -17,7 +17,7 @@
 #include "cli/print.h"
 #include "cmd/commands.h"
 #include "cmd/messages/misreading.h"
-#include "flow/selection.h"
+#include "flow/inspect/selection.h"
 #include "wire/sqs_message.h"
 
 namespace cmq::cmd {

@@ -39,7 +39,40 @@ bool looks_like_time_of_day(const std::string& word) {
             rest.find(' ') == std::string::npos);
 }
 
+/// Returns the pipeline that sends a JSON document whose first line is `line`.
+std::string advice_on_json(std::string_view line, const std::string& command) {
+    const std::string how = line.starts_with('[') ? "each element as a message: jq -c '.[]'"
+                                                  : "each object as a message: jq -c .";
+    return "to send " + how + " FILE | " + command + " --lines";
+}
+
 }  // namespace
+
+Status check_ndjson_start(std::string_view line, const std::string& command) {
+    const auto wrong = [](const std::string& what, const std::string& advice) {
+        return fail(Code::invalid,
+                    "this is " + what + ", but each line must be one object; " + advice);
+    };
+    line = trimmed(line);
+    if (line.starts_with(R"({"version":1,"messages":[)"))
+        return wrong("the output of -o json", "convert it with: jq -c '.messages[]'");
+    const auto advice = advice_on_json(line, command) +
+                        R"( (for objects like {"body":"text"}, --ndjson in place of --lines))";
+    if (line == "{") return wrong("indented JSON", advice);
+    if (!line.starts_with('[')) return {};
+    const auto rest = trimmed(line.substr(1));
+    const bool is_array = rest.empty() || rest[0] == '{' || rest[0] == '"' || rest[0] == ']';
+    return is_array ? wrong("a JSON array", advice) : Status{};
+}
+
+void warn_of_indented_json(const Context& context, std::string_view line,
+                           const std::string& command) {
+    line = trimmed(line);
+    if (line == "{" || line == "[")
+        context.err << "cmq: warning: this looks like indented JSON, and each of its lines becomes "
+                       "a message; "
+                    << printable(advice_on_json(line, command)) << '\n';
+}
 
 void warn_of_file_as_body(const Context& context, const std::string& body, std::string how) {
     const auto file = file_named_by(body);

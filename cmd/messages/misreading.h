@@ -1,4 +1,4 @@
-// Warnings for a command line that is valid, but probably means something else than was intended.
+// Finds a command line or an input that probably means something else than was intended.
 #pragma once
 
 #include <string>
@@ -19,5 +19,13 @@ void warn_of_dash_as_body(const Context& context, const std::string& body);
 /// the day of `option`.
 void warn_of_unquoted_time(const Context& context, const std::string& option, std::string_view name,
                            const std::string& value);
+
+/// Checks the first line of NDJSON. `command` is the one to advise: "cmq send orders".
+/// errors  invalid: the input is one JSON document, not an object on each line.
+Status check_ndjson_start(std::string_view line, const std::string& command);
+
+/// Warns if the first line of an input that is sent line by line opens indented JSON.
+void warn_of_indented_json(const Context& context, std::string_view line,
+                           const std::string& command);
 
 }  // namespace cmq::cmd

@@ -12,8 +12,8 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
-#include "flow/selection.h"
-#include "flow/transfer.h"
+#include "flow/inspect/selection.h"
+#include "flow/transfer/transfer.h"
 
 namespace cmq::cmd {
 namespace {
@@ -377,10 +377,8 @@ private:
                         in_quotes(queue) +
                             " is paused, so nothing can be received for another broker. Resume it, "
                             "or drain it to another queue of this broker first");
-        auto renewer = CMQ_TRY(client::Client::open(renewing(ends.here)));
         const auto timeout = CMQ_TRY(context.timeout());
-        auto moved =
-            transfer_messages(ends, std::move(renewer), environment, rate, timeout, context.err);
+        auto moved = transfer_messages(ends, environment, rate, timeout, context.err);
         all.count = moved.count;
         return std::move(moved.ended);
     }

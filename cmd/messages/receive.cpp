@@ -11,11 +11,11 @@
 #include "cli/webhook.h"
 #include "cmd/commands.h"
 #include "config/values.h"
-#include "flow/consumer.h"
-#include "flow/delivery.h"
-#include "flow/observing.h"
-#include "flow/outgoing.h"
-#include "flow/process_tree.h"
+#include "flow/inspect/observing.h"
+#include "flow/process/process_tree.h"
+#include "flow/receive/consumer.h"
+#include "flow/receive/printer.h"
+#include "flow/send/outgoing.h"
 
 namespace cmq::cmd {
 namespace {
@@ -52,7 +52,7 @@ struct Taking : Command {
     using Command::Command;
     std::string queue, worker_name;
     std::optional<std::uint32_t> count;
-    std::optional<milliseconds> wait;
+    std::optional<milliseconds> wait, idle;
     std::optional<std::chrono::seconds> hides_for;
     bool drains = false, follows = false, keeps = false, is_base64 = false, has_nuls = false;
     bool empties = false;
@@ -60,6 +60,7 @@ struct Taking : Command {
     std::optional<std::string> program, together, runtime;
     std::uint32_t parallel = 1;
     std::vector<std::string> words;
+    std::function<void(client::Client&)> keep_alive;  // as in Consumer::Options
 
     void describe_output(Arguments& arguments) {
         arguments.about(
@@ -104,7 +105,7 @@ struct Taking : Command {
         arguments.flag("--base64", is_base64, "decode bodies that were sent with --base64");
         arguments.flag("--null", has_nuls, "end each body with NUL instead of a newline");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson, Format::raw},
-                         message_keys());
+                         receiving::message_keys());
         arguments.connects_to_namespace();
     }
 
@@ -147,9 +148,6 @@ struct Taking : Command {
         context.status = exit_code::interrupted;
         return {};
     }
-
-    /// Before each request.
-    virtual void each_round(client::Client&) {}
 
     /// Call it before a client starts its threads.
     Status prepare_for_programs(const Context& context) const {
@@ -196,13 +194,21 @@ private:
         return {context.out, std::move(form), has_nuls ? Separator::nul : Separator::line};
     }
 
+    receiving::End chosen_end(bool has_timeout) const {
+        using receiving::End;
+        if (follows) return End::never();
+        if (drains) return End::when_drained(0);
+        if (empties || idle) return End::when_empty(idle.value_or(milliseconds{0}), wait);
+        auto end = End::after(count.value_or(rules.lambda ? rules.lambda->batch_size : 1),
+                              !wait && has_timeout ? receiving::forever : wait);
+        end.is_one_batch = rules.lambda && !count;
+        return end;
+    }
+
     Result<Consumer::Options> consumer_options(const Context& context) {
         Consumer::Options options{queue};
-        options.until = drains ? Until::drained : follows ? Until::interrupted : Until::counted;
-        if (empties) options.until = Until::empty;
-        options.takes_one_batch = rules.lambda && options.until == Until::counted && !count;
-        options.count = count.value_or(options.takes_one_batch ? rules.lambda->batch_size : 1);
-        options.wait = wait;
+        options.timeout = CMQ_TRY(context.timeout());
+        options.end = chosen_end(options.timeout.has_value());
         options.hides_for = hides_for;
         options.keeps = keeps;
         options.coding = is_base64 ? Coding::base64 : Coding::none;
@@ -212,26 +218,26 @@ private:
         options.broker = CMQ_TRY(context.client_options());
         auto& label = options.broker.signer.label;
         // Without their process ids, the commands of a shell loop count as one consumer.
-        const bool is_brief =
-            program ? options.until == Until::counted && options.count == 1 : !follows;
+        const bool is_brief = program ? options.end.count == 1 : !follows;
         label = {"cmq[" + (is_brief ? "once" : std::to_string(::getpid())) + ']', worker_name};
         if (program) label.program += ' ' + to_utf8_lossy(program->substr(program->rfind('/') + 1));
-        options.timeout = CMQ_TRY(context.timeout());
-        options.each_round = [this](client::Client& client) { each_round(client); };
+        options.keep_alive = keep_alive;
         return options;
     }
 
     Status check(const Context& context) const {
         if (int{drains} + int{follows} + int{count.has_value()} > 1)
             return fail(Code::invalid, "give only one of --count, --drain and --follow");
-        if (empties && (drains || follows || count))
+        if (empties && idle)
+            return fail(Code::invalid, "give only one of --until-empty and --until-idle");
+        const std::string until = idle ? "--until-idle" : "--until-empty";
+        if ((empties || idle) && (drains || follows || count))
+            return fail(Code::invalid,
+                        until + " decides when to stop; leave out --count, --drain and --follow");
+        if ((empties || idle) && keeps)
             return fail(
                 Code::invalid,
-                "--until-empty decides when to stop; leave out --count, --drain and --follow");
-        if (empties && keeps)
-            return fail(
-                Code::invalid,
-                "with --no-ack the queue never gets empty; use --drain instead of --until-empty");
+                "with --no-ack the queue never gets empty; use --drain instead of " + until);
         if (worker_name.size() > broker::consumer_label_bytes_max || !is_utf8(worker_name))
             return fail(Code::invalid, "--name takes up to 128 bytes of UTF-8");
         if (count && *count == 0) return fail(Code::invalid, "--count must be 1 or more");
@@ -356,8 +362,14 @@ struct Receive final : Taking {
             "A message is deleted only after it has been written to standard output without error "
             "and, if that is a pipe, read from it. Messages that were received but not printed or "
             "not read are released immediately; after `kill -9` they are redelivered when their "
-            "visibility timeout expires. A program such as head may read more than it prints, so "
-            "use --count to take an exact number of messages.");
+            "visibility timeout expires.");
+        arguments.about(
+            "cmq cannot see what happens to a message after it was read. In `cmq receive q "
+            "--follow "
+            "| jq . | while read ...`, hundreds of deleted messages wait in buffers, and Ctrl-C "
+            "loses them. Run the work as `-- PROGRAM` instead. Likewise, head may read more than "
+            "it "
+            "prints, so use --count to take an exact number of messages.");
         arguments.about(
             "--wait is how long the broker may hold a request while the queue is empty; it "
             "defaults to the queue's --polling-wait or, if --timeout is given, to all of that "
@@ -370,7 +382,8 @@ struct Receive final : Taking {
         arguments.about(
             "--until-empty works until no message is ready, in flight at any consumer, or waiting "
             "for a retry. It does not wait for messages that were sent with a delay. Failed "
-            "messages are retried as with --follow, and only the last run of each message counts. "
+            "messages are retried as with --follow, and only the last run of each message counts, "
+            "unless another worker has made it. "
             "An empty queue is a success; with --wait, cmq waits that long for its first message, "
             "and exits with 4 if none comes.");
         arguments.about(
@@ -387,12 +400,12 @@ struct Receive final : Taking {
 
     static void describe_headings(Arguments& arguments) {
         arguments.heading("Receiving", {"--count", "--wait", "--follow", "--drain", "--until-empty",
-                                        "--no-ack", "--visibility-timeout", "--name"});
+                                        "--until-idle", "--no-ack", "--visibility-timeout"});
         arguments.heading("Printing",
                           {"--output", "--null", "--base64", "--exact", "--await-reader"});
         arguments.heading("Running a program",
                           {"--parallel", "--arg", "--replace", "--colsep", "--csv", "--job-timeout",
-                           "--dead-letter-exit", "--exec"});
+                           "--dead-letter-exit", "--name", "--exec"});
         arguments.heading("Program output", {"--keep-together", "--log", "--output-to"});
         arguments.heading("Serverless functions", {"--runtime", "--lambda-event", "--sns-event",
                                                    "--lambda-timing", "--batch-size"});
@@ -415,6 +428,9 @@ struct Receive final : Taking {
         arguments.flag("--follow", follows, "keep receiving until interrupted");
         arguments.flag("--until-empty", empties,
                        "keep receiving until nothing is ready, in flight or waiting for a retry");
+        arguments.option(
+            "--until-idle", idle,
+            "like --until-empty, but exit only once the queue has been empty for this long");
         describe_output(arguments);
         arguments.option(
             "--job-timeout", rules.timeout,
@@ -538,6 +554,7 @@ struct Subscribe : Taking {
         live_ = CMQ_TRY(LiveSubscription::begin(client, topic, std::move(options)));
         queue = live_->queue();
         follows = true;
+        keep_alive = [this](client::Client& with) { live_->renew(with); };
         const auto taken = take_messages(context);
         // The subscription expires by itself, so its deletion is not worth a long wait.
         if (std::exchange(connection.retry_for, {}))
@@ -546,8 +563,6 @@ struct Subscribe : Taking {
             context.err << "cmq: " << ended.error().message << '\n';
         return taken;
     }
-
-    void each_round(client::Client& client) override { live_->renew(client); }
 
 private:
     /// NAME is easily taken for the target. A key that may not see the queue gets no warning.

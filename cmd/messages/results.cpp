@@ -1,5 +1,5 @@
 // `cmq results` lists the tickets of a queue, and prints, retries, cancels or deletes one.
-#include "flow/results.h"
+#include "flow/send/results.h"
 
 #include <chrono>
 #include <memory>

@@ -26,9 +26,9 @@
 #include "cmd/commands.h"
 #include "cmd/messages/misreading.h"
 #include "config/times.h"
-#include "flow/outgoing.h"
-#include "flow/queue_watch.h"
-#include "flow/results.h"
+#include "flow/inspect/queue_watch.h"
+#include "flow/send/outgoing.h"
+#include "flow/send/results.h"
 #include "wire/sqs_message.h"
 
 namespace cmq::cmd {
@@ -197,8 +197,9 @@ struct Putting : Command {
         arguments.output({Format::plain, Format::json, Format::ndjson}, std::move(keys));
         arguments.retries("1m, or 10s for one message");
         arguments.connects_to_namespace();
-        arguments.heading("Input", {"--lines", "--null", "--ndjson", "--csv", "--skip-header",
-                                    "--colsep", "--file", "--exact", "--base64"});
+        arguments.heading("Input",
+                          {"--lines", "--null", "--ndjson", "--file", "--exact", "--base64"});
+        arguments.heading("Tables", {"--csv", "--skip-header", "--colsep"});
         arguments.heading("Message properties", {"--tag", "--routing-key", "--attribute", "--group",
                                                  "--priority", "--dedup-id"});
     }
@@ -305,9 +306,14 @@ private:
     std::string advice_on_other_input(const Context& context,
                                       const broker::TicketCounts& old) const {
         const auto command = results_command(context, target, old.name);
+        const std::string or_print =
+            reruns && result_options.is_detached && old.is_read
+                ? "print it once it has finished, and send again; or, to discard it unread, "
+                : "";
         return ". To print the stored batch: " + command +
                "; add --retry to run its failed jobs again. To replace it with this input, " +
-               (may_rerun(old) ? "send with --rerun" : "first: " + command + " --delete");
+               (may_rerun(old) ? "send with --rerun"
+                               : or_print + "first: " + command + " --delete");
     }
 
     void say_nothing_ran(const Context& context, const broker::TicketCounts& old) const {
@@ -330,6 +336,7 @@ private:
     /// If sending fails half-way, it still waits for the jobs that were sent.
     Status put_jobs(Context& context, Form form) {
         CMQ_TRY(result_options.check(form, common.ticket));
+        result_options.reader_time = TimeLimit::ReaderTime::excused;
         auto client = CMQ_TRY(connect(context));
         CMQ_TRY(find(client));
         const bool is_named = !broker::is_ticket(common.ticket);
@@ -509,8 +516,8 @@ private:
             }
             if (!*record && number == 1) return find(client);
             if (!*record) return outbox.send_waiting();
-            if (has_objects && number == 1)
-                if (const auto begun = check_ndjson_start(**record); !begun)
+            if (number == 1)
+                if (const auto begun = check_first_record(context, **record); !begun)
                     return fail(Code::invalid, name_of_input(context.in) + ", line " +
                                                    std::to_string(records.line()) + ": " +
                                                    begun.error().message);
@@ -525,6 +532,14 @@ private:
                 CMQ_TRY(results_->collect(
                     [&] { return records.has_more_now() || records.is_ended(); }));
         }
+    }
+
+    /// Refuses, or warns of, a JSON document that is read line by line.
+    Status check_first_record(const Context& context, std::string_view record) const {
+        const auto command =
+            (path == "publish" ? "cmq publish " : "cmq send ") + shell_word(target);
+        if (has_lines) warn_of_indented_json(context, record, command);
+        return has_objects ? check_ndjson_start(record, command) : Status{};
     }
 
     /// Returns an empty message with the number and line of the last record.
@@ -564,7 +579,7 @@ private:
         for (std::uint64_t number = 1;; ++number) {
             auto record = CMQ_TRY(records.next());
             if (!record) break;
-            if (has_objects && number == 1) CMQ_TRY(check_ndjson_start(*record));
+            if (number == 1) CMQ_TRY(check_first_record(context, *record));
             auto job = message_of(context, std::move(*record), position(number, records));
             if (!job)
                 return fail_in(has_nuls ? "job " + std::to_string(number)

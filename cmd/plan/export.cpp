@@ -14,7 +14,7 @@
 #include "cmd/plan/plan.h"
 #include "cmd/plan/planning.h"
 #include "config/yaml.h"
-#include "flow/observing.h"
+#include "flow/inspect/observing.h"
 
 namespace cmq::cmd {
 namespace {

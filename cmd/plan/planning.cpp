@@ -19,7 +19,7 @@
 #include "client/answer.h"
 #include "cmd/plan/seed_history.h"
 #include "config/yaml.h"
-#include "flow/observing.h"
+#include "flow/inspect/observing.h"
 #include "net/addresses.h"
 #include "schedule/next_run.h"
 #include "wire/error_codes.h"

@@ -17,10 +17,10 @@
 #include "cmd/plan/loss.h"
 #include "cmd/resources/outbox_notice.h"
 #include "expect/condition.h"
-#include "flow/observing.h"
-#include "flow/outgoing.h"
-#include "flow/queue_watch.h"
-#include "flow/selection.h"
+#include "flow/inspect/observing.h"
+#include "flow/inspect/queue_watch.h"
+#include "flow/inspect/selection.h"
+#include "flow/send/outgoing.h"
 
 namespace cmq::cmd {
 namespace {
@@ -488,7 +488,8 @@ Value holder_of(const client::PeekedMessage& message) {
 
 struct QueuePeek final : Looking {
     QueuePeek() : Looking("queue peek", "Look at messages without receiving them") {}
-    std::uint32_t count = 10;
+    static constexpr std::uint32_t count_default = 10;
+    std::optional<std::uint32_t> count;
     bool takes_dead_letters = false;  // then a table always shows why they failed
     bool has_leases = false;          // and then who holds them
     bool is_table = false;
@@ -504,6 +505,7 @@ struct QueuePeek final : Looking {
             "as ready; the output key \"blocked\" identifies it.");
         arguments.queue(queue);
         arguments.option("--count", count, "maximum number of messages to show");
+        arguments.show_defaults({{"--count", std::to_string(count_default)}});
         arguments.option("--id", ids, "show the message with this id; repeat for several")
             .placeholder("ID");
         describe_messages(
@@ -540,10 +542,13 @@ struct QueuePeek final : Looking {
             has_leases = details && details->in_flight > 0;
             is_table = true;
         }
-        const auto seen = CMQ_TRY(look(context, client, form, {.most = count}));
+        const auto seen =
+            CMQ_TRY(look(context, client, form, {.most = count.value_or(count_default)}));
         if (seen.is_reader_gone) return context.flush();
-        if (seen.has_more && (!ids.empty() || context.reader_of_err() == Reader::terminal))
-            context.err << "cmq: there are more messages; see --count\n";
+        if (seen.has_more &&
+            (!count || !ids.empty() || context.reader_of_err() == Reader::terminal))
+            context.err << "cmq: stopped at " << seen.count
+                        << "; there are more messages; see --count\n";
         for (const auto& id : seen.missing)
             context.err << "cmq: no " << (phase.empty() ? "" : "such ") << "message has the id "
                         << id << '\n';

@@ -20,7 +20,7 @@
 #include "cmd/commands.h"
 #include "cmd/plan/plan.h"
 #include "cmd/resources/apply.h"
-#include "flow/observing.h"
+#include "flow/inspect/observing.h"
 #include "server/resets.h"
 
 namespace cmq::cmd {

@@ -12,7 +12,7 @@
 #include "cli/errors.h"
 #include "cli/text.h"
 #include "client/admin.h"
-#include "flow/job_output.h"
+#include "flow/jobs/job_output.h"
 
 namespace cmq::cmd {
 namespace {

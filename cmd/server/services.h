@@ -13,7 +13,7 @@
 
 #include "base/result.h"
 #include "client/client.h"
-#include "flow/child.h"
+#include "flow/process/child.h"
 
 namespace cmq::cmd {
 

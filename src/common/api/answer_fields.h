@@ -75,6 +75,8 @@ void fields(auto& visit, Extends<QueueView> auto& queue) {
     visit({17, Since{15}}, "dropList", queue.drops);
     visit({18, Since{17}}, "generation", queue.generation);
     visit({19, Since{17}}, "failureSummary", queue.failures);
+    visit({20, Since{18}}, "purgedMsgNum", queue.purged);
+    visit({21, Since{18}}, "allGroupsBlocked", queue.is_blocked);
     if (visit.has("undecidedMsgNum", queue.transactions.has_value()))
         visit({13, Since{8}}, "undecidedMsgNum", queue.undecided);
     visit({12, Since{6}}, "transactionPolicy", queue.transactions);

@@ -38,6 +38,11 @@ struct QueueView {
     std::optional<std::uint64_t>
         generation{};                          // changes with each rewind; nothing: an older leader
     std::optional<FailureSummary> failures{};  // nothing: version 18 is not in force
+    std::optional<std::uint64_t>
+        purged{};  // messages, ever; nothing: an older leader, or no ledger
+    /// Whether no group of a FIFO queue can deliver a message. Nothing: another kind of queue, or
+    /// an older leader.
+    std::optional<bool> is_blocked{};
 };
 
 struct QueueCounts {

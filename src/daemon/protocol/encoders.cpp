@@ -350,7 +350,9 @@ void subscription_id(JsonWriter& json, const broker::Answer& answer, const Encod
 }
 
 void message_id(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
-    json.digits("msgId", reply<broker::Sent>(answer).first.value);
+    const auto& sent = reply<broker::Sent>(answer);
+    json.digits("msgId", sent.first.value);
+    if (sent.duplicate) json.truth("deduplicated", true);
 }
 
 void message_ids(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
@@ -359,6 +361,7 @@ void message_ids(JsonWriter& json, const broker::Answer& answer, const EncodeOpt
     for (std::uint64_t at = 0; at < sent.count; ++at)
         json.begin_object().digits("msgId", sent.first.value + at).end_object();
     json.end_list();
+    if (sent.duplicate) json.truth("deduplicated", true);
 }
 
 void message(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {

@@ -567,10 +567,12 @@ Result<SubscriptionTest> decode_subscription_test(std::string_view answer) {
     return listed_in<SubscriptionTest>(CMQ_TRY(fields_of(answer)));
 }
 
-Result<std::vector<std::string>> decode_message_ids(std::string_view answer) {
+Result<Stored> decode_stored(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of_change(answer));
-    if (!has(fields, "msgId")) return of_change(all_of(fields, "msgList", message_id_of));
-    return std::vector{CMQ_TRY(of_change(message_id_of(fields)))};
+    const bool is_duplicate = has(fields, "deduplicated");
+    if (has(fields, "msgId"))
+        return Stored{{CMQ_TRY(of_change(message_id_of(fields)))}, is_duplicate};
+    return Stored{CMQ_TRY(of_change(all_of(fields, "msgList", message_id_of))), is_duplicate};
 }
 
 Result<std::vector<Message>> decode_messages(std::string_view answer) {

@@ -40,7 +40,7 @@ Result<TopicDetails> decode_topic_details(std::string_view answer);
 Result<SubscriptionList> decode_subscriptions(std::string_view answer);
 Result<SubscriptionDetails> decode_subscription_details(std::string_view answer);
 Result<SubscriptionTest> decode_subscription_test(std::string_view answer);
-Result<std::vector<std::string>> decode_message_ids(std::string_view answer);
+Result<Stored> decode_stored(std::string_view answer);
 Result<std::vector<Message>> decode_messages(std::string_view answer);
 /// Empty: all were deleted. A batch that failed in part is not an error here.
 Result<std::vector<NotDeleted>> decode_deleted(std::string_view answer);

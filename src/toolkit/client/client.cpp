@@ -176,16 +176,17 @@ Result<std::vector<QueueName>> Client::all_queues(std::string_view search, Count
     });
 }
 
-Result<std::vector<std::string>> Client::put(const Call& call, Calls calls) {
+Result<Stored> Client::put(const Call& call, Calls calls) {
     if (calls == Calls::settling)
-        return decode_message_ids(CMQ_TRY(session_->settle(call.action, call.parameters)));
-    return decode_message_ids(CMQ_TRY(session_->put(call)));
+        return decode_stored(CMQ_TRY(session_->settle(call.action, call.parameters)));
+    return decode_stored(CMQ_TRY(session_->put(call)));
 }
 
 Result<std::vector<std::string>> Client::send(std::string_view queue,
                                               std::span<const std::string> bodies,
                                               const SendOptions& options) {
-    return put(CMQ_TRY(sending(queue, bodies, options)));
+    const auto call = CMQ_TRY(sending(queue, bodies, options));
+    return CMQ_TRY(put(call)).ids;
 }
 
 Result<std::vector<Message>> Client::receive(std::string_view queue,
@@ -421,6 +422,8 @@ Result<std::unique_ptr<Pipeline>> Client::pipeline(Calls calls) const {
 }
 
 Stamp Client::broker_time() const { return session_->broker_time(); }
+
+void Client::set_deadline(Steady deadline) { session_->set_deadline(deadline); }
 
 void Client::cancel() { session_->cancel(); }
 

@@ -111,11 +111,11 @@ public:
     Result<std::vector<QueueName>> all_queues(std::string_view search,
                                               Counts counts = Counts::left_out);
 
-    /// Stores the messages of a call that sending() or publishing() made: all or none. Returns
-    /// their ids, in the same order.
+    /// Stores the messages of a call that sending() or publishing() made: all or none.
     /// errors  invalid: too large ...; not_found: no subscription matches; unknown_outcome: they
     ///         may have been stored.
-    Result<std::vector<std::string>> put(const Call& call, Calls calls = Calls::usual);
+    Result<Stored> put(const Call& call, Calls calls = Calls::usual);
+    /// Returns the ids of the messages.
     Result<std::vector<std::string>> send(std::string_view queue,
                                           std::span<const std::string> bodies,
                                           const SendOptions& options = {});
@@ -195,6 +195,8 @@ public:
     Result<std::unique_ptr<Pipeline>> pipeline(Calls calls = Calls::usual) const;
     /// The broker's clock, by the last answer that had a date; ours until then. Whole seconds.
     Stamp broker_time() const;
+    /// Replaces Options::deadline.
+    void set_deadline(std::chrono::steady_clock::time_point deadline);
     /// Ends a receive or `ready` with unknown_outcome, and a search for a leader; requests that
     /// change something continue. Any thread; may be called repeatedly.
     void cancel();

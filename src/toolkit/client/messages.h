@@ -67,6 +67,12 @@ struct Message : KnownMessage {
     bool is_redriven = false;  // It has rejoined its ticket, for which no sender may be waiting.
 };
 
+/// The answer to a send.
+struct Stored {
+    std::vector<std::string> ids;  // in the order of the bodies
+    bool is_duplicate = false;     // An earlier send stored them. An older broker does not say so.
+};
+
 /// What a worker tells of one run of a job.
 struct RunReport {
     std::int64_t status = 0;  // 0 to 255: the exit status, or 128 + the number of a signal

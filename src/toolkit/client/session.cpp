@@ -102,6 +102,7 @@ public:
     Result<std::unique_ptr<Pipeline>> pipeline(Calls calls) const override;
     std::uint64_t lost_answers() const override { return lost_answers_; }
     bool await_repeat(const Error& why, Steady since) override;
+    void set_deadline(Steady deadline) override { options_.deadline = deadline; }
     Status ready() override;
     std::string older_release() override;
     Stamp broker_time() const override { return clock_.wall() + ahead_; }

@@ -63,6 +63,8 @@ public:
     /// Pauses before the caller repeats a `settle` whose outcome is unknown. Returns false unless
     /// Options::retry_for has time left since the first attempt.
     virtual bool await_repeat(const Error& /*why*/, Steady /*since*/) { return false; }
+    /// Replaces Options::deadline.
+    virtual void set_deadline(Steady deadline) = 0;
     /// Opens a pipeline to the endpoint that worked last.
     virtual Result<std::unique_ptr<Pipeline>> pipeline(Calls calls) const = 0;
 

@@ -12,12 +12,13 @@
 #include "cli/interrupt.h"
 #include "cli/output.h"
 #include "cli/print.h"
-#include "flow/process_tree.h"
+#include "flow/process/process_tree.h"
 
 namespace cmq::cmd {
 namespace {
 
 constexpr std::chrono::milliseconds reader_grace{500};  // after a signal, or the deadline
+constexpr std::chrono::seconds reader_stall{10};
 
 class StandardOutputMonitor final : public OutputMonitor {
 public:
@@ -56,9 +57,23 @@ std::unique_ptr<OutputMonitor> monitor_standard_output() {
     return std::make_unique<StandardOutputMonitor>();
 }
 
+Steady TimeLimit::at() const {
+    const std::lock_guard lock(mutex_);
+    return at_;
+}
+
+void TimeLimit::note_wait(Steady from, Steady to) {
+    const std::lock_guard lock(mutex_);
+    from = std::max(from, waited_until_);
+    if (rule_ == ReaderTime::counted || at_ == Steady::max() || to <= from) return;
+    at_ += to - from;
+    waited_until_ = to;
+}
+
 std::uint64_t ReaderWait::taken_bytes() {
     const auto written = output_.written_bytes(), unread = output_.unread_bytes();
     const auto without_reads = unread_ + written - written_;
+    const auto taken_before = taken_;
     if (unread < without_reads || unread_ == 0) moved_ = clock_.steady();
     consumed_ += without_reads - std::min(without_reads, unread);
     if (written > written_) marks_.push_back({written, consumed_ + unread});
@@ -69,7 +84,7 @@ std::uint64_t ReaderWait::taken_bytes() {
     for (; !marks_.empty() && (marks_[0].consumed <= consumed_ || marks_[0].written <= taken_);
          marks_.pop_front())
         taken_ = std::max(taken_, marks_[0].written);
-    if (taken_ > 0) awaits_exit_ = false;
+    if (taken_ > taken_before) awaits_exit_ = false;
     return taken_;
 }
 
@@ -77,12 +92,17 @@ bool ReaderWait::until(const std::function<bool()>& is_done) {
     constexpr std::chrono::microseconds pause_first{50}, pause_most{5'000};
     constexpr std::chrono::milliseconds between_scans{1'000};
     auto next_scan = clock_.steady() + between_scans / (exception_ == Exception::always ? 10 : 1);
+    auto looked = clock_.steady();
     for (auto pause = pause_first; !is_done(); pause = std::min(2 * pause, pause_most)) {
         if (output_.reader_goes_within(pause)) return is_done();
         taken_bytes();
         const auto now = clock_.steady();
+        if (const auto from = std::exchange(looked, now); !has_stalled())
+            deadline_.note_wait(from, now);
         if (is_urged() && now >= moved_ + reader_grace) return is_done();
-        if (exception_ != Exception::never && taken_ == 0 && now >= next_scan) {
+        const bool is_suspect =
+            taken_ == 0 || (exception_ == Exception::also_after_stall && has_stalled());
+        if (exception_ != Exception::never && is_suspect && now >= next_scan) {
             awaits_exit_ = output_.may_reader_await_exit() && !output_.is_reader_gone();
             taken_bytes();  // It may have begun during the scan.
             if (awaits_exit_) return false;
@@ -93,33 +113,37 @@ bool ReaderWait::until(const std::function<bool()>& is_done) {
     return true;
 }
 
-bool ReaderWait::until_read(const std::function<void()>& meanwhile) {
+bool ReaderWait::until_read() {
     taken_bytes();
     return until([&, end = consumed_ + unread_] {
-        meanwhile();
         taken_bytes();
         return consumed_ >= end;
     });
 }
 
 bool ReaderWait::keeps_writing() {
+    constexpr std::chrono::milliseconds between_calls{100};
     taken_bytes();
+    if (!has_stalled()) deadline_.note_wait(clock_.steady() - between_calls, clock_.steady());
     pollfd errors{STDERR_FILENO, POLLOUT, 0};  // After 2>&1 it is the same full pipe.
     if (output_.is_pipe() && ::poll(&errors, 1, 0) > 0) say_why();
     return !is_late() || clock_.steady() < moved_ + reader_grace;
 }
 
+bool ReaderWait::has_stalled() const { return clock_.steady() >= moved_ + reader_stall; }
+
 void ReaderWait::say_why() {
     const bool has_begun = has_begun_ || consumed_ > 0;
-    if (clock_.steady() < moved_ + std::chrono::seconds{has_begun ? 10 : 3} ||
+    if (clock_.steady() < moved_ + (has_begun ? reader_stall : std::chrono::seconds{3}) ||
         std::exchange(has_said_why_, true))
         return;
-    const auto reason = is_kept_ ? "of --await-reader"
-                                 : std::string("a ") + noun_ + " is deleted only after " +
-                                       (written_ > 0 ? "it" : "its output") + " was read";
-    progress_.say_news(std::string(has_begun ? "the reader of standard output has stalled"
-                                             : "nothing reads standard output") +
-                       "; waiting, because " + reason);
+    if (reason_.empty())
+        reason_ = std::string("a ") + noun_ + " is deleted only after " +
+                  (written_ > 0 ? "it" : "its output") + " was read";
+    progress_.say_news(has_begun
+                           ? "the reader of standard output has stalled; waiting, because " +
+                                 reason_ + ". A caller must read to the end, or close the pipe"
+                           : "nothing reads standard output; waiting, because " + reason_);
 }
 
 bool ReaderWait::gives_up_on(std::uint64_t count) {

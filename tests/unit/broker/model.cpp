@@ -257,6 +257,8 @@ void ModelQueue::add_job(const ModelMessage& message, const Send& send) {
 }
 
 bool ModelQueue::is_halted(const ModelMessage& message) {
+    if (const auto* own = pending(message); has_format_19 && own && own->result.is_cancelled)
+        return true;
     const auto* job = ticket.is_halted() ? pending(message) : nullptr;
     return job && !(job->result.is_redriven && job->halts == ticket.halts);
 }

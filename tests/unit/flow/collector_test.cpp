@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "flow/results.h"
+#include "flow/send/results.h"
 #include "tests/simulation/settings.h"
 #include "tests/unit/flow/simulated_broker.h"
 #include "tests/unit/flow/simulated_output.h"
@@ -62,7 +62,7 @@ struct Collecting {
     }
     void send_unnamed(std::uint32_t jobs) {
         for (const auto& body : numbered_bodies(jobs))
-            results.note_sent(client.put(client::sending("q", {&body, 1}, each).value()).value());
+            results.note_sent(client.put(client::sending("q", {&body, 1}, each).value())->ids);
     }
     bool said(const std::string& part) const {
         return errors.str().find(part) != std::string::npos;

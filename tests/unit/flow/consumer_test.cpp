@@ -1,5 +1,5 @@
 // The consumer in virtual time, with a simulated broker, reader and programs.
-#include "flow/consumer.h"
+#include "flow/receive/consumer.h"
 
 #include <doctest/doctest.h>
 
@@ -18,7 +18,7 @@ namespace cmq::flow_test {
 namespace {
 
 using namespace std::chrono_literals;
-using cmd::Until;
+using cmd::receiving::End;
 
 struct Job {
     Duration takes{};
@@ -197,12 +197,12 @@ void run_at_random(std::uint64_t seed) {
                            draw.one_in(3) ? 30 : 6, 1 + draw.below(4), 3};
     ConsumerRun it(setup, seed);
     auto& options = it.options;
-    options.until =
-        std::array{Until::counted, Until::drained, Until::interrupted, Until::empty}[draw.below(4)];
-    const bool follows = options.until == Until::interrupted;
-    const bool empties = options.until == Until::empty;
-    if (options.until == Until::counted) options.count = 1 + draw.below(setup.messages + 3);
-    if (options.until != Until::drained && !empties && draw.one_in(2)) options.wait = 2s;
+    const auto wait = draw.one_in(2) ? std::optional(2s) : std::nullopt;
+    options.end =
+        std::array{End::after(1 + draw.below(setup.messages + 3), wait), End::when_drained(0),
+                   End::never(), End::when_empty(draw.one_in(2) ? 0s : 3s)}[draw.below(4)];
+    const bool follows = options.end.is_never();
+    const bool empties = options.end.empty_for.has_value();
     if (draw.one_in(5)) options.hides_for = 9s;
 
     const bool has_programs = draw.one_in(2), has_failures = has_programs && draw.one_in(3);
@@ -227,7 +227,7 @@ void run_at_random(std::uint64_t seed) {
 
     const auto error = it.run();
     INFO(it.errors.str(), it.broker.history());
-    const std::size_t wanted = options.until == Until::counted ? options.count : setup.messages;
+    const std::size_t wanted = options.end.is_stream() ? setup.messages : options.end.count;
     if (!follows && !empties) CHECK(it.taken().size() <= wanted);
     const auto left = it.broker.view();
     const auto dead = it.broker.dead_letters();
@@ -254,7 +254,7 @@ TEST_SUITE("unit/flow") {
         for (const std::uint32_t count : {1U, 16U, 17U, 64U, 65U, 199U}) {
             CAPTURE(count);
             ConsumerRun it({200});
-            it.options.count = count;
+            it.options.end = End::after(count, {});
             CHECK(!it.run());
             CHECK(it.output.lines == numbered_bodies(count));
             CHECK(it.broker.deleted == it.output.lines);
@@ -266,7 +266,7 @@ TEST_SUITE("unit/flow") {
         ConsumerRun it({25});
         it.execute(2, 20s);  // longer than a lease
         it.options.rules.lambda = cmd::LambdaRules{10, "eu-west-1"};
-        it.options.until = Until::empty;
+        it.options.end = End::when_empty(0s);
         it.failing = {numbered_bodies(25)[3], numbered_bodies(25)[17]};
         CHECK(!it.run());
         CHECK(it.started.size() == 27);
@@ -278,9 +278,8 @@ TEST_SUITE("unit/flow") {
         ConsumerRun it({3});
         it.execute(1, 1s);
         it.options.rules.lambda = cmd::LambdaRules{10, "eu-west-1"};
-        it.options.count = 10;
-        it.options.takes_one_batch = true;
-        it.options.wait = 20s;
+        it.options.end = End::after(10, 20s);
+        it.options.end.is_one_batch = true;
         it.time.after(5s, [&] { it.broker.put({"late"}); });
         CHECK(!it.run());
         CHECK(it.broker.deleted == numbered_bodies(3));
@@ -288,7 +287,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("--drain takes what is ready at the start, and nothing that comes later") {
         ConsumerRun it({40});
-        it.options.until = Until::drained;
+        it.options.end = End::when_drained(0);
         it.output.pipe_to_reader(10ms);
         it.time.after(200ms, [&] { it.broker.put({"late"}); });
         CHECK(!it.run());
@@ -298,8 +297,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("--wait counts from the last message, also beyond the longest poll") {
         ConsumerRun it({});
-        it.options.count = 3;
-        it.options.wait = 100s;
+        it.options.end = End::after(3, 100s);
         it.time.after(99s, [&] { it.broker.put({"first"}); });
         it.time.after(198s, [&] { it.broker.put({"second"}); });
         it.time.after(299s, [&] { it.broker.put({"too late"}); });
@@ -317,18 +315,18 @@ TEST_SUITE("unit/flow") {
             CHECK(std::chrono::floor<std::chrono::seconds>(it.time.elapsed()) == after);
         };
         WHEN("the wait is shorter") {
-            it.options.wait = 4s;
+            it.options.end = End::after(1, 4s);
             ends(Code::empty, 4s);
         }
         WHEN("the timeout is shorter") {
-            it.options.wait = 6s;
+            it.options.end = End::after(1, 6s);
             ends(Code::timed_out, 5s);
         }
     }
 
     SCENARIO("--parallel runs that many programs at once") {
         ConsumerRun it({12});
-        it.options.until = Until::drained;
+        it.options.end = End::when_drained(0);
         it.execute(4, 10s);
         CHECK(!it.run());
         CHECK(it.most_at_once == 4);
@@ -338,8 +336,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("--wait does not send idle workers home while another one is busy") {
         ConsumerRun it({1});
-        it.options.count = 2;
-        it.options.wait = 1s;
+        it.options.end = End::after(2, 1s);
         it.execute(2, 10s);
         it.time.after(5s, [&] { it.broker.put({"b1"}); });
         CHECK(!it.run());
@@ -348,7 +345,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("FIFO groups run side by side, each in its order") {
         ConsumerRun it({.messages = 12, .fifo = true});
-        it.options.until = Until::drained;
+        it.options.end = End::when_drained(0);
         it.execute(5, 1s);
         CHECK(!it.run());
         CHECK(it.most_at_once == 3);
@@ -359,7 +356,7 @@ TEST_SUITE("unit/flow") {
         simulation::for_seeds(100, [](std::uint64_t seed) {
             INFO("SEED=", seed);
             ConsumerRun it({.messages = 2, .fifo = true, .groups = 1}, seed);
-            it.options.until = Until::drained;
+            it.options.end = End::when_drained(0);
             it.execute(3, 0s);
             CHECK(!it.run());
             CHECK(it.succeeded == it.broker.stored);
@@ -368,7 +365,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a failed job holds back its FIFO group, and its message is released at the end") {
         ConsumerRun it({.messages = 6, .fifo = true, .groups = 2});
-        it.options.until = Until::drained;
+        it.options.end = End::when_drained(0);
         it.execute(1, [](const std::string& body) { return Job{10s, body == "a0" ? 3 : 0}; });
         CHECK((it.run() == Code::partial));
         CHECK(it.started == Bodies{"a0", "b1", "b3", "b5"});
@@ -381,7 +378,7 @@ TEST_SUITE("unit/flow") {
         simulation::for_seeds(20, [](std::uint64_t seed) {
             INFO("SEED=", seed);
             ConsumerRun it({.messages = 1, .lease = 30}, seed);
-            it.options.until = Until::interrupted;
+            it.options.end = End::never();
             it.execute(1, [](const std::string&) { return Job{0s, 1}; });
             it.stop.raise_after(14s);
             (void)it.run();
@@ -399,7 +396,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("leases are renewed while messages wait for a slow reader") {
         ConsumerRun it({16});
-        it.options.count = 16;
+        it.options.end = End::after(16, {});
         it.output.pipe_to_reader(900ms);
         CHECK(!it.run());
         CHECK(it.time.elapsed() > 12s);
@@ -408,7 +405,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("no delay of a reader counts as a read, or uses up an attempt") {
         ConsumerRun it({.messages = 200, .max_receives = 1});
-        it.options.until = Until::drained;
+        it.options.end = End::when_drained(0);
         it.output.pipe_to_reader(40s, 2);
         CHECK(it.run() == Code::io);
         CHECK(it.broker.view().ready == 198);
@@ -417,7 +414,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a reader that goes after three lines removes three messages") {
         ConsumerRun it({100});
-        it.options.until = Until::drained;
+        it.options.end = End::when_drained(0);
         it.output.pipe_to_reader(10ms, 3);
         CHECK((it.run() == Code::io));
         CHECK(it.broker.deleted == numbered_bodies(3));
@@ -426,7 +423,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("after a signal running jobs finish, and no other begins") {
         ConsumerRun it({10});
-        it.options.until = Until::interrupted;
+        it.options.end = End::never();
         it.execute(2, 20s);
         it.stop.raise_after(1s);
         CHECK(!it.run());
@@ -446,7 +443,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("--follow waits for a broker that is gone") {
         ConsumerRun it({1});
-        it.options.until = Until::interrupted;
+        it.options.end = End::never();
         it.time.after(1s, [&] { it.broker.fail_over(5min); });
         it.time.after(2min, [&] { it.broker.put({"b1"}); });
         it.stop.raise_after(6min);
@@ -460,7 +457,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a worker receives its next message with the delete of the previous one") {
         ConsumerRun it({.messages = 20});
-        it.options.until = Until::empty;
+        it.options.end = End::when_empty(0s);
         it.execute(1, 1s);
         WHEN("the broker can do that") {
             CHECK(!it.run());
@@ -480,7 +477,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a worker that keeps up rarely receives with a delete, until there is a backlog") {
         ConsumerRun it({.messages = 1});
-        it.options.until = Until::interrupted;
+        it.options.end = End::never();
         it.execute(1, 1s);
         for (int number = 1; number < 34; ++number)
             it.time.after(number * 10s,
@@ -497,7 +494,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a signal during a delete gives back the messages that come with its answer") {
         ConsumerRun it({.messages = 20});
-        it.options.until = Until::interrupted;
+        it.options.end = End::never();
         it.broker.on_delete = [&](const std::string&) { it.stop.raise_after(0s); };
         CHECK(!it.run());
         CHECK(it.broker.received_with_deletes == 4);
@@ -507,7 +504,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a parallel drain takes one request for each job") {
         ConsumerRun it({20});
-        it.options.until = Until::drained;
+        it.options.end = End::when_drained(0);
         it.execute(4, 1s);
         CHECK(!it.run());
         CHECK(sorted(it.broker.deleted) == sorted(it.broker.stored));
@@ -519,7 +516,7 @@ TEST_SUITE("unit/flow") {
             INFO("SEED=", seed);
             VirtualTime draw(~seed);
             ConsumerRun it({2 + draw.below(12), draw.one_in(2), 30, 1 + draw.below(4)}, seed);
-            it.options.until = Until::drained;
+            it.options.end = End::when_drained(0);
             it.execute(2 + draw.below(3), [&](const auto&) { return Job{draw.up_to(2s)}; });
             it.time.after(draw.up_to(2s), [&] { it.broker.loses_next_delete = true; });
             CHECK(!it.run());
@@ -531,7 +528,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a drain receives nothing with a delete if a lost answer would do harm") {
         ConsumerRun it({5});
-        it.options.until = Until::drained;
+        it.options.end = End::when_drained(0);
         it.execute(2, 1s);
         WHEN("it would change the order of the jobs") { it.options.parallel = 1; }
         WHEN("it would use an attempt") {
@@ -553,7 +550,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a drain outlives a failover") {
         ConsumerRun it({.messages = 20, .lease = 30});
-        it.options.until = Until::drained;
+        it.options.end = End::when_drained(0);
         it.execute(1, 1s);
         WHEN("the answer to a delete is lost") {
             it.broker.fail_over_after("BatchDeleteMessage", 1s);
@@ -578,7 +575,7 @@ TEST_SUITE("unit/flow") {
         ConsumerRun it({3});
         it.broker.set({.retry_delay = 60, .max_retry_delay = 600});
         it.broker.put({"delayed"}, 1h);
-        it.options.until = Until::empty;
+        it.options.end = End::when_empty(0s);
         it.execute(2, [&](const std::string& body) {
             return Job{1s, body == "b1" && std::ranges::count(it.started, body) < 3 ? 1 : 0};
         });
@@ -591,7 +588,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("--until-empty waits for a message that another consumer has") {
         ConsumerRun it({.messages = 2, .lease = 100});
-        it.options.until = Until::empty;
+        it.options.end = End::when_empty(0s);
         auto other = it.broker.connect();
         const auto taken = other.receive("q", {});
         REQUIRE(taken);
@@ -618,7 +615,7 @@ TEST_SUITE("unit/flow") {
             it.broker.on_delete = [](const std::string&) {};
             const auto consumer = it.time.start([&] {
                 it.time.pass(50s);
-                (void)other.delete_messages("q", cmd::handles_of(*taken));
+                (void)other.delete_messages("q", Bodies{taken->front().handle});
             });
             CHECK(!it.run());
             CHECK(it.broker.deleted == Bodies{"b1", "a0"});
@@ -629,7 +626,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("--until-empty keeps all its workers for the messages that jobs send") {
         ConsumerRun it({1});
-        it.options.until = Until::empty;
+        it.options.end = End::when_empty(0s);
         it.execute(3, 20s);
         it.time.after(10s, [&] { it.broker.put({"b1", "c2"}); });
         CHECK(!it.run());
@@ -642,7 +639,7 @@ TEST_SUITE("unit/flow") {
         it.broker.put({"a0"});
         it.broker.set({.delay = 0});
         it.broker.put({"a1", "b2"});
-        it.options.until = Until::empty;
+        it.options.end = End::when_empty(0s);
         CHECK(!it.run());
         CHECK(it.output.lines == Bodies{"b2"});
         CHECK(it.time.elapsed() < 5s);
@@ -650,7 +647,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("--until-empty does not wait for messages whose reader waits for its end") {
         ConsumerRun it({5});
-        it.options.until = Until::empty;
+        it.options.end = End::when_empty(0s);
         it.output.pipe_to_reader(1h);
         it.output.is_read_by_caller = true;
         it.broker.on_delete = [](const std::string&) {};
@@ -661,7 +658,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("--job-timeout ends a program that hangs, and counts a failure") {
         ConsumerRun it({.messages = 2, .max_receives = 1});
-        it.options.until = Until::drained;
+        it.options.end = End::when_drained(0);
         it.options.rules.timeout = 2h;
         const auto hangs_until = [&](int signal, Duration took, const char* said) {
             it.execute(1, [signal](const std::string& body) {
@@ -694,14 +691,14 @@ TEST_SUITE("unit/flow") {
             return Job{1s, body == "a0" ? 65 : body == "a1" ? 1 : 0};
         });
         WHEN("each message is tried once") {
-            it.options.until = Until::drained;
+            it.options.end = End::when_drained(0);
             CHECK((it.run() == Code::internal));
             CHECK(it.started == Bodies{"a0", "a1"});
             CHECK(it.broker.dead_letters() == Bodies{"a0: exit status 65"});
             CHECK(it.has_said("1 moved to \"dead\", the others will be delivered again"));
         }
         WHEN("it works until the queue is empty") {
-            it.options.until = Until::empty;
+            it.options.end = End::when_empty(0s);
             CHECK((it.run() == Code::partial));
             CHECK(it.started == Bodies{"a0", "a1", "a1", "a1", "a2"});
             CHECK(it.broker.dead_letters() == Bodies{"a0: exit status 65", "a1: exit status 1"});
@@ -711,7 +708,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a delete or a release is repeated for as long as the lease holds") {
         ConsumerRun it({.messages = 1, .lease = 60, .max_receives = 1});
-        it.options.until = Until::empty;
+        it.options.end = End::when_empty(0s);
         it.execute(1, 2s);
         Duration outage = 45s;
         it.time.after(1s, [&] { it.broker.fail_over(outage); });
@@ -746,7 +743,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a failing worker backs off only while the broker knows a healthy one") {
         ConsumerRun it({.messages = 40, .max_receives = 1});
-        it.options.until = Until::empty;
+        it.options.end = End::when_empty(0s);
         it.execute(1, [](const std::string&) { return Job{1ms, 1}; });
         it.broker.has_healthy_peer = true;
         std::size_t beside_peer = 0;
@@ -772,8 +769,7 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("--until-empty --wait waits only for the first message") {
         ConsumerRun it({});
-        it.options.until = Until::empty;
-        it.options.wait = 100s;
+        it.options.end = End::when_empty(0s, 100s);
         WHEN("one comes") {
             it.time.after(50s, [&] { it.broker.put({"a0"}); });
             CHECK(!it.run());

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <sstream>
 
-#include "flow/outgoing.h"
-#include "flow/transfer.h"
+#include "flow/send/outgoing.h"
+#include "flow/transfer/transfer.h"
 #include "tests/simulation/settings.h"
 #include "tests/unit/flow/simulated_broker.h"
 

@@ -169,6 +169,7 @@ public:
     Result<std::unique_ptr<client::Pipeline>> pipeline(client::Calls) const override {
         return std::unique_ptr<client::Pipeline>(std::make_unique<Stream>(broker_));
     }
+    void set_deadline(Steady) override {}
     Status ready() override { return broker_.is_down() ? Status(no_connection()) : Status(); }
     Stamp broker_time() const override { return time_.wall(); }
     void cancel() override { ++cancels_; }
@@ -385,8 +386,10 @@ std::string SimulatedBroker::change_visibility(const auth::Parameters& parameter
 }
 
 std::string SimulatedBroker::peek(const auth::Parameters& parameters) {
-    const broker::Peek question{"q", std::nullopt,
-                                number_of<std::uint64_t>(parameters, "startSequence"),
+    const auto phase = value_of(parameters, "phase") == "ready"
+                           ? std::optional(broker::Phase::ready)
+                           : std::nullopt;
+    const broker::Peek question{"q", phase, number_of<std::uint64_t>(parameters, "startSequence"),
                                 number_of<std::uint32_t>(parameters, "numOfMsg"), false};
     const auto page = std::get<broker::Peeked>(
         *state_.state->ask(broker::Query{state_.space, question}, state_.now));
@@ -399,6 +402,7 @@ std::string SimulatedBroker::peek(const auth::Parameters& parameters) {
         message["enqueueTime"] = seconds_of(one.enqueued);
         message["dequeueCount"] = one.receives;
         message["sequence"] = one.sequence.value;
+        message["blocked"] = one.is_blocked;
         message["phase"] = one.phase == broker::Phase::in_flight ? "inflight" : "ready";
     }
     Json fields{{"msgInfoList", messages}};

@@ -722,7 +722,8 @@ void set_halt_limit(Core& core, const Queue& queue, const Send& send) {
 bool is_halted_job(Core& core, const Queue& queue, const Held& held) {
     if (core.format < outcome_format) return false;
     const auto entry = pending_entry(core, queue, held);
-    return entry && entry->is_halted();
+    return entry &&
+           (entry->is_halted() || (core.format >= format_19 && entry->result().is_cancelled));
 }
 
 void cancel_held_job(Core& core, Queue& queue, Held& held) {

@@ -59,7 +59,8 @@ void note_moved_letter(Core& core, const Queue& from, const Held& held, const Qu
 void rejoin_ticket(Core& core, Queue& queue, Arrival& arrival);
 
 void set_halt_limit(Core& core, const Queue& queue, const Send& send);
-/// Whether `held` must not be delivered, because its ticket has halted.
+/// Whether `held` must not be delivered, because its ticket has halted, or it was cancelled while
+/// it ran.
 bool is_halted_job(Core& core, const Queue& queue, const Held& held);
 void cancel_held_job(Core& core, Queue& queue, Held& held);
 /// Goes on cancelling the waiting jobs, if `ticket` has halted. Returns what is left of `budget`.

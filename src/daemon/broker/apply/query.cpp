@@ -194,6 +194,14 @@ Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
     return answer;
 }
 
+/// Returns whether every ready message of a FIFO queue waits for an earlier one of its group.
+/// Groups follow the log, so they are out of date from when a message is due until the next entry.
+bool are_groups_blocked(Core& core, const Queue& queue, Stamp now) {
+    const auto waking = queue.held.first_waking();
+    if ((waking && waking->first <= now) || queue.swept.regroup_from != Group::none) return false;
+    return queue.groups->count_free(queue.floors.retention) + count_under_way(core, queue) == 0;
+}
+
 QueueView look_at(Core& core, Queue& queue, Stamp now) {
     const auto view = view_at(core.store, queue, now);
     QueueView answer;
@@ -209,6 +217,8 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     answer.generation = milliseconds_of(queue.created) + queue.rewinds.epoch();
     answer.sent = queue.next;
     if (queue.ledger) answer.drops = drops_of(core, queue, view, now);
+    if (queue.ledger) answer.purged = (*queue.ledger)[Ending::purged];
+    if (queue.attributes.fifo) answer.is_blocked = are_groups_blocked(core, queue, now);
     answer.failures = failures_of(core, queue, view, now);
     answer.rewindable = view.tally.done;
     answer.oldest = oldest_born(core, queue, view, now);

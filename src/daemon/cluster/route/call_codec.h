@@ -30,8 +30,8 @@
 //     17  outcomes of leases; healthy workers; halted tickets; dead letters that a retry leaves
 //         the keys of following backups
 //         failed attempts and the latest drop of a queue; the last error of a message
-//     18  messages that are withheld from workers; tickets that were read; dead letters that timed
-//     out
+//     18  messages that are withheld from workers; tickets that were read
+//         dead letters that timed out; the purged messages and blocked groups of a queue
 //
 // An older leader must be able to read a call. So a member that only shards use ends the call, and
 // is left out unless it is set.

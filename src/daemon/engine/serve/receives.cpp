@@ -71,9 +71,12 @@ void Receives::submit(Poll&& poll, Ticket ticket, Continuation&& done) {
     // Or, in any queue, a delay or a lease is over, but it takes a log entry to end it.
     const bool may_get_one =
         ready_for(waiter) > waiting_.promised(*queue) || (due && *due <= group_.time.now());
+    // A pending delete may free a FIFO group, and a receive that comes with it shares its commit.
+    const bool may_follow_delete = wait.count() == 0 && commands_.has_pending() &&
+                                   state.attributes(*queue).value_or(broker::Attributes{}).fifo;
     // Receives that are parked already come first. One that keeps a temporary subscription alive
     // goes through the log even without a message, and so does one that is repeated.
-    if ((may_get_one && !waiting_.has(*queue)) ||
+    if (((may_get_one || may_follow_delete) && !waiting_.has(*queue)) ||
         state.must_log_receive(*queue, waiter.poll.attempt))
         return enqueue(std::move(waiter));
     const bool is_over = deadline <= group_.now();

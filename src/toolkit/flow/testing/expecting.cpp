@@ -7,10 +7,10 @@
 
 #include "base/text.h"
 #include "cli/errors.h"
-#include "flow/consuming.h"
-#include "flow/process_tree.h"
-#include "flow/stepping.h"
+#include "flow/process/process_tree.h"
+#include "flow/testing/consuming.h"
 #include "flow/testing/step.h"
+#include "flow/testing/stepping.h"
 
 namespace cmq::cmd {
 namespace {

@@ -17,7 +17,7 @@
 
 #include "cli/interrupt.h"
 #include "expect/expectation.h"
-#include "flow/queue_watch.h"
+#include "flow/inspect/queue_watch.h"
 #include "flow/testing/findings.h"
 
 namespace cmq::cmd {

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "cli/print.h"
 #include "config/values.h"
-#include "flow/stepping.h"
+#include "flow/testing/stepping.h"
 
 namespace cmq::cmd::testing {
 namespace {

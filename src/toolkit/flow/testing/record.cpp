@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "flow/observing.h"
-#include "flow/stepping.h"
+#include "flow/inspect/observing.h"
+#include "flow/testing/stepping.h"
 
 namespace cmq::cmd::testing {
 namespace {

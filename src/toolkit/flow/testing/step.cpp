@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "flow/stepping.h"
+#include "flow/testing/stepping.h"
 
 namespace cmq::cmd::testing {
 namespace {

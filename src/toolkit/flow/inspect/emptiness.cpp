@@ -1,0 +1,119 @@
+#include "flow/inspect/emptiness.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/text.h"
+#include "cli/errors.h"
+#include "cli/outcome_text.h"
+#include "cli/print.h"
+#include "cli/text.h"
+#include "flow/environment.h"
+#include "flow/inspect/observing.h"
+
+namespace cmq::cmd {
+namespace {
+
+/// Returns whether every ready message waits for another one of its group, for an older broker that
+/// does not say so itself. A broker that counts no drops does not mark such messages either; there,
+/// those that were never received count as blocked.
+Result<bool> are_all_blocked(client::Client& client, const std::string& queue, bool are_marked) {
+    const auto is_blocked = [are_marked](const client::PeekedMessage& message) {
+        return are_marked ? message.is_blocked : message.receives == 0;
+    };
+    for (std::optional<std::uint64_t> next = 0; next;) {
+        const auto page = client.peek(queue, {peeked_at_once, "ready", *next});
+        if (!page && page.error().code == Code::forbidden) return false;
+        if (!page) return tl::unexpected(page.error());
+        if (!std::ranges::all_of(page->messages, is_blocked)) return false;
+        next = page->next;
+    }
+    return true;
+}
+
+/// Returns what keeps the queue from being empty, followed by `cause` unless that is empty.
+std::string work_left(const client::QueueDetails& queue, const std::string& cause) {
+    return in_quotes(queue.name) + " is not empty: " + std::to_string(queue.ready) + " ready, " +
+           std::to_string(queue.in_flight) + " in flight, " +
+           std::to_string(queue.retrying.value_or(queue.delayed)) + " waiting for a retry" +
+           (cause.empty() ? "" : "; " + cause);
+}
+
+}  // namespace
+
+Result<QueueStatus> queue_status(client::Client& client, const std::string& queue,
+                                 std::uint64_t held) {
+    QueueStatus status{CMQ_TRY(client.queue(queue))};
+    const auto& its = status.details;
+    if (its.in_flight > held || its.retrying.value_or(its.delayed) > 0) return status;
+    status.is_empty = its.ready == 0;
+    if (status.is_empty || !its.attributes.fifo || its.delayed + held == 0) return status;
+    if (its.is_blocked) return QueueStatus{its, *its.is_blocked};
+    if (!CMQ_TRY(are_all_blocked(client, queue, its.drops.has_value()))) return status;
+    // Another consumer may have received a message during the search.
+    const auto after = CMQ_TRY(client.queue(queue));
+    status.is_empty = after.ready == its.ready && after.in_flight == its.in_flight &&
+                      after.delayed == its.delayed && after.sent == its.sent;
+    return status;
+}
+
+std::string left_behind(const client::QueueDetails& details, const std::string& queue) {
+    if (details.delayed == 0) return {};
+    auto text = "left " + counted(details.delayed, "delayed message") + " in " + in_quotes(queue);
+    if (details.ready == 0) return text;
+    return text + ", and " + std::to_string(details.ready) +
+           " blocked by delayed messages in FIFO groups";
+}
+
+std::string cause_of_stall(client::Client& client, const std::string& name) {
+    const auto queue = client.queue(name);
+    if (!queue) return {};
+    if (queue->attributes.pause != 0) return "the queue is paused; see: cmq queue resume --help";
+    if (const auto& target = queue->attributes.dead_letters; !target.empty())
+        if (const auto dead = client.queue(target);
+            dead && std::cmp_greater_equal(dead->undeleted(), dead->attributes.max_messages))
+            return "the dead-letter queue " + in_quotes(target) +
+                   " is full, and jobs that have used up their attempts wait for it";
+    if (queue->ready == 0) return {};
+    const auto list = client.admin().consumers(name);
+    if (list && !list->withholdings.empty()) return withholding_text(list->withholdings.front());
+    if (queue->in_flight > 0) return {};
+    const auto is_receiving = [](const auto& one) { return one.waiting + one.held > 0; };
+    if (!list || std::ranges::any_of(list->consumers, is_receiving)) return {};
+    return "no worker is receiving from " + in_quotes(name);
+}
+
+Status await_empty(client::Client& client, const std::string& queue, Steady deadline,
+                   std::ostream& notices) {
+    constexpr std::chrono::milliseconds pause_min{10}, pause_max{250}, last_look{1'000};
+    auto& scheduler = system_scheduler();
+    auto stalled_since = scheduler.steady();
+    std::uint64_t undeleted = 0;
+    std::optional<std::string> told;
+    for (auto pause = pause_min;; pause = std::min(2 * pause, pause_max)) {
+        const auto status =
+            CMQ_TRY(explain(client, "wait for", queue, queue_status(client, queue)));
+        const auto& its = status.details;
+        if (status.is_empty) {
+            if (its.delayed > 0) notices << "cmq: " << printable(left_behind(its, queue)) << '\n';
+            return {};
+        }
+        const auto now = scheduler.steady();
+        if (now >= deadline)
+            return fail(Code::timed_out, work_left(its, cause_of_stall(client, queue)));
+        if (std::exchange(undeleted, its.undeleted()) > its.undeleted()) stalled_since = now;
+        if (now >= stalled_since + stall_time) {
+            stalled_since = now;
+            const auto cause = cause_of_stall(client, queue);
+            if (std::exchange(told, cause) != cause)
+                notices << "cmq: waiting: " << printable(work_left(its, cause)) << std::endl;
+        }
+        // The look that begins at the deadline gets time to find out what is left.
+        if (deadline - now < last_look) client.set_deadline(deadline + last_look);
+        scheduler.pause(
+            std::min(pause, std::chrono::ceil<std::chrono::milliseconds>(deadline - now)));
+    }
+}
+
+}  // namespace cmq::cmd

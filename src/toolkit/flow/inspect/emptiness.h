@@ -1,0 +1,42 @@
+// flow/inspect/emptiness.h: the rule by which a queue is empty, for `--until-empty` and `cmq wait`.
+//
+// A queue is empty if no message is ready, in flight or waiting for a retry. Messages that were
+// sent with a delay do not count, and neither do the messages behind them in a FIFO group.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <ostream>
+#include <string>
+
+#include "base/clock.h"
+#include "base/result.h"
+#include "client/client.h"
+
+namespace cmq::cmd {
+
+struct QueueStatus {
+    client::QueueDetails details{};
+    bool is_empty = false;
+};
+
+/// Asks the broker about the queue. Up to `held` messages in flight are the caller's, and count as
+/// gone. errors  of the broker, not explained.
+Result<QueueStatus> queue_status(client::Client& client, const std::string& queue,
+                                 std::uint64_t held = 0);
+
+/// Returns which messages an empty queue still has, as a notice; empty if it has none.
+std::string left_behind(const client::QueueDetails& details, const std::string& queue);
+
+/// How long a command waits without progress before it looks for the cause.
+inline constexpr std::chrono::seconds stall_time{5};
+
+/// Returns why the queue delivers nothing; empty if no cause shows, or the key may not see it.
+std::string cause_of_stall(client::Client& client, const std::string& name);
+
+/// Waits until the queue is empty, and explains a stall on `notices`.
+/// errors  timed_out: it is not empty at `deadline`; those of the broker, explained.
+Status await_empty(client::Client& client, const std::string& queue, Steady deadline,
+                   std::ostream& notices);
+
+}  // namespace cmq::cmd

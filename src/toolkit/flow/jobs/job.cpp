@@ -1,0 +1,349 @@
+#include "flow/jobs/job.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <cstddef>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include "api/limits.h"
+#include "base/text.h"
+#include "cli/print.h"
+#include "cli/text.h"
+#include "config/values.h"
+#include "flow/jobs/warm_function.h"
+
+namespace cmq::cmd {
+namespace {
+
+constexpr int status_timed_out = 124, status_not_run = 126;  // as timeout(1) gives them
+
+/// `order-id` is ORDER_ID.
+std::string variable_name(std::string name) {
+    for (auto& c : name)
+        if (c == '-' || c == '.') c = '_';
+    return upper(name);
+}
+
+std::map<std::string, std::string> variables_of(const std::string& queue,
+                                                const client::Message& message) {
+    std::map<std::string, std::string> variables{
+        {"CMQ_QUEUE", queue},
+        {"CMQ_MESSAGE_ID", message.id},
+        {"CMQ_MESSAGE_HANDLE", message.handle},
+        {"CMQ_MESSAGE_ENQUEUED", to_rfc3339(message.enqueued)},
+        {"CMQ_MESSAGE_RECEIVES", std::to_string(message.receives)},
+        {"CMQ_MESSAGE_GROUP", message.group},
+        {"CMQ_MESSAGE_PRIORITY", std::to_string(message.priority)},
+        {"CMQ_MESSAGE_TAGS", to_text(message.tags)},
+        {"CMQ_DEAD_LETTER_FROM", message.origin ? message.origin->queue : ""}};
+    // Linux starts no program with much longer values.
+    constexpr std::size_t value_bytes_max = 65'536;
+    for (const auto& [name, value] : message.attributes) {
+        if (value.size() > value_bytes_max) continue;
+        variables["CMQ_ATTRIBUTE_" + variable_name(name)] = value;
+        if (name == "traceparent" || name == "tracestate") variables[variable_name(name)] = value;
+    }
+    return variables;
+}
+
+JobRun not_run(const std::string& reason) {
+    return {{.status = status_not_run}, {JobFailure{reason, reason}}};
+}
+
+/// For one run.
+class JobRunner {
+public:
+    JobRunner(const JobOptions& options, const Environment& environment, WarmFunction* function)
+        : options_(options),
+          environment_(environment),
+          function_(function),
+          output_(environment.progress, options.write, STDOUT_FILENO, options.rules.together),
+          // The line of progress would overwrite an incomplete line.
+          errors_(environment.progress, options.write, STDERR_FILENO,
+                  is_shared() && environment.progress.is_on() ? Together::lines
+                                                              : options.rules.together) {}
+
+    Result<JobRun> run_for_body(const client::Message& message);
+    Result<JobRun> run_for_batch(std::span<const client::Message> messages);
+    /// Whether the job failed while the output closed. Another run shows if that was the cause.
+    bool is_in_doubt() const { return is_in_doubt_; }
+
+private:
+    bool is_shared() const { return options_.rules.together == Together::none; }
+    bool is_printed(const client::Message& message) const {
+        return options_.rules.output_to.empty() &&
+               (message.output_bytes_max == 0 || (message.is_redriven && !is_output_closed_));
+    }
+    OutputReader output_reader(const client::Message& message);
+    Status run(ChildOptions child, std::span<const client::Message> messages);
+    Result<std::optional<JobFailure>> execute(const ChildOptions& child);
+    Result<std::optional<JobFailure>> invoke(ChildOptions child);
+    std::optional<JobFailure> await(Child& child);
+    JobFailure failure_of(const ChildEnd& end) const;
+    JobFailure stop(Child& child) const;
+
+    const JobOptions& options_;
+    const Environment& environment_;
+    WarmFunction* function_;
+    OutputRelay output_, errors_;
+    const bool is_output_closed_ = is_broken_pipe(STDOUT_FILENO);
+    bool is_in_doubt_ = false;
+    JobRun run_;
+};
+
+Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
+    run_.may_have_printed = is_printed(message) && !is_output_closed_;
+    auto body = options_.coding == Coding::base64 ? base64_decode(message.body)
+                                                  : Result<std::string>(message.body);
+    if (!body) return not_run(std::string(not_base64));
+    ChildOptions child{options_.words, variables_of(options_.queue, message)};
+    const bool is_argument = options_.rules.body_as_argument;
+    if (!is_argument) {
+        child.input = *std::move(body);
+    } else if (body->find('\0') == std::string::npos) {
+        // A count of our own would give the same number to the jobs of two workers.
+        const auto number = message.job > 0 ? std::to_string(message.job) : message.id;
+        auto filled = options_.rules.placeholders.fill(child.words, {*body, number, options_.slot});
+        if (!filled) return not_run(filled.error().message);
+        if (filled->words.empty()) {
+            environment_.progress.say("skipped job " + job_name(message) +
+                                      ": all columns are empty");
+            return JobRun{.failures = {std::nullopt}};
+        }
+        if (!filled->advice.empty()) environment_.progress.say_news("warning: " + filled->advice);
+        if (!filled->warning.empty())
+            environment_.progress.say("warning: job " + job_name(message) + ": " + filled->warning);
+        child.words = std::move(filled->words);
+    } else {
+        return not_run("the body has a NUL byte, so it cannot be an argument");
+    }
+    child.on_output = output_reader(message);
+    const auto ran = run(std::move(child), {&message, 1});
+    if (!ran && ran.error().code == Code::invalid)
+        return not_run(is_argument ? "the body is too long for an argument"
+                                   : "the attributes are too long for the environment");
+    CMQ_TRY(ran);
+    if (run_.report.is_open && !is_printed(message))
+        environment_.progress.say(
+            "warning: job " + job_name(message) +
+            " left a process behind that has its standard output open; later output is not stored");
+    return std::move(run_);
+}
+
+Result<JobRun> JobRunner::run_for_batch(std::span<const client::Message> messages) {
+    const auto rules = options_.rules.lambda.value_or(LambdaRules{});
+    auto event = lambda_event_of(options_.queue, rules, messages);
+    ChildOptions child{options_.words, {{"CMQ_QUEUE", options_.queue}}, std::move(event.text)};
+    std::string response;
+    child.on_output = [&](std::string_view bytes) {
+        output_.add(bytes);
+        response += bytes;
+        if (response.size() > 2 * lambda_response_bytes_max)
+            response.erase(0, response.size() - lambda_response_bytes_max);
+        return true;
+    };
+    if (function_ != nullptr && is_shared()) child.on_output = {};
+    CMQ_TRY(run(std::move(child), messages));
+    if (run_.failures.front()) return std::move(run_);
+    if (function_ != nullptr) response = *function_->answer();
+    if (messages.front().wants_report)
+        run_.report.output =
+            function_ != nullptr ? std::string_view(response) : lambda_response_in(response);
+    if (rules.is_sns) return std::move(run_);  // SNS does not read the response.
+    const auto& program = options_.words[0];
+    const auto failed = failed_items_in(response, event.ids, rules.runtime);
+    for (std::size_t at = 0; at < messages.size(); ++at) {
+        if (!failed) {
+            run_.failures[at] = JobFailure{
+                "invalid response", "the response of " + program + ' ' + failed.error().message};
+        } else if (failed->contains(event.ids[at])) {
+            run_.failures[at] =
+                JobFailure{"batch item failure", program + " listed it in batchItemFailures"};
+        }
+    }
+    return std::move(run_);
+}
+
+OutputReader JobRunner::output_reader(const client::Message& message) {
+    constexpr auto body_and_line_end = static_cast<std::size_t>(broker::max_message_bytes.most) + 2;
+    const auto most =
+        options_.rules.output_to.empty() ? message.output_bytes_max : body_and_line_end;
+    if (most > 0)
+        return [this, &report = run_.report, most,
+                prints = is_printed(message)](std::string_view bytes) {
+            if (prints) output_.add(bytes);
+            const auto room = most - report.output.size();
+            report.output += bytes.substr(0, room);
+            report.is_cut = report.is_cut || bytes.size() > room;
+            return true;
+        };
+    if ((is_shared() && !options_.rules.awaits_reader) || is_output_closed_) return {};
+    return [this](std::string_view bytes) {
+        output_.add(bytes);
+        return output_.status().has_value();
+    };
+}
+
+/// errors  those of start_child and WarmFunction::invoke.
+Status JobRunner::run(ChildOptions child, std::span<const client::Message> messages) {
+    if (!is_shared() || messages.front().wants_report)
+        child.on_errors = [this](std::string_view bytes) {
+            errors_.add(bytes);
+            auto& kept = run_.report.errors.append(bytes);
+            kept.erase(0, kept.size() - std::min(kept.size(), broker::stderr_bytes_max));
+            return true;
+        };
+    // Only a pipe of our own shows whether a job needs the output that is closed.
+    if (!child.on_output && is_output_closed_)
+        child.on_output = [this](std::string_view) {
+            run_.printed = stream_closed("output");
+            return false;
+        };
+    child.adopts_orphans = options_.rules.timeout.has_value();
+    const bool shares_output = !child.on_output, shares_errors = !child.on_errors;
+    const auto begun = environment_.scheduler.steady();
+    const auto ended = function_ != nullptr ? invoke(std::move(child)) : execute(child);
+    run_.report.duration =
+        std::chrono::round<std::chrono::milliseconds>(environment_.scheduler.steady() - begun);
+    if (output_.has_rest() || errors_.has_rest())
+        environment_.progress.print_above([this] {
+            output_.finish();
+            errors_.finish();
+        });
+    auto failure = CMQ_TRY(ended);
+    // A program that ignores SIGPIPE may exit with any status after a write has failed.
+    if (shares_output && is_broken_pipe(STDOUT_FILENO)) {
+        is_in_doubt_ = failure.has_value();
+        if (failure) failure->kind = JobFailure::Kind::uncounted;
+        if (run_.report.status == 128 + SIGPIPE) run_.printed = stream_closed("output");
+        if (!failure && !options_.rules.lambda)
+            environment_.progress.say("warning: standard output closed during job " +
+                                      job_name(messages.front()) +
+                                      ", so its output may be lost; --await-reader prevents that");
+    }
+    if (run_.report.status == 128 + SIGPIPE && shares_errors && is_broken_pipe(STDERR_FILENO))
+        run_.printed = stream_closed("error");
+    // Standard error and the output of a Lambda handler are logs: no job fails for their loss.
+    if (const auto& logged = errors_.status(); !logged)
+        environment_.progress.say_news("cannot print a job's standard error: " +
+                                       logged.error().message);
+    if (const auto& printed = output_.status(); !printed && !options_.rules.lambda)
+        run_.printed = fail(Code::io, "cannot print a job's output: " + printed.error().message);
+    if (!run_.printed)
+        failure = JobFailure{"output not printed", "its output was not printed",
+                             JobFailure::Kind::uncounted};
+    run_.failures.assign(messages.size(), failure);
+    return {};
+}
+
+Result<std::optional<JobFailure>> JobRunner::execute(const ChildOptions& child) {
+    const auto running = CMQ_TRY(options_.start(child));
+    return await(*running);
+}
+
+Result<std::optional<JobFailure>> JobRunner::invoke(ChildOptions child) {
+    CMQ_TRY(function_->invoke(std::move(child)));
+    if (auto ended = await(*function_); ended || function_->answer()) return ended;
+    const auto& error = function_->answer().error().message;
+    run_.report.status = 1;
+    JobFailure failure{error.substr(0, broker::reason_bytes_max),
+                       options_.words[0] + " failed: " + error};
+    while (!is_utf8(failure.reason)) failure.reason.pop_back();
+    if (environment_.interrupt.wait_for({})) failure.kind = JobFailure::Kind::uncounted;
+    return std::optional(std::move(failure));
+}
+
+/// Returns nothing if the program succeeds. A lost lease does not stop it; the delete reports that
+/// later.
+std::optional<JobFailure> JobRunner::await(Child& child) {
+    const Clock& clock = environment_.scheduler;
+    const auto timeout = options_.rules.timeout;
+    const Steady limit = timeout ? clock.steady() + *timeout : Steady::max();
+    while (clock.steady() < limit) {
+        const auto end =
+            child.wait_until(std::min<Steady>(limit, clock.steady() + std::chrono::hours{1}));
+        if (!end) continue;
+        run_.report.status = end->status();
+        run_.report.is_open = end->is_output_open;
+        if (end->is_good()) return {};
+        return failure_of(*end);
+    }
+    run_.report.status = status_timed_out;
+    return stop(child);
+}
+
+/// Nothing tells whether our stop signal also reached the program, which may catch it and exit with
+/// any status. So no failure after that signal counts.
+JobFailure JobRunner::failure_of(const ChildEnd& end) const {
+    JobFailure failure{end.reason(), options_.words[0] + ' ' + end.text()};
+    if (end.how == ChildEnd::How::exited && end.number == options_.rules.dead_letter_exit) {
+        failure.kind = JobFailure::Kind::final;
+    } else if (environment_.interrupt.wait_for({})) {
+        failure.kind = JobFailure::Kind::uncounted;
+    }
+    return failure;
+}
+
+/// Ends a program whose time is up. It has failed, however it then exits.
+JobFailure JobRunner::stop(Child& child) const {
+    const auto time =
+        config::format_duration(options_.rules.timeout.value_or(std::chrono::seconds{0}));
+    JobFailure failure{"timeout after " + time, options_.words[0] + " timed out after " + time};
+    const auto how = child.stop(JobRules::grace_period, environment_.scheduler);
+    if (how == Child::Stopped::killed) failure.text += ", and was killed";
+    if (how == Child::Stopped::still_running)
+        failure.text += "; it or one of its children still runs after SIGKILL";
+    return failure;
+}
+
+}  // namespace
+
+Result<JobRun> run_job(const JobOptions& options, const Environment& environment,
+                       std::span<const client::Message> messages, WarmFunction* function) {
+    JobRunner runner(options, environment, function);
+    auto run = options.rules.lambda ? runner.run_for_batch(messages)
+                                    : runner.run_for_body(messages.front());
+    if (!run || !run->printed || !runner.is_in_doubt() || environment.interrupt.wait_for({}))
+        return run;
+    environment.progress.say("job " + job_name(messages.front()) +
+                             " failed while standard output closed; running it again");
+    return run_job(options, environment, messages, function);
+}
+
+std::string job_name(const client::Message& message) {
+    constexpr std::size_t shown_bytes = 60;
+    const std::string_view body = message.body;
+    if (body.size() <= shown_bytes) return in_quotes(printable(body));
+    auto end = shown_bytes;
+    while (end > 0 && (static_cast<unsigned char>(body[end]) & 0xc0U) == 0x80U) --end;  // UTF-8
+    return in_quotes(printable(body.substr(0, end)) + "...");
+}
+
+std::string job_log_lines(const std::string& queue, std::span<const client::Message> messages,
+                          const JobRun& run, Stamp started) {
+    std::string lines;
+    for (std::size_t at = 0; at < messages.size(); ++at) {
+        const auto& message = messages[at];
+        const bool is_text = is_utf8(message.body);
+        Record record;
+        const auto add = [&record](const char* key, Value value) {
+            record.fields.emplace_back(Column{key, ""}, std::move(value));
+        };
+        add("started", started);
+        add("queue", queue);
+        add("id", message.id);
+        add(is_text ? "body" : "body_base64", is_text ? message.body : base64_encode(message.body));
+        add("attempt", message.receives);
+        add("status", run.report.status);
+        add("duration_ms", std::int64_t{run.report.duration.count()});
+        add("reason", or_none(run.failures[at].value_or(JobFailure{}).reason));
+        lines += json_line(record, Standing::alone) + '\n';
+    }
+    return lines;
+}
+
+}  // namespace cmq::cmd

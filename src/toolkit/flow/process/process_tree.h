@@ -1,0 +1,63 @@
+// flow/process/process_tree.h: signals a process together with all its descendants, as /proc lists
+// them.
+//
+// A process group would be simpler, but programs such as timeout(1) and setsid(1) leave it. And a
+// program outside our own group gets neither Ctrl-C nor Ctrl-Z, and cannot ask for a password.
+#pragma once
+
+#include <sys/types.h>
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+
+namespace cmq::cmd {
+
+/// Whether /proc shows a process that is meant to read our `pipe` while we run. An ancestor may be
+/// waiting for our exit instead, so it counts only if the pipe was given to it as its input.
+bool has_concurrent_reader(int pipe);
+
+/// Counts the processes that have all of `arguments` before any `--`, and none of `without`. `only`
+/// limits the search to one.
+std::uint64_t count_processes_with(const std::vector<std::string>& arguments,
+                                   const std::vector<std::string>& without, pid_t only = 0);
+
+class ProcessTree {
+public:
+    /// errors  invalid: /proc is not mounted, or belongs to another PID namespace.
+    static Status check_available();
+
+    /// A descendant whose parent has exited is found if `root` is a subreaper
+    /// (PR_SET_CHILD_SUBREAPER), or by the unique `mark` in its environment.
+    ProcessTree(pid_t root, std::string_view mark);
+    /// Finds our descendants by `mark` alone.
+    explicit ProcessTree(std::string_view mark);
+
+    /// Processes that were found stay in the tree when their parents exit.
+    void signal(int number);
+    bool has_ended();
+    bool ends_within(std::chrono::milliseconds timeout);
+    /// Returns "node (pid 123)" for each process that ran at the last check.
+    std::vector<std::string> names() const;
+
+private:
+    struct Member {
+        std::uint64_t started = 0;  // tells it from a later process with the same id
+        bool is_zombie = false;
+    };
+
+    /// Drops the members that are gone, and adds new ones. True: there were new ones.
+    bool update();
+    void send(int number) const;
+
+    std::string mark_;
+    std::uint64_t since_ = 0;  // no process that started earlier has the mark
+    std::map<pid_t, Member> members_;
+};
+
+}  // namespace cmq::cmd

@@ -1,0 +1,73 @@
+// flow/receive/consumer.h: all that `cmq receive` does once its options are checked.
+//
+//     Consumer --> Shell (threads and clients) <--> Machine (all decisions)
+//                    +--> Printer, or one JobHandler for each of --parallel
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cli/message_printer.h"
+#include "client/client.h"
+#include "flow/environment.h"
+#include "flow/jobs/job.h"
+#include "flow/output_monitor.h"
+#include "flow/process/child.h"
+#include "flow/receive/shell.h"
+
+namespace cmq::cmd {
+
+class Consumer {
+public:
+    struct Options {
+        std::string queue;
+        /// With End::are_ready, `open` fills in the count.
+        receiving::End end = receiving::End::after(1, {});
+        std::optional<std::chrono::seconds> hides_for{};  // in place of the visibility timeout
+        bool keeps = false;                               // printed messages are not deleted
+        Coding coding = Coding::none;
+        std::vector<std::string> program{};  // and its arguments; empty: messages are printed
+        std::uint32_t parallel = 1;          // programs at once
+        client::Options broker{};
+        std::optional<std::chrono::milliseconds> timeout{};  // that broker.deadline came from
+        std::function<void(client::Client&)> keep_alive{};   // as in Shell::Parts
+        receiving::Shell::Connect connect = client::Client::open;
+        JobRules rules{};
+        OutputMonitor* job_output = nullptr;  // as in JobHandler::Options
+    };
+
+    /// Asks the broker about the queue, if that is needed.
+    /// errors  of the broker, explained; invalid, exists: the queue or the broker does not allow an
+    /// option.
+    static Result<Consumer> open(Options options);
+
+    // Call one of these two, once: `execute` if there is a program. The outcome means nothing after
+    // a signal. errors  empty: no message came; timed_out; io: the reader has gone; partial,
+    // internal: some or all messages failed; those of the broker.
+    Status print(const Environment& environment, OutputMonitor& output, MessagePrinter printer);
+    Status execute(const Environment& environment, const StartChild& start = start_child,
+                   const WriteOutput& write = write_fully);
+
+    /// Ends the requests that wait for messages. Any thread; call it repeatedly after a signal.
+    void cancel() { shell_->cancel(); }
+
+private:
+    explicit Consumer(Options options) : options_(std::move(options)) {}
+    Status check_queue(const client::QueueDetails& queue) const;
+    receiving::Shell::Parts common_parts() const;
+    void show_jobs(const Environment& environment, client::Client& client,
+                   const std::atomic<bool>& is_over) const;
+
+    Options options_;
+    std::vector<client::Client> clients_;        // one for each slot
+    std::optional<client::QueueDetails> queue_;  // left out where that saves a request
+    std::unique_ptr<receiving::Shell> shell_;
+};
+
+}  // namespace cmq::cmd

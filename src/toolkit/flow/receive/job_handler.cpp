@@ -1,0 +1,156 @@
+#include "flow/receive/job_handler.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "base/text.h"
+#include "cli/errors.h"
+#include "cli/print.h"
+#include "cli/text.h"
+
+namespace cmq::cmd::receiving {
+namespace {
+
+/// Text loses its final line end, as in `cmq send`.
+std::string body_of_output(std::string output) {
+    if (output.ends_with('\n') && is_utf8(output) && output.find('\0') == std::string::npos)
+        output.resize(output.size() - (output.ends_with("\r\n") ? 2 : 1));
+    return output;
+}
+
+}  // namespace
+
+Answered::Answer JobHandler::start(Start task) {
+    std::vector<client::Message> messages;
+    for (const auto& message : task.messages) messages.push_back(*message);
+    auto* own = options_.own_timeouts;
+    if (own != nullptr)
+        for (const auto& message : messages) own->watch(message);
+    const auto started = environment_.scheduler.wall();
+    JobEnded answer{std::move(task),
+                    run_job(options_.job, environment_, messages, warm_function())};
+    if (auto& run = answer.run) {
+        await_reader(*run);
+        const auto stored = store_output(answer.task.keys.front(), messages.front(), *run);
+        const auto logged = log(messages, *run, started);
+        answer.status = !run->printed ? run->printed : !stored ? stored : logged;
+        examine_failures(messages, answer);
+    }
+    if (own != nullptr)
+        for (const auto& message : messages) own->forget(message.handle);
+    answer.deadline = options_.deadline->at();
+    return answer;
+}
+
+/// Returns null if each job starts a program.
+WarmFunction* JobHandler::warm_function() {
+    const auto& rules = options_.job.rules;
+    if (!function_ && rules.lambda && rules.lambda->runtime != Runtime::none)
+        function_ = std::make_unique<WarmFunction>(
+            FunctionSettings{options_.job.queue, *rules.lambda, rules.timeout},
+            environment_.progress);
+    return function_.get();
+}
+
+/// Fails the run if its output is lost in a pipeline. For a caller that holds the pipe itself, the
+/// output may be a log that it never reads.
+void JobHandler::await_reader(JobRun& run) {
+    using enum ReaderWait::Exception;
+    if (!options_.output || !run.may_have_printed || run.failures.front()) return;
+    const bool insists = options_.job.rules.awaits_reader;
+    if (!insists && options_.output->unread_bytes() == foreign_bytes_) return;
+    foreign_bytes_ = 0;
+    if (!reader_)
+        reader_.emplace(*options_.output, environment_.scheduler, environment_.progress, "job",
+                        insists ? never : always, *options_.deadline);
+    if (shell_.counts().taken > 0) reader_->assume_begun();
+    if (reader_->awaits_exit() || reader_->until_read() || reader_->awaits_exit()) return;
+    run.failures.front() =
+        JobFailure{"output not read", "its output was not read", JobFailure::Kind::uncounted};
+    run.printed =
+        reader_->is_late() ? fail(Code::timed_out, reader_too_slow) : stream_closed("output");
+}
+
+/// Fails the run if its output is not stored. errors  the queue would refuse any other output, too.
+Status JobHandler::store_output(Key key, const client::Message& message, JobRun& run) {
+    const auto& target = options_.job.rules.output_to;
+    auto& failure = run.failures.front();
+    if (target.empty() || failure) return {};
+    const std::vector bodies{
+        options_.job.rules.is_output_exact ? run.report.output : body_of_output(run.report.output)};
+    if (bodies[0].empty()) return {};
+    // A run that is repeated after a crash has the same id, unless its output differs.
+    const auto dedup_id = hex_sha256(options_.job.queue + ' ' + identity_of(message) + ' ' +
+                                     to_rfc3339(message.first_received) + ' ' + bodies[0]);
+    const client::SendOptions with{
+        .dedup_id = dedup_id, .group = message.group, .priority = message.priority};
+    const auto begun = now();
+    const auto stored = shell_.while_leased(key, "send to " + in_quotes(target), [&]() -> Status {
+        if (run.report.is_cut) return fail(Code::invalid, "it is larger than 1 MiB");
+        const auto call = CMQ_TRY(client::sending(target, bodies, with));
+        CMQ_TRY(client_.put(call, client::Calls::settling));
+        return {};
+    });
+    if (stored) return {};
+    const auto& error = stored.error();
+    const bool is_refused = error.code == Code::invalid;
+    failure = JobFailure{is_refused ? "output refused" : "output not stored",
+                         "its output was not stored in " + in_quotes(target) + ": " + error.message,
+                         is_refused ? JobFailure::Kind::counted : JobFailure::Kind::uncounted};
+    const bool has_given_up = options_.retry_for && now() - begun >= *options_.retry_for;
+    if (is_refused || (client::may_pass(error) && !has_given_up)) return {};
+    return explained(client_, "send to", target, error, Advice::create);
+}
+
+/// One write appends the lines, so that several workers can share the file.
+Status JobHandler::log(const std::vector<client::Message>& messages, const JobRun& run,
+                       Stamp started) const {
+    if (options_.log < 0) return {};
+    const auto written =
+        write_fully(options_.log, job_log_lines(options_.job.queue, messages, run, started));
+    if (written) return {};
+    return fail(Code::io, "cannot write to " + options_.job.rules.log.string() + ": " +
+                              written.error().message);
+}
+
+/// Asks the broker for what decides the retry of a failed job: the queue's attributes, which may
+/// have changed, and a timeout that the job has set.
+void JobHandler::examine_failures(const std::vector<client::Message>& messages, JobEnded& answer) {
+    constexpr std::chrono::seconds attributes_last{10};
+    answer.own_timeouts.resize(messages.size());
+    for (std::size_t at = 0; at < messages.size(); ++at) {
+        const auto& failure = answer.run->failures[at];
+        if (!failure || failure->kind == JobFailure::Kind::uncounted) continue;
+        if (now() >= attributes_read_ + attributes_last) {
+            if (auto queue = client_.queue(options_.job.queue)) answer.queue = *std::move(queue);
+            attributes_read_ = now();
+        }
+        if (auto* own = options_.own_timeouts)
+            answer.own_timeouts[at] = own->left(client_, messages[at].handle);
+    }
+}
+
+void JobHandler::print_unstored(const PrintUnstored& task) {
+    auto text = task.warning;
+    if (!task.output.empty())
+        environment_.progress.print_above([&] {
+            const auto printed = options_.job.write(STDOUT_FILENO, task.output);
+            text += printed ? "; it is printed here instead"
+                            : "; it cannot be printed either: " + printed.error().message;
+        });
+    environment_.progress.say(text);
+}
+
+Finished JobHandler::finish() {
+    function_.reset();
+    const auto [taken, failed] = shell_.counts();
+    if (reader_ && reader_->awaits_exit() && options_.output->unread_bytes() > 0)
+        environment_.progress.say_news(
+            "warning: up to " + counted(taken - failed, "job") +
+            " deleted with unread output; to wait for the caller, use --await-reader");
+    return {};
+}
+
+}  // namespace cmq::cmd::receiving

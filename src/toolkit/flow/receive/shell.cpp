@@ -1,0 +1,225 @@
+#include "flow/receive/shell.h"
+
+#include <algorithm>
+#include <iterator>
+#include <variant>
+
+#include "base/signals.h"
+#include "cli/errors.h"
+#include "flow/receive/requests.h"
+
+namespace cmq::cmd::receiving {
+
+Shell::Shell(std::span<client::Client> clients, client::Options broker, Connect connect)
+    : broker_(std::move(broker)),
+      connect_(std::move(connect)),
+      slots_(static_cast<std::uint32_t>(clients.size())) {
+    for (auto& client : clients) workers_.emplace_back().client = &client;
+    for (const auto lane : {Lane::receives, Lane::settles, Lane::renewals})
+        workers_.emplace_back().lane = lane;
+}
+
+Shell::Worker& Shell::worker_of(Lane lane, std::uint32_t slot) {
+    return workers_[lane == Lane::slot ? slot : slots_ + static_cast<std::uint32_t>(lane) - 1];
+}
+
+Status Shell::run(const Environment& environment, Parts parts) {
+    parts_ = std::move(parts);
+    if (!broker_.notices)
+        broker_.notices = std::make_shared<client::RetryNotices>(
+            [&to = environment.progress](const auto& line) { to.say_news(line); });
+    std::unique_lock lock(mutex_);
+    environment_ = &environment;
+    deadline_ = parts_.rules.deadline;
+    machine_.emplace(parts_.rules, parts_.queue, now());
+    for (std::uint32_t slot = 1; slot < slots_; ++slot)
+        workers_[slot].thread = environment.scheduler.start(
+            [this, slot] { serve(workers_[slot], parts_.handlers[slot]); });
+    lock.unlock();
+    post(TimePassed{});
+    serve(workers_.front(), parts_.handlers.front());
+    for (auto& worker : workers_) worker.thread.reset();
+    lock.lock();
+    environment_ = nullptr;
+    auto ended = exit_.value_or(Status{});
+    lock.unlock();
+    if (ended || !machine_->has_receive_failed()) return ended;
+    return explained(*workers_.front().client, "receive from", parts_.rules.queue, ended.error(),
+                     Advice::create);
+}
+
+void Shell::cancel() {
+    const std::lock_guard lock(mutex_);
+    cancel_clients();
+    is_cancelled_ = true;
+    if (environment_ != nullptr)
+        environment_->scheduler.notify(worker_of(Lane::renewals, 0).changed);
+}
+
+void Shell::cancel_clients() {
+    for (auto& worker : workers_)
+        if (worker.client != nullptr && worker.lane != Lane::renewals) worker.client->cancel();
+}
+
+/// The machine learns of a signal, or of a reader that has gone, before the event that these
+/// caused.
+void Shell::post(Event event) {
+    std::vector<Event> events;
+    if (environment_->interrupt.happened()) events.emplace_back(Signalled{});
+    if (parts_.is_reader_gone && parts_.is_reader_gone()) events.emplace_back(ReaderIs::gone);
+    events.push_back(std::move(event));
+    std::unique_lock lock(mutex_);
+    if (exit_) return;
+    auto actions = machine_->step(std::move(events), now());
+    carry_out(actions);
+    const auto taken = machine_->taken();
+    lock.unlock();  // Standard error may block, and leases must be renewed meanwhile.
+    for (const auto& notice : actions.notices) tell(notice);
+    const auto& rules = parts_.rules;
+    if (rules.use == Rules::Use::run || taken == 0 || !environment_->progress.is_due()) return;
+    const bool has_total = rules.end.count != unlimited;
+    environment_->progress.show(
+        taken, has_total ? std::optional(share_of(taken, rules.end.count)) : std::nullopt);
+}
+
+void Shell::carry_out(Actions& actions) {
+    auto& scheduler = environment_->scheduler;
+    const auto wake = [&](Worker& worker) {
+        if (worker.lane != Lane::slot && !worker.thread) {
+            const SignalsBlocked blocked;
+            worker.thread = scheduler.start([this, &worker] { serve(worker, nullptr); });
+        }
+        scheduler.notify(worker.changed);
+    };
+    for (auto& task : actions.tasks) {
+        auto& worker = worker_of(task.lane, task.slot);
+        if (worker.inbox.empty()) wake(worker);
+        worker.inbox.push_back(std::move(task));
+    }
+    if (actions.cancels_receives) cancel_clients();
+    auto& timer = worker_of(Lane::renewals, 0);
+    if (actions.wake_at < wake_at_ || (parts_.keep_alive && !timer.thread)) wake(timer);
+    wake_at_ = actions.wake_at;
+    exit_ = std::move(actions.exit);
+    if (exit_)
+        for (auto& worker : workers_) scheduler.notify(worker.changed);
+}
+
+void Shell::tell(const Notice& notice) const {
+    switch (notice.kind) {
+        case Notice::Kind::line:
+            return environment_->progress.say(notice.text);
+        case Notice::Kind::news:
+            return environment_->progress.say_news(notice.text);
+        case Notice::Kind::waiting:
+            return broker_.notices->waiting(notice.error);
+        case Notice::Kind::resumed:
+            return broker_.notices->resumed();
+        case Notice::Kind::gave_up:
+            return broker_.notices->give_up();
+    }
+}
+
+/// Does the tasks of one lane until the machine exits. Only a slot has a handler.
+void Shell::serve(Worker& worker, Handler* handler) {
+    Requests::Options options{parts_.rules.queue, worker.lane};
+    if (worker.lane == Lane::renewals) options.own_timeouts = parts_.own_timeouts;
+    if (worker.lane == Lane::slot && parts_.rules.use == Rules::Use::run)
+        options.repeat = std::bind_front(&Shell::while_leased, this);
+    const auto has_task = [&] {
+        const std::lock_guard lock(mutex_);
+        return !worker.inbox.empty();
+    };
+    std::optional<Requests> requests;
+    std::deque<Task> tasks;
+    while (true) {
+        if (handler != nullptr && tasks.empty() && !has_task()) handler->attend(has_task);
+        if (!await_tasks(worker, tasks)) return;
+        if (tasks.empty()) {
+            if (parts_.keep_alive && connect(worker)) parts_.keep_alive(*worker.client);
+            post(TimePassed{});
+            continue;
+        }
+        auto& [lane, slot, work] = tasks.front();
+        Answered answered{lane, slot};
+        if (auto* start = std::get_if<Start>(&work)) {
+            answered.answer = handler->start(std::move(*start));
+        } else if (const auto* unstored = std::get_if<PrintUnstored>(&work)) {
+            handler->print_unstored(*unstored);
+        } else if (std::holds_alternative<Finish>(work)) {
+            answered.answer = handler->finish();
+        } else if (const auto connected = connect(worker); !connected) {
+            answered.answer = failure_of(std::move(work), connected.error());
+        } else {
+            if (!requests) requests.emplace(*worker.client, environment_->interrupt, options);
+            answered.answer = requests->perform(tasks);
+        }
+        if (const auto* job = std::get_if<JobEnded>(&answered.answer);
+            job && parts_.rules.timeout) {
+            const std::lock_guard lock(mutex_);
+            deadline_ = std::max(deadline_, job->deadline);
+        }
+        tasks.pop_front();
+        post(std::move(answered));
+    }
+}
+
+/// Moves the new tasks of a lane to `tasks`, and waits if there are none. The lane that keeps the
+/// time returns without any when the machine must step. Returns false after the machine's exit.
+bool Shell::await_tasks(Worker& worker, std::deque<Task>& tasks) {
+    constexpr std::chrono::seconds between_signs_of_life{10};
+    auto& scheduler = environment_->scheduler;
+    const bool keeps_time = worker.lane == Lane::renewals;
+    const auto latest =
+        parts_.keep_alive ? scheduler.steady() + between_signs_of_life : Steady::max();
+    std::unique_lock lock(mutex_);
+    while (!exit_ && tasks.empty() && worker.inbox.empty()) {
+        const auto end = keeps_time ? std::min(wake_at_, latest) : Steady::max();
+        if (keeps_time && (std::exchange(is_cancelled_, false) || scheduler.steady() >= end)) break;
+        scheduler.wait(worker.changed, lock, end);
+    }
+    std::ranges::move(worker.inbox, std::back_inserter(tasks));
+    worker.inbox.clear();
+    if (worker.lane == Lane::slot && parts_.rules.timeout) worker.client->set_deadline(deadline_);
+    return !exit_;
+}
+
+Status Shell::connect(Worker& worker) {
+    if (worker.client != nullptr) return {};
+    auto client = CMQ_TRY(connect_(worker.lane == Lane::renewals ? renewing(broker_) : broker_));
+    const std::lock_guard lock(mutex_);
+    worker.client = &worker.own_client.emplace(std::move(client));
+    return {};
+}
+
+Status Shell::while_leased(Key key, const std::string& what,
+                           const std::function<Status()>& request) {
+    constexpr Duration first_pause{100}, longest_pause{1'000};
+    const auto may_go_on = [&] {
+        const std::lock_guard lock(mutex_);
+        return now().steady < deadline_ && machine_->is_leased(key, now());
+    };
+    const auto begun = now().steady;
+    std::string reason;
+    for (auto pause = first_pause;; pause = std::min(2 * pause, longest_pause)) {
+        auto done = request();
+        if (done || !client::may_pass(done.error()) || environment_->interrupt.happened() ||
+            !may_go_on())
+            return done;
+        if (broker_.retry_for && now().steady - begun >= *broker_.retry_for) {
+            broker_.notices->give_up();
+            return done;
+        }
+        if (std::exchange(reason, done.error().message) != done.error().message)
+            environment_->progress.say_news("cannot " + what +
+                                            " yet; trying again: " + done.error().message);
+        environment_->interrupt.wait_for(pause);
+    }
+}
+
+Shell::Counts Shell::counts() {
+    const std::lock_guard lock(mutex_);
+    return machine_ ? Counts{machine_->taken(), machine_->failed()} : Counts{};
+}
+
+}  // namespace cmq::cmd::receiving

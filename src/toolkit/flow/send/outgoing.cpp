@@ -1,0 +1,492 @@
+#include "flow/send/outgoing.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdlib>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <set>
+#include <utility>
+
+#include "api/attributes.h"
+#include "api/errors.h"
+#include "api/limits.h"
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/text.h"
+#include "base/text_input.h"
+#include "cli/errors.h"
+#include "cli/message_printer.h"
+#include "cli/print.h"
+#include "cli/text.h"
+#include "client/answer.h"
+
+namespace cmq::cmd {
+namespace {
+
+Result<std::chrono::seconds> delay_of(const nlohmann::json& value) {
+    // Programs that keep all numbers as floating point write 5.0.
+    const auto number = value.is_number() ? value.get<double>() : -1;
+    if (number >= 0 && number <= 1e15 && number == std::floor(number))
+        return std::chrono::seconds{static_cast<std::int64_t>(number)};
+    if (!value.is_string())
+        return fail(Code::invalid, "delay must be a number of seconds or a string like \"5s\"");
+    return config::parse_seconds(value.get_ref<const std::string&>());
+}
+
+bool is_from_receive(const std::string& key) {
+    static const std::set<std::string> keys{"version",
+                                            "id",
+                                            "handle",
+                                            "enqueued",
+                                            "first_received",
+                                            "receives",
+                                            "sequence",
+                                            "next_visible",
+                                            "phase",
+                                            "dead_letter_from",
+                                            "visible",
+                                            "blocked",
+                                            "holder",
+                                            "dead_letter_attempts",
+                                            "dead_letter_reason",
+                                            "dead_letter_stderr"};
+    return keys.contains(key);
+}
+
+Result<std::string> text_of(const std::string& key, const nlohmann::json& value) {
+    if (!value.is_string()) return fail(Code::invalid, key + " must be a string");
+    return value.get<std::string>();
+}
+
+Result<std::string> decoded_body(const std::string& key, const std::string& text) {
+    auto bytes = base64_decode(text);
+    if (!bytes) return fail(Code::invalid, key + " is not Base64");
+    return bytes;
+}
+
+Status take_priority(OutgoingMessage& message, const nlohmann::json& value) {
+    const auto number = value.is_number() ? value.get<double>() : -1;
+    if (number < 0 || number > broker::priority_max || number != std::floor(number))
+        return fail(Code::invalid, "priority must be a whole number from 0 to " +
+                                       std::to_string(broker::priority_max));
+    message.options.priority = static_cast<std::int64_t>(number);
+    return {};
+}
+
+Status take_tags(OutgoingMessage& message, const nlohmann::json& value) {
+    if (!value.is_array()) return fail(Code::invalid, "tags must be a list of strings");
+    message.options.tags.clear();
+    for (const auto& tag : value) message.options.tags.push_back(CMQ_TRY(text_of("a tag", tag)));
+    return {};
+}
+
+Status take_attributes(OutgoingMessage& message, const nlohmann::json& value) {
+    if (!value.is_object())
+        return fail(Code::invalid, "attributes must be an object with string values");
+    message.options.attributes.clear();
+    for (const auto& [name, text] : value.items()) {
+        auto its = CMQ_TRY(text_of("attribute " + name, text));
+        message.options.attributes.emplace_back(name, std::move(its));
+    }
+    return {};
+}
+
+/// Null is accepted: `cmq receive` prints it for everything that a message lacks.
+Status take_key(OutgoingMessage& message, const std::string& key, const nlohmann::json& value) {
+    auto& options = message.options;
+    const std::map<std::string, std::string*> texts{{"body", &message.body},
+                                                    {"dedup_id", &options.dedup_id},
+                                                    {"group", &options.group},
+                                                    {"routing_key", &options.routing_key}};
+    if (key == "phase") message.was_exported = true;
+    if (key == "receives") message.was_received = value.is_number() && value != 0;
+    if (key == "dead_letter_from") message.was_dead_letter = value.is_string();
+    if (is_from_receive(key) || (value.is_null() && key != "body")) return {};
+    if (key == "priority") return take_priority(message, value);
+    if (key == "tags") return take_tags(message, value);
+    if (key == "attributes") return take_attributes(message, value);
+    if (key == "delay") {
+        options.delay = CMQ_TRY(delay_of(value));
+        options.at.reset();
+        return {};
+    }
+    if (key == "body_base64") {
+        const auto text = CMQ_TRY(text_of(key, value));
+        message.body = CMQ_TRY(decoded_body(key, text));
+        return {};
+    }
+    const auto text = texts.find(key);
+    if (text == texts.end())
+        return fail(Code::invalid, in_quotes(shortened(key, line_width)) +
+                                       " is not body, delay, dedup_id, group, priority, tags, "
+                                       "routing_key or attributes");
+    *text->second = CMQ_TRY(text_of(key, value));
+    return {};
+}
+
+/// Checks the limits before the line is parsed: each value takes about 80 bytes of memory there.
+Status check_json_limits(std::string_view line) {
+    std::size_t depth = 0, values = 0;
+    for (std::size_t at = 0; at < line.size(); ++at) {
+        const char c = line[at];
+        if (c == '"')
+            for (++at; at < line.size() && line[at] != '"'; ++at)
+                if (line[at] == '\\') ++at;
+        if ((c == ']' || c == '}') && depth > 0) --depth;
+        if ((c == '[' || c == '{') && ++depth > ndjson_depth_max)
+            return fail(Code::invalid, "the JSON is nested more than " +
+                                           std::to_string(ndjson_depth_max) + " deep");
+        if (c == ',' && ++values == ndjson_values_max)
+            return fail(Code::invalid,
+                        "the JSON has more than " + std::to_string(ndjson_values_max) + " values");
+    }
+    return {};
+}
+
+Result<nlohmann::json> parse_json_object(std::string_view line) {
+    if (!trimmed(line).starts_with('{'))
+        return fail(Code::invalid, R"(not a JSON object such as {"body":"text"})");
+    CMQ_TRY(check_json_limits(line));
+    try {
+        return nlohmann::json::parse(line);
+    } catch (const nlohmann::json::parse_error& error) {
+        if (!is_utf8(line)) return fail(Code::invalid, std::string(not_utf8_message()));
+        if (error.byte > line.size())
+            return fail(Code::invalid, "the JSON object does not end on its line");
+        return fail(Code::invalid, "not valid JSON at column " + std::to_string(error.byte));
+    } catch (const nlohmann::json::out_of_range&) {
+        return fail(Code::invalid, "the JSON has a number that is too large");
+    }
+}
+
+/// Removes the Base64 mark, and decodes the body that it stands for. In our own output, which has
+/// a version, "body" is always as stored: a mark beside it is an attribute of that message.
+void take_base64_mark(OutgoingMessage& message, const nlohmann::json& object) {
+    const auto attributes = object.find("attributes");
+    if (attributes == object.end() || !attributes->is_object()) return;
+    const bool is_decoded = object.contains("body_base64") && !object["body_base64"].is_null();
+    if (std::ranges::count(message.options.attributes, base64_mark()) == 0) return;
+    if (!is_decoded) {
+        auto bytes = base64_decode(message.body);
+        if (!bytes || object.contains("version")) return;
+        message.body = *std::move(bytes);
+        message.was_decoded = true;
+    }
+    std::erase(message.options.attributes, base64_mark());
+}
+
+/// What the broker would refuse without naming the limit.
+Status check(const client::SendOptions& options) {
+    const auto limit = [](const std::string& what, std::size_t most, const std::string& unit) {
+        return fail(Code::invalid, what + " has at most " + std::to_string(most) + ' ' + unit);
+    };
+    if (std::ssize(options.dedup_id) > broker::dedup_id_bytes_max)
+        return limit("a deduplication id", broker::dedup_id_bytes_max, "bytes");
+    if (options.group.size() > broker::group_bytes_max)
+        return limit("the name of a group", broker::group_bytes_max, "bytes");
+    if (options.routing_key.size() > broker::routing_key_bytes_max)
+        return limit("a routing key", broker::routing_key_bytes_max, "bytes");
+    if (options.tags.size() > broker::filters_max)
+        return limit("a message", broker::filters_max, "tags");
+    if (!std::ranges::all_of(options.tags, broker::is_tag))
+        return fail(Code::invalid, "a tag has 1 to " + std::to_string(broker::tag_characters_max) +
+                                       " characters, none of them a control character");
+    if (!broker::delay.holds(options.delay.count()))
+        return fail(Code::invalid,
+                    "a message can be delayed by up to " +
+                        config::format_duration(std::chrono::seconds{broker::delay.most}));
+    return {};
+}
+
+/// Whether they may share a batch.
+bool same(const OutgoingMessage& a, const OutgoingMessage& b) {
+    return a.options == b.options && a.options.dedup_id.empty() && a.part == b.part;
+}
+
+/// Derived from the origins of the messages; random if they have none.
+std::string dedup_id_of(const std::vector<OutgoingMessage>& messages) {
+    if (messages.front().origin.empty()) return hex_encode(random_bytes(16));
+    std::uint64_t all = 0;
+    for (const auto& message : messages) all = xxh3(message.origin, all);
+    return std::to_string(all);
+}
+
+std::string dedup_id_in(const client::Call& call) {
+    const auto found =
+        std::ranges::find(call.parameters, "dedupId", &std::pair<std::string, std::string>::first);
+    return found == call.parameters.end() ? std::string() : found->second;
+}
+
+/// How many batches like this one may be without an answer. With many, the next are prepared while
+/// the broker commits. Large ones would take too much memory, and messages that come from another
+/// queue are in doubt if the command is killed.
+std::size_t window_for(const std::vector<OutgoingMessage>& batch) {
+    constexpr std::size_t few = 16, many = 64, small_bytes = 64 << 10;
+    std::size_t bytes = 0;
+    for (const auto& message : batch) bytes += message.body.size();
+    return bytes <= small_bytes && batch.front().origin.empty() ? many : few;
+}
+
+/// Whether the error is about one message, so that others may succeed.
+bool is_about_one(const Error& error) { return client::next_after(error) == client::Next::skip; }
+
+/// Whether a failure is reported when it happens. Others end the command, and are its error.
+bool is_told(std::uint64_t number, const Error& error) { return number > 0 && is_about_one(error); }
+
+}  // namespace
+
+std::string aws_region() {
+    for (const char* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})
+        if (const char* region = std::getenv(name); region && *region) return region;
+    return "us-east-1";
+}
+
+Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions others) {
+    const auto object = CMQ_TRY(parse_json_object(line));
+    if (!object.contains("body") && !object.contains("body_base64"))
+        return fail(Code::invalid, "\"body\" is missing");
+    OutgoingMessage message{{}, std::move(others)};
+    for (const auto& [key, value] : object.items()) CMQ_TRY(take_key(message, key, value));
+    take_base64_mark(message, object);
+    return message;
+}
+
+std::optional<std::chrono::seconds> delay_left(const client::PeekedMessage& message, Stamp now) {
+    using std::chrono::seconds;
+    if (message.phase != "delayed" || !message.visible) return {};
+    const auto left = std::chrono::ceil<seconds>(*message.visible - now);
+    return std::clamp(left, seconds{0}, seconds{broker::delay.most});
+}
+
+Status Outbox::add(OutgoingMessage message) {
+    if (const auto checked = check(message.options); !checked) {
+        note_failure(message, checked.error());
+        return {};
+    }
+    const auto batch_max = static_cast<std::size_t>(target_.takes_batches ? broker::batch.most : 1);
+    constexpr auto bytes_max = static_cast<std::size_t>(broker::batch_bytes_max);
+    const bool is_full = waiting_.size() == batch_max ||
+                         waiting_bytes_ + message.body.size() > bytes_max ||
+                         (!waiting_.empty() && !same(waiting_.front(), message));
+    if (is_full) CMQ_TRY(send_batch(std::exchange(waiting_, {})));
+    waiting_bytes_ += message.body.size();
+    waiting_.push_back(std::move(message));
+    return {};
+}
+
+Status Outbox::send_waiting() {
+    auto sent = send_batch(std::exchange(waiting_, {}));
+    auto settled = settle_all();
+    return sent ? settled : sent;
+}
+
+/// Returns the first error.
+Status Outbox::settle_all() {
+    Status first;
+    while (!under_way_.empty())
+        if (auto settled = settle_oldest(); !settled && first) first = std::move(settled);
+    if (std::exchange(is_cut_off_, false)) pipeline_.reset();
+    return first;
+}
+
+/// Returns whether a batch under way must be stored first. If that were refused for the moment, a
+/// later one of its group would overtake it, and one with its deduplication id would replace it.
+bool Outbox::must_wait(const client::SendOptions& options) const {
+    return is_ordered(options) && std::ranges::any_of(under_way_, [&options](const Batch& batch) {
+               const auto& earlier = batch.messages.front().options;
+               return earlier.group == options.group ||
+                      (!options.dedup_id.empty() && earlier.dedup_id == options.dedup_id);
+           });
+}
+
+/// The first batch goes out alone: a wrong name or a missing queue is an error before more is read.
+/// So do all batches of a stream with one group, which gains nothing from a second connection.
+Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
+    waiting_bytes_ = 0;
+    if (messages.empty()) return {};
+    const auto& options = messages.front().options;
+    while (must_wait(options)) CMQ_TRY(settle_oldest());
+    const bool is_alone =
+        pace_ == Pace::single ||
+        (is_ordered(options) && last_group_.value_or(options.group) == options.group);
+    if (is_ordered(options)) last_group_ = options.group;
+    auto call = call_of(messages);
+    // Ids are printed in the order of the messages, also when this batch is refused here.
+    if (is_cut_off_ || is_alone || !call) CMQ_TRY(settle_all());
+    if (!call) return settle({std::move(messages), {}}, tl::unexpected(std::move(call).error()));
+    reached_ = messages.back().number;
+    reached_line_ = messages.back().line;
+    Batch batch{std::move(messages), *std::move(call)};
+    if (!pipeline_ || is_alone) {
+        CMQ_TRY(settle(batch, client_.put(batch.call)));
+        if (!pipeline_ && !is_alone) pipeline_ = CMQ_TRY(client_.pipeline());
+        return {};
+    }
+    batch.asked_at = SystemClock().wall();
+    pipeline_->ask(batch.call);
+    const auto window = window_for(batch.messages);
+    under_way_.push_back(std::move(batch));
+    while (under_way_.size() >= window) CMQ_TRY(settle_oldest());
+    return {};
+}
+
+Result<client::Call> Outbox::call_of(const std::vector<OutgoingMessage>& messages) const {
+    std::vector<std::string> bodies;
+    for (const auto& message : messages) bodies.push_back(message.body);
+    auto options = messages.front().options;
+    if (options.dedup_id.empty() && !target_.deduplicates) options.dedup_id = dedup_id_of(messages);
+    auto call = CMQ_TRY(target_.call(bodies, options));
+    call.may_repeat |= target_.deduplicates;
+    const auto first = messages.front().number, last = messages.back().number;
+    call.messages = first == 0 ? "the message" : "message " + std::to_string(first);
+    if (last != first) call.messages += " to " + std::to_string(last);
+    return call;
+}
+
+/// A batch that had no answer, or was refused for the moment, is sent again by itself. After a lost
+/// connection, the next pipeline goes to the broker that the client found then. If it found none,
+/// no other batch is sent again: the broker forgets deduplication ids after some minutes, and would
+/// store them twice.
+Status Outbox::settle_oldest() {
+    auto batch = std::move(under_way_.front());
+    under_way_.pop_front();
+    const auto answer = pipeline_->next(target_.gives_up);
+    is_hopeless_ = is_hopeless_ || (target_.gives_up && target_.gives_up());
+    auto stored = answer ? client::decode_stored(*answer)
+                         : Result<client::Stored>(tl::unexpected(answer.error()));
+    const bool is_stored = stored.has_value();
+    const bool may_be_stored = is_stored || stored.error().code == Code::unknown_outcome;
+    if (may_be_stored && batch.overtakes != 0 && last_group_ &&
+        !std::exchange(has_warned_of_order_, true))
+        err_ << "cmq: warning: message " << batch.overtakes
+             << " was sent again, so later messages may be stored before it; each group keeps its "
+                "order"
+             << std::endl;
+    // The client reads a refused key again.
+    if (!stored && !is_hopeless_ &&
+        (client::next_after(stored.error()) == client::Next::retry ||
+         stored.error().code == Code::unauthenticated)) {
+        is_cut_off_ = is_cut_off_ || !answer || !client::is_rate_limited(stored.error());
+        if (stored.error().code == Code::unknown_outcome)
+            batch.call.lost = {stored.error(), batch.asked_at};
+        auto again = client_.put(batch.call);
+        is_hopeless_ = !again && client::next_after(again.error()) == client::Next::retry;
+        if (!batch.call.lost || !is_hopeless_) stored = std::move(again);
+    }
+    const auto sent_before = sent_;
+    auto settled = settle(batch, std::move(stored));
+    if (!is_stored && sent_ > sent_before)
+        for (auto& later : under_way_) later.overtakes = batch.messages.front().number;
+    return settled;
+}
+
+Result<client::Stored> Outbox::put_when_room(const client::Call& call, Error full) {
+    pace_ = Pace::single;  // Further batches must not overtake those that wait.
+    const auto since = Steady::clock::now();
+    while (!is_hopeless_ && target_.awaits_room && target_.awaits_room(full, since)) {
+        auto stored = client_.put(call);
+        if (stored || !client::lacks_room(stored.error())) return stored;
+        full = stored.error();
+    }
+    return tl::unexpected(std::move(full));
+}
+
+Status Outbox::settle(const Batch& batch, Result<client::Stored> stored) {
+    const auto& first = batch.messages.front();
+    if (!stored && client::lacks_room(stored.error()) && batch.messages.size() == 1)
+        stored = put_when_room(batch.call, stored.error());
+    if (stored) {
+        end_run();
+        sent_ += stored->ids.size();
+        // An id that `call_of` has made up only matches this command's own repeat.
+        if (stored->is_duplicate && (target_.deduplicates || !first.options.dedup_id.empty()))
+            deduplicated_ += stored->ids.size();
+        stored_(batch.messages, stored->ids);
+        return {};
+    }
+    stored.error() = api::about(stored.error(), target_.kind, target_.name);
+    const bool is_only = first.number == 0 && first.options.dedup_id.empty();
+    if (is_only && !target_.deduplicates && stored.error().code == Code::unknown_outcome)
+        stored.error().message +=
+            "; to retry without creating a duplicate: --dedup-id " + dedup_id_in(batch.call);
+    const bool is_about_some = is_about_one(stored.error());
+    const bool some_may_fit = client::lacks_room(stored.error()) && !is_hopeless_;
+    if ((is_about_some || some_may_fit) && batch.messages.size() > 1)
+        return settle_one_by_one(batch.messages);
+    for (const auto& message : batch.messages) note_failure(message, stored.error());
+    is_hopeless_ = is_hopeless_ || !is_about_some;
+    return is_about_some ? Status{} : tl::unexpected(stored.error());
+}
+
+Status Outbox::settle_one_by_one(const std::vector<OutgoingMessage>& messages) {
+    for (auto at = messages.begin(); at != messages.end(); ++at) {
+        auto call = call_of({*at});
+        auto stored =
+            call ? client_.put(*call) : Result<client::Stored>(tl::unexpected(call.error()));
+        const auto sent = settle({{*at}, call.value_or(client::Call{})}, std::move(stored));
+        if (sent) continue;
+        for (auto rest = at + 1; rest != messages.end(); ++rest) note_failure(*rest, sent.error());
+        return sent;
+    }
+    return {};
+}
+
+/// The first of several in a row is reported at once, since the input may never end.
+void Outbox::note_failure(const OutgoingMessage& message, Error error) {
+    const auto number = message.number;
+    ++failed_;
+    if (error.code == Code::unknown_outcome) unknown_.insert(number);
+    if (stopped_at_ == 0 && !is_about_one(error)) stopped_at_ = number;
+    if (run_ && run_->last + 1 == number && run_->error.message == error.message) {
+        run_->last = number;
+        return;
+    }
+    end_run();
+    if (is_told(number, error))
+        err_ << "cmq: message " << number << " not sent: " << printable(error.message)
+             << printable(place_of(message.line)) << std::endl;
+    run_ = Run{number, number, std::move(error)};
+}
+
+std::string Outbox::place_of(std::uint64_t line) const {
+    if (line == 0) return {};
+    return " (line " + std::to_string(line) + " of " + target_.input + ')';
+}
+
+void Outbox::end_run() {
+    if (!run_) return;
+    const auto& [first, last, error] = *run_;
+    const bool was_told = is_told(first, error);
+    const auto from = was_told ? first + 1 : first;
+    if (from <= last) {
+        err_ << "cmq: message " << from;
+        if (from != last) err_ << " to " << last;
+        err_ << (error.code == Code::unknown_outcome ? " may or may not have been stored"
+                                                     : " not sent")
+             << (was_told ? " either" : ": " + printable(error.message)) << std::endl;
+    }
+    run_.reset();
+}
+
+Status Outbox::finish() {
+    (void)settle_all();  // each failure is noted
+    if (deduplicated_ > 0)
+        err_ << "cmq: deduplicated " << counted(deduplicated_, "message")
+             << ": already sent within the last 5 minutes, so not stored again" << std::endl;
+    if (failed_ == 0) return {};
+    const auto last = run_;
+    const bool is_all = sent_ == 0 && last && last->last - last->first + 1 == failed_;
+    if (!is_all || (last->first > 0 && !unknown_.empty())) end_run();
+    if (is_all && is_told(last->first, last->error))
+        return fail(last->error.code, "could not " + target_.attempt + " \"" + target_.name +
+                                          "\": none of " + counted(failed_, "message") +
+                                          " was sent");
+    if (is_all)
+        return explained(client_, target_.attempt, target_.name, last->error, Advice::create);
+    return fail(Code::partial, "could not " + target_.attempt + " \"" + target_.name +
+                                   "\": " + std::to_string(failed_) + " of " +
+                                   counted(sent_ + failed_, "message") + " failed");
+}
+
+}  // namespace cmq::cmd

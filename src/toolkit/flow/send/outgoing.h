@@ -1,0 +1,158 @@
+// flow/send/outgoing.h: sends messages in batches, and keeps an account of those that failed.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <ostream>
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "cli/arguments.h"
+#include "client/client.h"
+
+namespace cmq::cmd {
+
+/// A stream outlives the election of a leader, a restart, and a limit of requests.
+inline constexpr std::chrono::seconds stream_patience{60};
+
+struct OutgoingMessage {
+    std::string body;
+    client::SendOptions options;
+    std::uint64_t number = 0;  // its position, from 1, or its id; 0: there is only one message
+    std::uint64_t part = 0;    // only messages with the same one share a batch
+    /// The same each time that this message is sent, so that it is stored once; empty: sent once.
+    std::string origin{};
+    std::uint64_t line = 0;    // of the input; 0: it is not from a line
+    bool was_decoded = false;  // its "body" was taken for Base64, because of its attribute
+    bool was_exported = false, was_received = false, was_dead_letter = false;  // as its line says
+};
+
+/// Returns the region for the ARNs in envelopes and events, from the environment.
+std::string aws_region();
+
+// Limits of a line of NDJSON, beside record_bytes_max.
+inline constexpr std::size_t ndjson_depth_max = 8, ndjson_values_max = 1'000;
+
+/// {"body": "..." or "body_base64": "...", "delay": "5s" or seconds, "dedup_id": "...", "group":
+/// "...", "priority": 5, "tags": [...], "routing_key": "...", "attributes": {"name": "value"}}. The
+/// other keys that `cmq receive -o ndjson` prints are accepted and ignored, so its output can be
+/// sent again. The attribute cmq.encoding=base64 marks a body in Base64, and is not part of the
+/// message, unless the body is not Base64. What it lacks is as in `others`.
+/// errors  invalid: names the key.
+Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions others);
+
+/// Returns what is left of a message's delay, at most the longest that can be sent; nothing: it is
+/// not delayed.
+/// now  by the clock of its broker
+std::optional<std::chrono::seconds> delay_left(const client::PeekedMessage& message, Stamp now);
+
+/// Batches messages with the same options, and tells in order which were stored. When a batch is
+/// refused because of one message, its messages are sent again one by one, so that only that one
+/// fails. Each batch has a deduplication id, so that one without an answer can be sent again, and
+/// is stored once. Batches go out in the order of their messages, and never before the previous
+/// batch of their group has its final outcome.
+class Outbox {
+public:
+    /// Where messages go.
+    struct Target {
+        std::string name;
+        std::string attempt;  // "send to": in errors
+        std::function<Result<client::Call>(std::span<const std::string> bodies,
+                                           const client::SendOptions& options)>
+            call;
+        /// Whether to go on without the answers that are missing.
+        std::function<bool()> gives_up{};
+        std::string input{};  // the name of the file that the lines are from
+        Error::Subject kind = Error::Subject::queue;
+        /// Pauses at a full queue, and returns whether to try again; see await_retry.
+        std::function<bool(const Error&, Steady since)> awaits_room{};
+        bool takes_batches = true;
+        /// A message without a deduplication id gets none: the target derives one from its content.
+        bool deduplicates = false;
+    };
+    using Stored = std::function<void(std::span<const OutgoingMessage> messages,
+                                      std::span<const std::string> ids)>;
+    enum class Pace {
+        single,    // a batch goes out when the one before is stored: messages keep their order
+        by_group,  // as `ahead`, but messages without a group form a group, as in a FIFO queue
+        ahead      // several are under way, one for each group; a retry may be stored after them
+    };
+    /// `client` and `err` outlive this. Failures are reported on `err` as they happen.
+    Outbox(client::Client& client, Target target, Pace pace, std::ostream& err, Stored stored)
+        : client_(client),
+          target_(std::move(target)),
+          pace_(pace),
+          err_(err),
+          stored_(std::move(stored)) {}
+
+    /// errors  those that also prevent all later sends: unreachable, not_found, throttled, ...
+    Status add(OutgoingMessage message);
+    /// Sends all messages that were added, and waits for their outcome.
+    Status send_waiting();
+    void note_failure(const OutgoingMessage& message, Error error);
+    std::uint64_t sent() const { return sent_; }
+    /// Returns the last message that the broker was asked to store: "7 (line 9 of orders.txt)".
+    std::string reached() const { return std::to_string(reached_) + place_of(reached_line_); }
+    /// The first message that failed for a reason that holds for all; 0: none.
+    std::uint64_t stopped_at() const { return stopped_at_; }
+    /// Messages that may be stored or not.
+    const std::set<std::uint64_t>& unknown() const { return unknown_; }
+
+    /// errors  partial: some were not sent; or, when none was, the reason.
+    Status finish();
+
+private:
+    struct Batch {
+        std::vector<OutgoingMessage> messages;
+        client::Call call;
+        Stamp asked_at{};             // in the pipeline
+        std::uint64_t overtakes = 0;  // an earlier message that was sent again meanwhile; 0: none
+    };
+
+    Status send_batch(std::vector<OutgoingMessage> messages);
+    bool is_ordered(const client::SendOptions& options) const {
+        return pace_ != Pace::ahead || !options.group.empty();
+    }
+    bool must_wait(const client::SendOptions& options) const;
+    Result<client::Call> call_of(const std::vector<OutgoingMessage>& messages) const;
+    Status settle_all();
+    Status settle_oldest();
+    Status settle(const Batch& batch, Result<client::Stored> stored);
+    Result<client::Stored> put_when_room(const client::Call& call, Error full);
+    Status settle_one_by_one(const std::vector<OutgoingMessage>& messages);
+    void end_run();
+    std::string place_of(std::uint64_t line) const;
+
+    client::Client& client_;
+    Target target_;
+    Pace pace_;
+    std::ostream& err_;
+    Stored stored_;
+    std::vector<OutgoingMessage> waiting_;
+    std::size_t waiting_bytes_ = 0;
+    std::unique_ptr<client::Pipeline> pipeline_;  // from the second batch on
+    std::deque<Batch> under_way_;                 // sent there, not answered yet
+    std::optional<std::string> last_group_;       // of the last batch that keeps an order
+    bool has_warned_of_order_ = false;
+    bool is_cut_off_ = false;   // its connection was lost
+    bool is_hopeless_ = false;  // failed batches are not sent again any more
+    std::uint64_t sent_ = 0, failed_ = 0, reached_ = 0, reached_line_ = 0, stopped_at_ = 0;
+    std::uint64_t deduplicated_ = 0;  // of `sent_`, by their own ids or their content
+    std::set<std::uint64_t> unknown_;
+
+    /// Adjacent messages that failed for the same reason.
+    struct Run {
+        std::uint64_t first = 0, last = 0;
+        Error error;
+    };
+    std::optional<Run> run_;
+};
+
+}  // namespace cmq::cmd

@@ -1,0 +1,651 @@
+#include "flow/send/results.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "api/errors.h"
+#include "base/text.h"
+#include "cli/errors.h"
+#include "cli/outcome_text.h"
+#include "cli/print.h"
+#include "cli/text.h"
+#include "flow/inspect/emptiness.h"
+
+namespace cmq::cmd {
+namespace {
+
+constexpr std::chrono::milliseconds result_pause_min{20}, result_pause_max{500};
+constexpr int result_tries = 3;  // The client has waited for a broker before each of them fails.
+
+Record result_record(const client::JobResult& result, Format format) {
+    const auto& run = result.run;
+    const auto known = [&result](Value value) {
+        return result.has_run ? std::move(value) : Value{};
+    };
+    const auto bytes = [format](const std::string& key, const std::string& text) {
+        const bool is_encoded = format != Format::pattern && !is_utf8(text);
+        return std::pair<Column, Value>{{is_encoded ? key + "_base64" : key, ""},
+                                        is_encoded ? base64_encode(text) : text};
+    };
+    Record record{{{{"job", ""}, result.job},
+                   {{"id", ""}, result.id},
+                   {{"outcome", ""}, result.outcome},
+                   {{"status", ""}, known(run.status)},
+                   {{"attempts", ""}, result.attempts},
+                   {{"duration_ms", ""}, known(std::int64_t{run.duration.count()})},
+                   bytes("output", run.output),
+                   {{"output_cut", ""}, run.is_cut},
+                   {{"output_open", ""}, run.is_open},
+                   {{"stderr", ""}, run.errors},
+                   {{"reason", ""}, or_none(result.reason)},
+                   {{"may_not_have_run", ""}, result.may_not_have_run()}}};
+    if (result.input)
+        record.fields.insert(record.fields.end(),
+                             {bytes("input", *result.input), {{"line", ""}, result.line}});
+    return record;
+}
+
+/// Returns what went wrong with a job; empty: nothing.
+std::string complaint_about(const client::JobResult& result) {
+    if (result.outcome == "succeeded")
+        return result.run.is_cut
+                   ? "had its output cut at " + counted(result.run.output.size(), "byte") +
+                         (result.run.output.empty()
+                              ? ": the broker had no room for it, on its disk or in the quota that "
+                                "kept results count towards"
+                              : ", the queue's --max-message-size")
+                   : "";
+    if (result.outcome == "cancelled") return "was cancelled";
+    if (result.outcome == "moved") return "was moved to another queue";
+    if (result.outcome == "gone")
+        return "is gone: " +
+               (result.reason.empty() ? "it was purged or has expired" : result.reason);
+    auto text = "failed after " + counted(result.attempts, "attempt");
+    if (!result.reason.empty()) text += ": " + result.reason;
+    if (result.may_not_have_run())
+        text += "; it may not have run, as no worker reported on its last delivery";
+    if (const auto errors = trimmed(result.run.errors); !errors.empty())
+        text.append("\n").append(errors);
+    return text;
+}
+
+std::string remark_on(const broker::RemainingDeadLetter& letter) {
+    static const std::map<std::string_view, std::string> reasons{
+        {"edited", "it was edited"},
+        {"leased", "it is in flight"},
+        {"moved", "it was moved on from there"},
+        {"otherShard", "it went to another shard"},
+        {"olderRelease", "it is from an older release"},
+        {"forbidden", "this key may not receive from that queue"}};
+    const auto known = reasons.find(letter.reason);
+    return "warning: the dead letter of job " + std::to_string(letter.job) +
+           " was not removed (message " + std::to_string(letter.id) + " in " +
+           in_quotes(letter.queue) +
+           "): " + (known == reasons.end() ? printable(letter.reason) : known->second) +
+           "; a redrive would run the job again";
+}
+
+Steady reader_deadline(const Context& context, const Clock& clock) {
+    const auto timeout = context.timeout().value_or(std::nullopt);  // The command has checked it.
+    return timeout ? clock.steady() + *timeout : Steady::max();
+}
+
+/// Whether jobs that end make the room that is lacking.
+bool awaits_jobs(const Error& error) {
+    return api::is(error, broker::Reason::queue_full) || error.cause == Error::Cause::other_quota ||
+           error.cause == Error::Cause::delayed_quota;
+}
+
+}  // namespace
+
+std::vector<std::string> result_keys() {
+    return keys_of(result_record({.input = ""}, Format::pattern));
+}
+
+Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason) {
+    Status checked;
+    pattern.fill([&](const std::string& key, Template::Shape) {
+        if (std::ranges::count(keys, key) == 0)
+            checked = fail(Code::invalid, "{" + key + "} " + reason);
+        return std::string();
+    });
+    return checked;
+}
+
+Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
+                                                       const std::string& queue,
+                                                       std::string_view attempt,
+                                                       const std::string& features) {
+    auto tickets = client::Ticket::list(client, queue);
+    if (!tickets && is_unknown_action(tickets.error()))
+        return fail(Code::invalid, features + " need a broker of release 0.4.0 or later");
+    return explain(client, attempt, queue, std::move(tickets));
+}
+
+Status check_broker_halts(client::Client& client, const std::string& queue,
+                          const std::string& feature) {
+    const auto can = client::Ticket::can_halt(client, queue);
+    if (can.value_or(false)) return {};
+    if (!can && !is_unknown_action(can.error())) return tl::unexpected(can.error());
+    return fail(Code::invalid, feature + " needs a broker of release 0.5.0 or later on all nodes");
+}
+
+std::string results_command(const Context& context, const std::string& queue,
+                            const std::string& ticket) {
+    auto text = "cmq results " + queue + ' ' + ticket + context.namespace_option();
+    const auto settings = context.settings();
+    if (!settings) return text;  // The command has reported that when it connected.
+    for (std::string name : {"context", "endpoint", "ca_file", "secret_id", "secret_key_file"}) {
+        if (!context.has_given(name)) continue;
+        const auto value = settings->value(name);
+        std::ranges::replace(name, '_', '-');
+        text += " --" + name + ' ' + shell_word(value);
+    }
+    return text;
+}
+
+Error with_quota_advice(const Context& context, client::Client& client, const std::string& queue,
+                        Error error) {
+    if (error.cause != Error::Cause::other_quota) return error;
+    if (const auto tickets = client::Ticket::list(client, queue); tickets && !tickets->empty())
+        error.message += ". Kept results count towards the quota; delete them with: " +
+                         results_command(context, queue, "TICKET --delete");
+    return error;
+}
+
+void ResultOptions::describe(Arguments& arguments, const std::string& partner) {
+    constexpr broker::Range failures{1, broker::halt_failures.most, 1};
+    arguments
+        .option("--halt", halt,
+                "cancel the remaining jobs once this many have failed their last attempt (for a "
+                "single attempt, use send --attempts 1; with a dead-letter queue, use queue set "
+                "--max-receives 1)",
+                count_within(failures))
+        .partner = partner;
+    arguments.flag("--unordered", is_unordered, "print each result as soon as its job has ended")
+        .partner = partner;
+    arguments
+        .flag("--await-reader", awaits_reader, "wait until all results were read from the pipe")
+        .partner = partner;
+}
+
+Status ResultOptions::check(const Form& form, const std::string& ticket) const {
+    if (is_detached && (is_unordered || awaits_reader))
+        return fail(
+            Code::invalid,
+            "--detach does not wait for results; give --await-reader and --unordered to the "
+            "command that collects the results");
+    CMQ_TRY(check_template_keys(form.pattern, result_keys(), "is not a key of a result"));
+    if (!broker::is_ticket(ticket)) return {};
+    return check_template_keys(form.pattern, keys_of(result_record({}, Format::pattern)),
+                               "needs a named ticket: cmq send --results --ticket NAME");
+}
+
+ResultCollector::ResultCollector(Context& context, Form form, client::Client& client,
+                                 const StopSignal& stop, const std::string& queue,
+                                 const std::string& ticket, ResultOptions options,
+                                 const Clock& clock, std::unique_ptr<OutputMonitor> output)
+    : context_(context),
+      form_(std::move(form)),
+      client_(client),
+      stop_(stop),
+      clock_(clock),
+      options_(options),
+      ticket_(client, queue, ticket),
+      is_named_(!broker::is_ticket(ticket)),
+      queue_(queue),
+      resume_command_(results_command(context, queue, ticket)),
+      progress_(context.err, context.progress(), "done"),
+      output_(std::move(output)),
+      deadline_(reader_deadline(context, clock), options.reader_time),
+      reader_(*output_, clock, progress_, "result",
+              options.awaits_reader ? ReaderWait::Exception::never
+              : is_named_           ? ReaderWait::Exception::also_after_stall
+                                    : ReaderWait::Exception::until_first_read,
+              deadline_) {
+    if (is_named_)
+        reader_.explain(options.awaits_reader
+                            ? "of --await-reader"
+                            : "--rerun may discard the results once they were read");
+    output_->while_write_waits([this] { return reader_.keeps_writing(); });
+    if (const auto settings = context.settings(); settings && context.has_given("output"))
+        resume_command_ += " -o " + shell_word(settings->value("output"));
+    if (options.halt) resume_command_ += " --halt " + std::to_string(*options.halt);
+    if (options.is_unordered) resume_command_ += " --unordered";
+    if (options.awaits_reader) resume_command_ += " --await-reader";
+}
+
+/// Ids rise, so one that does not was deduplicated, and has no result of its own.
+void ResultCollector::note_sent(std::span<const std::string> ids) {
+    for (const auto& text : ids)
+        if (const auto id = parse_digits(text).value_or(0); id > last_id_) {
+            last_id_ = id;
+            ++sent_;
+            is_waiting_ = true;
+        }
+}
+
+Status ResultCollector::collect(const std::function<bool()>& has_other_work) {
+    if (!options_.is_detached) poll([&] { return refuses_input() || has_other_work(); });
+    if (failure_) return tl::unexpected(*failure_);
+    if (refuses_input()) return fail(Code::partial, "no more input is read, because of --halt");
+    return {};
+}
+
+void ResultCollector::poll(const std::function<bool()>& has_other_work) {
+    auto pause = result_pause_min;
+    for (int failures = 0; is_waiting_ && !failure_ && !stop_.happened();) {
+        if (clock_.steady() < next_look_ && has_other_work()) break;
+        const auto before = printed_ + counts_.finished;
+        const auto has_more = take_page();
+        failures = has_more ? 0 : failures + 1;
+        if (!has_more && (ends_watching(has_more.error()) || failures == result_tries))
+            failure_ = has_more.error();
+        const bool has_advanced = printed_ + counts_.finished != before;
+        if (has_advanced) stalled_since_ = clock_.steady();
+        if (has_more.value_or(false)) continue;
+        next_look_ = clock_.steady() +
+                     (options_.halt && is_broker_older_ ? result_pause_min : result_pause_max);
+        if (!is_waiting_ || failure_ || has_other_work()) break;
+        if (has_more) explain_stall();
+        pause = has_advanced ? result_pause_min : std::min(pause * 5 / 4, result_pause_max);
+        stop_.wait_for(pause);
+    }
+}
+
+void ResultCollector::explain_stall() {
+    if (clock_.steady() < stalled_since_ + stall_time) return;
+    stalled_since_ = clock_.steady();
+    if (const auto cause = cause_of_stall(client_, queue_); !cause.empty())
+        progress_.say_news("waiting: " + cause);
+}
+
+Result<client::ResultPage> ResultCollector::read_page() {
+    if (window_.empty() && !is_named_ && !unread_.empty()) {
+        auto page = ticket_.results_after(through_);
+        if (page || !(is_unknown_action(page.error()) || is_format_too_old(page.error())))
+            return page;
+        CMQ_TRY(await_reader());  // An older broker has the next page only after the delete.
+        CMQ_TRY(acknowledge());
+    }
+    if (window_.empty()) return is_named_ ? ticket_.results_after(through_) : ticket_.results();
+    std::vector<std::uint64_t> jobs;
+    for (page_end_ = page_after_; jobs.size() < broker::result_page_max;) {
+        if (page_end_ == window_end_) window_.insert(++window_end_);
+        jobs.push_back(page_end_ = *window_.upper_bound(page_end_));
+    }
+    return ticket_.results_of(jobs);
+}
+
+/// Moves through the window while the counts show finished jobs that are not printed. Those that
+/// finish meanwhile may be in an earlier part, so they wait for the next round.
+bool ResultCollector::look_further(bool has_printed) {
+    if (page_after_ == 0) finished_before_ = counts_.finished;
+    const bool goes_on = finished_before_ > window_end_ - window_.size() &&
+                         page_end_ < std::min(counts_.jobs, printable_);
+    if (!goes_on || !has_printed) page_after_ = goes_on ? page_end_ : 0;
+    return goes_on;
+}
+
+/// Returns whether more results may be there already. The first page is always read in order, as
+/// it tells where an earlier command has stopped.
+Result<bool> ResultCollector::take_page() {
+    // After a send, only the page shows whether it is still the same ticket.
+    if (unacknowledged_ > 0 || closed_jobs_ + counts_.jobs >= sent_) CMQ_TRY(acknowledge());
+    const auto page = CMQ_TRY(read_page());
+    const bool is_from_start = !is_named_ && window_.empty() && unread_.empty();
+    counts_ = page.counts;
+    if (follows_new_ticket()) return true;
+    if (!collected_earlier_) collected_earlier_ = sent_ > 0 ? 0 : counts_.collected;
+    CMQ_TRY(note_halt());
+    while (!window_.empty() && *window_.begin() <= counts_.collected) {  // by another reader
+        window_.erase(window_.begin());
+        window_.insert(++window_end_);
+        skip_through(*window_.begin() - 1);
+    }
+    const auto before = printed_;
+    for (const auto& result : page.results) {
+        if (result.job > printable_) break;
+        CMQ_TRY(print_result(result));
+        if (window_.erase(result.job) > 0) window_.insert(++window_end_);
+        through_ = window_.empty() ? result.job : *window_.begin() - 1;
+        if (!is_named_ || options_.awaits_reader)
+            unread_.push_back({output_->written_bytes(), through_});
+    }
+    if (is_from_start) {
+        if (const auto lost = page.through - counts_.collected - page.results.size(); lost > 0) {
+            progress_.say("a repair of the broker has lost " + counted(lost, "result"));
+            bad_ += lost;
+            skip_through(page.through);
+        }
+        through_ = page.through;
+    }
+    if (options_.is_unordered && window_.empty()) window_.insert(window_end_ = through_ + 1);
+    CMQ_TRY(acknowledge());
+    is_waiting_ = std::max(through_, counts_.collected) < std::min(counts_.jobs, printable_);
+    const auto done = std::max(counts_.finished, through_);
+    progress_.show(done, share_of(done, counts_.jobs),
+                   std::to_string(counts_.jobs - done) + " to go, " +
+                       std::to_string(done - counts_.succeeded) + " failed");
+    return (options_.is_unordered && look_further(printed_ > before)) ||
+           printed_ - before == broker::result_page_max;
+}
+
+/// A reader that finds all results collected closes an unnamed ticket. If its sender has more
+/// input, the next job makes a new ticket, whose jobs count from 1 again.
+bool ResultCollector::follows_new_ticket() {
+    if (is_named_ || closed_jobs_ + counts_.jobs >= sent_) return false;
+    closed_jobs_ = sent_ - counts_.jobs;
+    through_ = unacknowledged_ = page_after_ = window_end_ = 0;
+    window_.clear();
+    for (auto& one : unread_) one.through = 0;
+    return true;
+}
+
+void ResultCollector::skip_through(std::uint64_t job) {
+    (unread_.empty() ? unacknowledged_ : unread_.back().through) = through_ = job;
+}
+
+/// An older broker neither halts a ticket, nor counts failed and cancelled jobs apart.
+Status ResultCollector::note_halt() {
+    is_broker_older_ |= !counts_.unchanged_for;
+    if (is_halted_) return {};
+    if (counts_.is_halted) {
+        progress_.say("halted after " + counted(counts_.failed, "failure"));
+    } else if (is_broker_older_ && options_.halt &&
+               std::cmp_greater_equal(counts_.finished - counts_.succeeded, *options_.halt)) {
+        CMQ_TRY(ticket_.cancel());
+        progress_.say("halted at the limit of " + counted(*options_.halt, "unsuccessful job"));
+    } else {
+        return {};
+    }
+    is_halted_ = true;
+    return {};
+}
+
+void ResultCollector::note_read(std::uint64_t bytes) {
+    for (; !unread_.empty() && unread_.front().end <= bytes; unread_.pop_front())
+        unacknowledged_ = unread_.front().through;
+}
+
+Status ResultCollector::await_reader() {
+    reader_.until([this] {
+        note_read(reader_.taken_bytes());
+        return unread_.empty();
+    });
+    follow_deadline();
+    if (reader_.gives_up_on(unread_.size())) note_read(UINT64_MAX);
+    if (unread_.empty()) return {};
+    if (reader_.is_late()) return fail(Code::timed_out, reader_too_slow);
+    return fail(Code::io,
+                "standard output is closed, with " + counted(unread_.size(), "result") + " unread");
+}
+
+/// Gives the client the time that a wait for the reader has added.
+void ResultCollector::follow_deadline() {
+    if (const auto at = deadline_.at(); at != Steady::max()) client_.set_deadline(at);
+}
+
+Status ResultCollector::acknowledge() {
+    note_read(reader_.taken_bytes());
+    if (unacknowledged_ > 0 && !is_named_) CMQ_TRY(ticket_.delete_results(unacknowledged_));
+    unacknowledged_ = 0;
+    return {};
+}
+
+Status ResultCollector::print_result(const client::JobResult& result) {
+    auto& out = context_.out;
+    const bool is_terminal = form_.reader == Reader::terminal;
+    if (form_.format == Format::plain) {
+        const auto& output = result.run.output;
+        if (is_terminal && !output.empty()) {  // The progress would overwrite an unfinished line.
+            progress_.clear();
+            out << printable(output, Layout::kept) << (output.ends_with('\n') ? "" : "\n");
+        } else {
+            out << output;
+        }
+    } else {
+        if (is_terminal) progress_.clear();
+        const auto record = result_record(result, form_.format);
+        if (form_.format == Format::json)
+            out << (printed_ == 0 ? "{\"version\":1,\"results\":[\n" : ",")
+                << json_line(record, Standing::in_list) << '\n';
+        else
+            print(out, record, form_);
+    }
+    if (auto flushed = context_.flush(); !flushed)
+        return reader_.is_late() ? fail(Code::timed_out, reader_too_slow) : flushed;
+    follow_deadline();
+    ++printed_;
+    const auto name =
+        "job " + std::to_string(result.job) + " (" + printable(result.body_start) + ')';
+    if (result.run.is_open)
+        progress_.say("warning: " + name +
+                      " left its output pipe open, so later output is missing");
+    const auto complaint = complaint_about(result);
+    ++(complaint.empty() ? good_ : bad_);
+    if (result.ran_no_program() && ++without_program_ == 1) first_without_program_ = name;
+    if (is_halted_ && result.outcome == "cancelled")
+        ++cancelled_;
+    else if (!complaint.empty())
+        progress_.say(name + ' ' + complaint);
+    return {};
+}
+
+void ResultCollector::end_output() {
+    if (form_.format == Format::json && !options_.is_detached)
+        context_.out << (printed_ == 0 ? "{\"version\":1,\"results\":[]}\n" : "]}\n");
+    if (without_program_ > 0)
+        progress_.say(
+            "warning: no output and no exit status for " + counted(without_program_, "job") +
+            ". Either the consumer ran no program (as with a plain cmq receive), or the program "
+            "deleted its own message and the worker printed the output; the first is " +
+            first_without_program_);
+}
+
+Status ResultCollector::finish() {
+    if (options_.is_detached) {
+        say_how_to_resume();
+        return {};
+    }
+    if (is_halted_ && is_broker_older_)  // More jobs may have been on their way.
+        if (const auto cancelled = ticket_.cancel(); !cancelled) failure_ = cancelled.error();
+    is_waiting_ = is_waiting_ || is_named_ || sent_ == 0;  // The latest page may be outdated.
+    poll([] { return false; });
+    auto collected = failure_ ? Status(tl::unexpected(*failure_)) : Status();
+    progress_.clear();
+    const bool is_gone = !collected && collected.error().code == Code::not_found;
+    const bool is_refused = !collected && is_named_ && collected.error().code == Code::forbidden;
+    if (!collected)
+        collected.error().message = "could not collect results from " + in_quotes(queue_) + ": " +
+                                    collected.error().message;
+    if ((is_gone || is_refused) && sent_ + counts_.jobs == 0) return collected;
+    end_output();
+    if (is_gone) {
+        progress_.say(collected.error().message);
+        return verdict();
+    }
+    if (auto read = await_reader(); collected) collected = std::move(read);
+    if (!is_waiting_ && unread_.empty()) {
+        close_ticket();
+        return verdict();
+    }
+    const bool is_ahead = !is_named_ && (window_end_ > through_ + window_.size() ||
+                                         (!unread_.empty() && !output_->is_reader_gone()));
+    if (!acknowledge() || is_ahead) progress_.say("the last results may be printed again");
+    say_how_to_resume();
+    if (!stop_.happened()) return collected;
+    context_.status = exit_code::interrupted;
+    return {};
+}
+
+void ResultCollector::close_ticket() {
+    if (!is_named_ && acknowledge()) (void)ticket_.close();  // It is empty, and otherwise expires.
+    using enum client::Ticket::PrintedBy;
+    const bool is_news = is_sender_ ? counts_.unchanged_for && !counts_.is_printed
+                                    : is_named_ && counts_.is_read == false;
+    if (!is_news || !context_.flush()) return;
+    // A mark lets --rerun discard the results, so a reader that has failed must not cause one.
+    if (!is_sender_ && !reader_.until_read() && !reader_.awaits_exit()) return;
+    if (const auto marked = ticket_.mark_printed(printed_, is_sender_ ? sender : anybody); !marked)
+        progress_.say("warning: --rerun may print these results again: " + marked.error().message);
+}
+
+Status ResultCollector::retry() {
+    is_sender_ = true;
+    std::uint64_t count = 0, removed = 0;
+    Status queued;
+    for (std::optional<std::uint64_t> next = 0; next && queued;)
+        queued = when_room([&, after = *next]() -> Status {
+            const auto step = CMQ_TRY(ticket_.retry(after, options_.halt.value_or(0)));
+            for (const auto& letter : step.remaining) progress_.say(remark_on(letter));
+            removed += step.removed_dead_letters;
+            count += step.count;
+            next = step.next;
+            stalled_since_ = clock_.steady();
+            return {};
+        });
+    if (queued || count > 0 || stop_.happened())
+        progress_.say("retrying " + counted(count, "job") +
+                      (removed > 0 ? "; removed " + counted(removed, "dead letter") : "") +
+                      (queued ? "" : "; repeat the command to retry the rest"));
+    if (queued) return finish();
+    if (!stop_.happened())
+        return explained(client_, "retry all jobs in", queue_,
+                         with_quota_advice(context_, client_, queue_, queued.error()));
+    context_.status = exit_code::interrupted;
+    return {};
+}
+
+/// Without --retry-for, gives up when an empty queue refuses the request: then no job that ends can
+/// make room.
+Status ResultCollector::when_room(const std::function<Status()>& request) {
+    const auto since = clock_.steady();
+    const client::Options limit{.retry_for = context_.retry_for(), .notices = context_.notices()};
+    bool was_empty = false;
+    for (auto pause = result_pause_min;; pause = std::min(pause * 2, result_pause_max)) {
+        auto done = request();
+        if (done || !client::lacks_room(done.error())) return done;
+        const bool is_hopeless =
+            !awaits_jobs(done.error()) || (was_empty && done.error().cause != Error::Cause::none);
+        if ((is_hopeless || limit.retry_for) && !await_retry(limit, done.error(), since))
+            return done;
+        was_empty = CMQ_TRY(client_.queue(queue_)).undeleted() == 0;
+        if (!was_empty) limit.notices->waiting(done.error());
+        if (was_empty) next_look_ = {};
+        CMQ_TRY(collect([] { return true; }));
+        explain_stall();
+        if (stop_.wait_for(pause)) return done;
+    }
+}
+
+void ResultCollector::say_how_to_resume() {
+    progress_.say(
+        std::string(is_waiting_ || unread_.empty() ? "the jobs keep running; " : "") +
+        (is_named_ ? "print all results with: " : "collect the remaining results with: ") +
+        resume_command_);
+}
+
+/// The ticket also counts what an earlier command has printed, but not results that were lost.
+Status ResultCollector::verdict() {
+    const auto all = std::max({sent_, counts_.jobs, good_ + bad_});
+    const auto good = is_waiting_ ? good_ : std::clamp(counts_.succeeded, good_, all - bad_);
+    // A reader that has taken the last result of an unnamed ticket also deletes the ticket.
+    if (const auto seen = collected_earlier_.value_or(0) + good_ + bad_;
+        !is_named_ && seen < all &&
+        (!failure_ || client_.queue(queue_).value_or(client::QueueDetails{}).attributes.results))
+        return fail(Code::partial, "the output is incomplete: another reader took " +
+                                       std::string(failure_ ? "or deleted " : "") +
+                                       std::to_string(all - seen) + " of " +
+                                       counted(all, "result"));
+    Words problems;
+    if (good < all)
+        problems.push_back(std::to_string(all - good) + " of " + counted(all, "job") +
+                           " did not succeed");
+    if (cancelled_ > 0) problems.push_back("cancelled " + counted(cancelled_, "job"));
+    if (cancelled_ > 0 && is_named_) {
+        // A retry without --halt would clear the stored limit.
+        const auto limit = options_.halt ? "" : " --halt " + std::to_string(counts_.halt_after);
+        progress_.say("to run the rest: " + resume_command_ + limit + " --retry" +
+                      (counts_.is_complete ? "" : "; then repeat the send"));
+    }
+    if (is_named_ && !counts_.is_complete)
+        problems.emplace_back(
+            "the ticket is incomplete, as no sender has reached the end of its input");
+    if (problems.empty()) return {};
+    return fail(good == 0 ? Code::internal : Code::partial, joined(problems, "; "));
+}
+
+Status BatchSender::add(OutgoingMessage job) {
+    if (std::ssize(waiting_) == broker::batch.most ||
+        std::cmp_greater(waiting_bytes_ + job.body.size(), broker::batch_bytes_max) ||
+        (!waiting_.empty() && waiting_.front().options != job.options))
+        CMQ_TRY(flush());
+    waiting_bytes_ += job.body.size();
+    waiting_.push_back(std::move(job));
+    return {};
+}
+
+Status BatchSender::flush() {
+    const auto jobs = std::exchange(waiting_, {});
+    waiting_bytes_ = 0;
+    // The same signal may have ended the program that writes the input, in the middle of a line.
+    if (results_.stop_.wait_for({})) return fail(Code::io, "interrupted");
+    if (!jobs.empty()) CMQ_TRY(restart_once());
+    if (jobs.size() > 1) {
+        auto sent = send(jobs);
+        if (sent || (sent.error().code != Code::invalid && !client::lacks_room(sent.error())))
+            return sent;
+    }
+    for (const auto& job : jobs) {
+        const auto sent = results_.when_room([&] { return send({&job, 1}); });
+        if (!sent && sent.error().code == Code::invalid && job.line > 0)
+            return fail_in("line " + std::to_string(job.line), sent.error());
+        CMQ_TRY(sent);
+    }
+    return {};
+}
+
+Status BatchSender::restart_once() {
+    const auto by = std::exchange(restarts_, std::nullopt);
+    return by ? results_.ticket_.restart(*by) : Status{};
+}
+
+Status BatchSender::send(std::span<const OutgoingMessage> jobs) {
+    auto options = jobs.front().options;
+    options.first_job = results_.sent_ + 1;
+    std::vector<std::string> bodies;
+    for (const auto& job : jobs) {
+        bodies.push_back(job.body);
+        if (job.line > 0) options.lines.push_back(job.line);
+    }
+    if (const auto sent = results_.ticket_.send(bodies, std::move(options)); !sent)
+        return tl::unexpected(api::about(sent.error(), Error::Subject::queue, results_.queue_));
+    results_.printable_ = results_.sent_ += jobs.size();
+    results_.is_waiting_ = true;
+    results_.stalled_since_ = results_.clock_.steady();
+    return {};
+}
+
+Status BatchSender::finish(const Status& read) {
+    if (results_.refuses_input() && !read) return results_.finish();
+    auto sent = flush();
+    if (sent) sent = read;
+    if (sent) sent = restart_once();
+    if (sent) sent = results_.ticket_.end_input(results_.sent_);
+    if (sent || results_.refuses_input()) return results_.finish();
+    results_.end_output();
+    if (results_.sent_ > 0 && sent.error().code != Code::exists)
+        results_.progress_.say("stopped after " + counted(results_.sent_, "job") +
+                               "; repeat the command to send the rest and print all results");
+    if (results_.stop_.happened()) {
+        results_.context_.status = exit_code::interrupted;
+        return {};
+    }
+    return explained(
+        results_.client_, "send to", results_.queue_,
+        with_quota_advice(results_.context_, results_.client_, results_.queue_, sent.error()));
+}
+
+}  // namespace cmq::cmd

@@ -1,0 +1,115 @@
+#include "flow/testing/consuming.h"
+
+#include <algorithm>
+#include <span>
+#include <vector>
+
+#include "cli/errors.h"
+#include "flow/inspect/observing.h"
+
+namespace cmq::cmd {
+namespace {
+
+/// Receives until it has the `messages`, deletes them, and gives back the others as if nobody
+/// had received them. A message that lies far behind others, or behind one of its group, is
+/// cancelled; no rewind brings it back. The caller checks which messages are left.
+Status receive_and_delete(client::Client& client, const std::string& queue,
+                          std::span<const client::Selected> messages) {
+    constexpr std::size_t others_max = 256;
+    std::multiset<std::string> ids;  // dead letters may share an id
+    for (const auto& message : messages) ids.insert(message.id);
+    std::vector<std::string> others;  // handles
+    Status done;
+    while (done && !ids.empty() && others.size() < others_max) {
+        const auto received = client.receive(queue, {.count = 16, .wait = std::chrono::seconds{0}});
+        if (!received && received.error().code == Code::empty) break;
+        if (!received) {
+            done = explained(client, "receive from", queue, received.error());
+            break;
+        }
+        std::vector<std::string> wanted;
+        for (const auto& message : *received) {
+            const bool is_wanted = !ids.extract(message.id).empty();
+            (is_wanted ? wanted : others).push_back(message.handle);
+        }
+        if (wanted.empty()) continue;
+        if (const auto deleted = client.delete_messages(queue, wanted); !deleted)
+            done = explained(client, "delete from", queue, deleted.error());
+    }
+    for (const auto& handle : others)
+        if (const auto back = client.unreceive(queue, handle);
+            !back && is_silence(back.error().code))
+            break;  // Their leases end by themselves.
+    CMQ_TRY(done);
+    for (const auto& id : ids) {
+        // The broker refuses to cancel a message that was received before, or moved here.
+        const auto cancelled = client.cancel_message(queue, id, {});
+        if (!cancelled && cancelled.error().code != Code::exists)
+            return explained(client, "delete from", queue, cancelled.error());
+    }
+    return {};
+}
+
+/// Leases no message, unless the broker is too old for that. The caller checks which are left.
+Status delete_ready(client::Client& client, const std::string& queue,
+                    std::span<const client::Selected> messages) {
+    while (!messages.empty()) {
+        const auto some = messages.first(std::min(messages.size(), broker::selected_max));
+        const auto deleted = client.delete_selected(queue, some, client::Client::Deletion::consume);
+        if (!deleted) {
+            const auto& error = deleted.error();
+            if (is_unknown_action(error) || is_format_too_old(error))
+                return receive_and_delete(client, queue, messages);
+            if (error.code != Code::unknown_outcome)
+                return explained(client, "delete from", queue, error);
+        }
+        messages = messages.subspan(some.size());
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<std::map<std::uint64_t, std::string>> phases_of(client::Client& client,
+                                                       const std::string& queue,
+                                                       const std::set<std::uint64_t>& sequences) {
+    std::map<std::uint64_t, std::string> phases;
+    for (auto next = sequences.begin(); next != sequences.end();) {
+        const auto page = CMQ_TRY(explain(
+            client, "look into", queue, client.peek(queue, {peeked_at_once, "undeleted", *next})));
+        for (const auto& message : page.messages)
+            if (sequences.contains(message.sequence)) phases[message.sequence] = message.phase;
+        next = page.next ? sequences.lower_bound(*page.next) : sequences.end();
+    }
+    return phases;
+}
+
+Status consume(client::Client& client, const Interrupt& interrupt, const std::string& queue,
+               const std::map<std::uint64_t, std::string>& ids, std::chrono::milliseconds timeout) {
+    constexpr int attempts_max = 3;
+    constexpr std::chrono::milliseconds pause{50};
+    const auto end = std::chrono::steady_clock::now() + timeout;
+    std::set<std::uint64_t> sequences;
+    for (const auto& entry : ids) sequences.insert(entry.first);
+    for (int attempts = 0;;) {
+        const auto left = CMQ_TRY(phases_of(client, queue, sequences));
+        if (left.empty()) return {};
+        std::vector<client::Selected> ready;
+        for (const auto& [sequence, phase] : left)
+            if (phase == "ready") ready.push_back({sequence, ids.at(sequence)});
+        const auto refuse = [&queue](const std::string& id, const std::string& why) {
+            return fail(Code::exists,
+                        "could not delete message " + id + " from \"" + queue + "\": " + why);
+        };
+        if (ready.empty()) {
+            if (std::chrono::steady_clock::now() >= end || interrupt.wait_for(pause))
+                return refuse(ids.at(left.begin()->first), "another consumer has received it");
+            continue;
+        }
+        if (attempts++ == attempts_max)
+            return refuse(ready.front().id, "other messages have to be received before it");
+        CMQ_TRY(delete_ready(client, queue, ready));
+    }
+}
+
+}  // namespace cmq::cmd
