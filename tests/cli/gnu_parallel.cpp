@@ -265,6 +265,7 @@ TEST_SUITE("cli") {
             CHECK(has(refused.err, "write: " + line.second + '\n'));
             CHECK(has(refused.out, "./out/north\n./out/south\n"));
         }
+        CHECK(has(worker.receive(R"(-- sh -c 'cat "$@"')").err, "remove the unused $1 or $@"));
         const auto removed = good(remove("--arg " + shell + " sh {}"));
         CHECK(has(removed.out, "./out\n./out/south\n"));
         CHECK(removed.err.empty());

@@ -333,6 +333,7 @@ TEST_SUITE("cli") {
         const auto refused = send("echo other\n", {"--rerun"});
         CHECK(refused.status == 7);
         CHECK(has(refused.err, "first: cmq results q n --delete"));
+        CHECK(has(refused.err, "print it once it has finished, and send again"));
         CHECK(own.cmq({"results", "q", "n"}).status == 1);
         good(send("echo other\n", {"--rerun"}));
         CHECK(good(own.cmq({"results", "q", "n"})).out == "other\n");

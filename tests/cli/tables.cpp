@@ -97,6 +97,8 @@ TEST_SUITE("cli") {
             {std::string((16 << 20) + 1, '\n'), "the limit for --csv"},
             {"Report,\n,\nfile,title\na,b\n", "line 1: column 2 has no name", {"--skip-header"}},
             {"a|b\n", "matches the empty string", {"--colsep", "|"}},
+            {"a.b\n", "line 1: --colsep matches all of the row's text", {"--colsep", "."}},
+            {"a\tb\nc\td\n", "line 1: --colsep splits no row", {"--colsep", "tab"}},
             {"a,b\n", "--csv < FILE", {"--lines"}},
             {"a,b\n", "--csv < FILE", {"--base64"}},
             {"a,b\nc\n", "line 2: the row has 1 column", {"--results"}},
@@ -111,6 +113,8 @@ TEST_SUITE("cli") {
         CHECK(queue.broker.cmq({"send", "q", "--lines", "--skip-header"}, "a\nb\n").status == 2);
         CHECK(queue.work().status == 4);
         good(queue.send("c," + std::string(1022, 'x')));
+        good(queue.send("one;cell\n", {"--colsep", ","}));
+        good(queue.send("a.b\n.\n", {"--colsep", "\\."}));
     }
 
     TEST_CASE("the rows of a table are the jobs of a ticket") {

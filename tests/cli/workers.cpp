@@ -539,6 +539,7 @@ TEST_SUITE("cli") {
         const auto advice = own.cmq({"doctor"}).out;
         CHECK_MESSAGE(has(advice, "cmq queue redrive dead"), advice);
         CHECK_MESSAGE(has(advice, "--parallel 1"), advice);
+        CHECK_MESSAGE(has(advice, "once the cause is fixed"), advice);
 
         good(own.cmq({"queue", "redrive", "dead"}));
         const std::string job = "! grep -q huge || kill -9 $PPID";

@@ -82,8 +82,8 @@ std::string redrive_of(const Report& report, const QueueFacts& queue) {
                report.command("queue peek", queue);
     if (queue.has_timed_out_letter)
         return report.command("queue redrive", queue) +
-               "   # then run one worker with --parallel 1: some timed out, as do all jobs of a "
-               "worker that one of them kills, and only that one will fail again";
+               "   # once the cause is fixed; some timed out: if a job may have killed its worker, "
+               "run that worker with --parallel 1 to find the job";
     return report.command("queue redrive", queue) +
            "   # once the cause is fixed; for messages sent there directly: " +
            report.command("queue drain", queue) + " QUEUE";

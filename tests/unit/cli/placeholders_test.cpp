@@ -115,11 +115,26 @@ TEST_SUITE("unit/cli") {
             words.push_back(script);
             return Placeholders{}.check_script(words, cmq::cmd::BodyIn::arguments).has_value();
         };
-        for (const std::string certain :
-             {"rm out/$1", R"(rm "$@")", "rm $*", "rm ${1%.jpg}.png", R"x(rm "$(basename "$1")")x",
-              "set -euo pipefail; rm $1", "set -e\n# clean up\nrm $1", R"(echo "it's"; rm $1)",
-              R"(printf '%s\n' "$1" | tr 'a' 'b')", "touch a$$; rm $1", R"(rm "${OUT:-out}/$1")",
-              R"(echo -n "$1")", "cp $1 . ; ls", "cat $1 <<END\nEND"}) {
+        for (const std::string certain : {"rm out/$1",
+                                          R"(rm "$@")",
+                                          "rm $*",
+                                          "rm ${1%.jpg}.png",
+                                          R"x(rm "$(basename "$1")")x",
+                                          "set -euo pipefail; rm $1",
+                                          "set -e\n# clean up\nrm $1",
+                                          R"(echo "it's"; rm $1)",
+                                          R"(printf '%s\n' "$1" | tr 'a' 'b')",
+                                          "touch a$$; rm $1",
+                                          R"(rm "${OUT:-out}/$1")",
+                                          R"(echo -n "$1")",
+                                          "cp $1 . ; ls",
+                                          "cat $1 <<END\nEND",
+                                          "rm out/$1 data-set/x$1",
+                                          "python eval.py $1",
+                                          "./set $1",
+                                          "cp source $1 function argv",
+                                          "# don't keep it\n# it's \"old\nrm $1",
+                                          "set -e # don't go on\nrm $1"}) {
             INFO(certain);
             CHECK_FALSE(runs("sh -c", certain));
         }
@@ -148,14 +163,25 @@ TEST_SUITE("unit/cli") {
                                         "a=$1; echo ${a:-b}",
                                         "[ $# = 0 ] || echo $1",
                                         R"([ -z "$1" ] || echo $1)",
+                                        "if true; then set -- a; fi; echo $1",
+                                        "case a in a) set -- a;; esac; echo $1",
+                                        "IFS=, command set -- a; echo $1",
+                                        "if source args; then echo $1; fi",
+                                        "argv=(a); echo $1",
+                                        "echo a#'\n$1'",
+                                        R"(echo "$0" --fast "$@")",
+                                        R"(case "$1" in -v) x=1;; esac; echo got "$0")",
                                         R"(exec "$0" "$@")"}) {
             INFO(other);
             CHECK(runs("sh -c", other));
         }
         for (const std::string shell :
-             {"/bin/bash -lc", "bash -o pipefail -c", "dash -c -e --", "timeout 5 env A=b zsh -c"})
+             {"/bin/bash -lc", "bash -o pipefail -c", "dash -c -e --", "timeout 5 env A=b zsh -c",
+              "timeout -k 5 10 sh -c", "timeout -s KILL 1 sh -c", "env -i sh -c",
+              "sudo -E -u bob env -u A -- sh -c"})
             CHECK_FALSE(runs(shell, "echo $1"));
-        for (const std::string other : {"xargs sh -c", "echo sh -c", "sh job -c", "perl -c", "sh"})
+        for (const std::string other :
+             {"xargs sh -c", "env -i xargs sh -c", "echo sh -c", "sh job -c", "perl -c", "sh"})
             CHECK(runs(other, "echo $1"));
     }
 

@@ -16,18 +16,18 @@ std::string line_of_words(std::span<const std::string> words) {
 }
 
 /// Returns a pattern for a line up to the name of its program, which may follow env, nice and the
-/// like.
-std::string before_program() {
+/// like. Those may have numbers, variables, and the `options`.
+std::string before_program(const std::string& options) {
     const std::string folder = R"(\0([^\0=]*/)?)";
-    return "^(" + folder + "(env|nice|nohup|sudo|time|timeout)" +
-           R"((\0(-n|-?\d[\w.]*|\w+=[^\0]*))*)*)" + folder;
+    return "^(" + folder + "(env|nice|nohup|sudo|time|timeout)(\\0(" + options +
+           R"(|-?\d[\w.]*|\w+=[^\0]*))*)*)" + folder;
 }
 
 constexpr auto interpreter_options = R"((-\w*o\0\w+\0|-[^\0]*\0)*)";
 
 /// Only the program counts, not a later word: the gzip of `flock gzip -c` is a file.
 bool takes_data_after(const std::string& line, const std::string& option) {
-    static const std::string start = before_program();
+    static const std::string start = before_program("-n");
     static const RE2 with_c(
         start + R"(((\w+-)*(gcc|g\+\+|clang|clang\+\+)(-[\d.]+)?|cc|c\+\+|)"
                 R"(g(un)?zip|b(un)?zip2|(un)?(xz|zstd|lz4)|tar|(md5|sha\d+|ck)sum|curl|wget|)"
@@ -88,9 +88,10 @@ std::optional<std::string> danger_of_position(std::span<const std::string> befor
 }
 
 std::optional<std::size_t> find_shell_script(std::span<const std::string> words) {
-    static const RE2 shell('(' + before_program() + R"((a|ba|da|k|mk|z)?sh\0)" +
-                               interpreter_options + R"(-\w*c\w*\0)" + interpreter_options +
-                               R"()[^\0])",
+    static const auto start = before_program(
+        R"(-[^\0]*|(-[Cfgou]|--(chdir|group|unset|user))\0[^\0]*|(-s|--signal)\0[A-Z]\w*)");
+    static const RE2 shell('(' + start + R"((a|ba|da|k|mk|z)?sh\0)" + interpreter_options +
+                               R"(-\w*c\w*\0)" + interpreter_options + R"()[^\0])",
                            RE2::Latin1);
     std::string before;
     if (!RE2::PartialMatch(line_of_words(words), shell, &before)) return {};

@@ -84,6 +84,7 @@ Status check_header(const std::vector<std::string>& header, std::uint64_t line,
 
 Result<CsvFile> csv_file_of(const std::deque<InputRecord>& records, const RE2& separator,
                             const CsvRules& rules) {
+    static const RE2 letter_or_digit(R"([\pL\pN])");
     CsvFile file;
     std::vector<std::string> first;
     std::uint64_t first_line = 0;
@@ -92,6 +93,10 @@ Result<CsvFile> csv_file_of(const std::deque<InputRecord>& records, const RE2& s
         if (!cells)
             return fail_at_line(line, cells.error().message + "; check the quotes and --colsep");
         if (are_all_empty(*cells)) {
+            if (RE2::PartialMatch(text, letter_or_digit))
+                return fail_at_line(line,
+                                    "--colsep matches all of the row's text; it is a regular "
+                                    "expression, so write a dot as '\\.'");
             ++file.empty_rows;
             continue;
         }
@@ -112,6 +117,10 @@ Result<CsvFile> csv_file_of(const std::deque<InputRecord>& records, const RE2& s
             return fail_at_line(line, "the row is larger than the queue's --max-message-size, " +
                                           rounded_size(rules.row_bytes_max));
     }
+    if (first.size() == 1 && rules.separator.value_or(",") != ",")
+        return fail_at_line(first_line,
+                            "--colsep splits no row; for tabs, give --colsep '\\t', and for a "
+                            "single column, --colsep ,");
     return file;
 }
 

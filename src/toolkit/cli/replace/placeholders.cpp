@@ -221,12 +221,12 @@ Status Placeholders::check_script(const std::vector<std::string>& words, BodyIn 
     if (!script || *script + 2 < all.size() || (has_columns() && all.back() == "{}") ||
         !needs_first_argument(all[*script]))
         return {};
-    return fail(
-        Code::invalid,
-        std::string("the script's $1 and $@ would be empty, because ") +
-            (is_filled ? "the first word after a script is its $0; write: "
-                       : "the body is on standard input; read it with $(cat), or write: --arg ") +
-            with_argument_zero(*this, words, *script));
+    return fail(Code::invalid,
+                std::string("the script's $1 and $@ would be empty, because ") +
+                    (is_filled ? "the first word after a script is its $0; write: "
+                               : "the body is on standard input; if the script reads it there, "
+                                 "remove the unused $1 or $@; otherwise write: --arg ") +
+                    with_argument_zero(*this, words, *script));
 }
 
 std::optional<std::string> Placeholders::script_warning(

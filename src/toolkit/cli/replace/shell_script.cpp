@@ -9,14 +9,15 @@ namespace {
 
 /// Returns whether $1 may belong to a function, may be set by the script, or may be optional.
 bool may_do_without_arguments(std::string script) {
-    static const RE2 set_options(R"(\bset( +[-+]\w*o +\w+| +[-+]\w+)+ *[;&\n])", RE2::Latin1);
-    static const RE2 doubt(R"(\(\s*\)|\b(function|set|eval|source|argv)\b)"  // other arguments
-                           R"(|(^|[;&|({\n]|\b(then|else|do))\s*\.\s)"  // a file that may set them
-                           R"(|\$\{[1@*]:?[-=?+]|\$\{?#)"               // ${1:-default} and $#
-                           R"(|="?\$\{?1(?s:.*)\$\{\w+:?[-=?+])"  // a=$1, and later ${a:-default}
-                           R"(|(\[|\btest) +(! +)?(-[nz] +)?"?\$\{?[1@*])"  // [ -z "$1" ]
-                           R"(|\$\{?0\}?"? +"?\$\{?[@*])",  // "$0" "$@", which is all words
-                           RE2::Latin1);
+    static const RE2 set_options(R"(\bset( +[-+]\w*o +\w+| +[-+]\w+)+ *[;&#\n])", RE2::Latin1);
+    static const RE2 doubt(
+        R"(\(\s*\)|(^|[;&|(){!`\n]|\s(then|else|do)\s))"  // f(), or the start of a command
+        R"(\s*((if|elif|while|until|builtin|command|\w+=\S*)\s+)*)"
+        R"(((function|set|eval|source|\.)\s|argv[=+[]))"  // that may give other arguments
+        R"(|\$\{[1@*]:?[-=?+]|\$\{?#)"                    // ${1:-default} and $#
+        R"(|="?\$\{?1(?s:.*)\$\{\w+:?[-=?+])"             // a=$1, and later ${a:-default}
+        R"(|(\[|\btest) +(! +)?(-[nz] +)?"?\$\{?[1@*])",  // [ -z "$1" ]
+        RE2::Latin1);
     RE2::GlobalReplace(&script, set_options, ";");
     return RE2::PartialMatch(script, doubt);
 }
@@ -25,7 +26,7 @@ bool may_do_without_arguments(std::string script) {
 /// single quote or a comment could keep the shell from expanding a $1.
 bool expands_first_argument(std::string script) {
     static const RE2 escaped(R"((?s)\\.|\$\$)", RE2::Latin1);
-    static const RE2 expansion(R"(^([^'"#]|'[^']*'|#[^\n'"]*\n|)"
+    static const RE2 expansion(R"(^([^'"#]|'[^']*'|(?m:^|[ \t;])#.*\n|#[^\n'"]*\n|)"
                                R"re("([^"`$]|\$\w|\$\{\w+\}|\$\([^()'"#]*\))*")*)re"
                                R"([^'#]*\$\{?[1@*])",
                                RE2::Latin1);
@@ -38,7 +39,8 @@ bool expands_first_argument(std::string script) {
 }  // namespace
 
 bool needs_first_argument(const std::string& script) {
-    return expands_first_argument(script) && !may_do_without_arguments(script);
+    return ignores_argument_zero(script) && expands_first_argument(script) &&
+           !may_do_without_arguments(script);
 }
 
 bool ignores_argument_zero(const std::string& script) {
