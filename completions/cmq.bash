@@ -181,16 +181,20 @@ _cmq() {
             fi;;
         'wait')
             case "$before" in
+                --retry-for) COMPREPLY=(); return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
                 --secret-id) COMPREPLY=(); return;;
                 --secret-key-file) _cmq_files -f; return;;
                 --timeout) COMPREPLY=(); return;;
+                --namespace) _cmq_names namespace list; return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+            else
+                _cmq_names queue list
             fi;;
         'clock advance')
             case "$before" in
@@ -573,6 +577,7 @@ _cmq() {
                 --count) COMPREPLY=(); return;;
                 --wait) COMPREPLY=(); return;;
                 --name) COMPREPLY=(); return;;
+                --until-idle) COMPREPLY=(); return;;
                 --exec) _cmq_files -f; return;;
                 --colsep) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'table wide plain json ndjson raw template='; return;;
@@ -596,7 +601,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --wait --name --drain --follow --until-empty --exec --arg --replace --colsep --csv --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --exact --await-reader --runtime --lambda-event --sns-event --lambda-timing --batch-size --no-ack --visibility-timeout --retry-for --color --help -h'
+                _cmq_words '--count --wait --name --drain --follow --until-empty --until-idle --exec --arg --replace --colsep --csv --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --exact --await-reader --runtime --lambda-event --sns-event --lambda-timing --batch-size --no-ack --visibility-timeout --retry-for --color --help -h'
             else
                 _cmq_names queue list
             fi;;

@@ -187,6 +187,7 @@ TEST_SUITE("cli") {
             if (std::regex_search(both, topic)) home.prepare_topic(line);
             home.prepare_tenants(line);
             if (line.starts_with("cmq results")) home.prepare_ticket();
+            if (line.starts_with("cmq wait orders")) home.run_line("cmq queue purge orders --yes");
             check_good(home, line);
         }
         for (const auto& line : examples_of(Kind::creates)) {
