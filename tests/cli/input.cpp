@@ -6,6 +6,9 @@
 
 #include "tests/support/broker.h"
 #include "tests/support/file_broker.h"
+#include "tests/support/good.h"
+#include "tests/support/needs.h"
+#include "tests/support/remedy.h"
 #include "tests/support/text.h"
 
 using namespace cmq::support;
@@ -117,6 +120,59 @@ TEST_SUITE("cli") {
             CHECK_MESSAGE(imported.status == 0, imported.err);
             CHECK(queue.bodies() == Texts{"one", "two"});
         }
+    }
+
+    TEST_CASE("the advice on a JSON document sends one message for each object") {
+        need_tools({"jq"});
+        OnCall person;
+        person.options = broker().options();
+        const std::string one = "{\n  \"order\": 1\n}", two = "{\n  \"order\": 2\n}";
+        for (const auto& document : {"[\n" + one + ",\n" + two + "\n]\n", one + '\n' + two})
+            for (const auto& words : {Texts{"import"}, Texts{"send", "--lines"}}) {
+                const Queue queue;
+                const auto said = queue.cmq(words, document);
+                CHECK(said.status == (words[0] == "import" ? 2 : 0));
+                CHECK(queue.bodies().empty() == (words[0] == "import"));
+                const auto from = said.err.find("jq -c"), to = said.err.find("--lines");
+                REQUIRE_MESSAGE(to != std::string::npos, said.err);
+                const auto advice = said.err.substr(from, to - from) + "--lines";
+                CHECK(good(person.shell("echo '" + document + "' > FILE; " + advice)).err.empty());
+                CHECK(queue.bodies() == Texts{R"({"order":1})", R"({"order":2})"});
+            }
+        CHECK(good(Queue().cmq({"send", "--lines"}, "[1,2]\n{\n")).err.empty());
+    }
+
+    TEST_CASE("a send says that it was deduplicated, unless the id is its own invention") {
+        const Broker own;
+        const Queue queue(own);
+        const auto first = good(queue.cmq({"send", "a", "--dedup-id", "a"}));
+        const auto again = good(queue.cmq({"send", "a", "--dedup-id", "a"}));
+        CHECK(first.err.empty());
+        CHECK(again.out == first.out);
+        CHECK_MESSAGE(has(again.err, "deduplicated 1 message"), again.err);
+
+        const std::string a = R"({"body":"a","dedup_id":"a"})",
+                          b = R"({"body":"b","dedup_id":"b"})";
+        const auto stream = good(queue.cmq({"send", "--ndjson"}, b + '\n' + a + '\n' + b + '\n'));
+        CHECK_MESSAGE(has(stream.err, "deduplicated 2 messages"), stream.err);
+
+        good(own.cmq({"chaos", "--lose-next", "1", "--action", "SendMessage"}));
+        CHECK_FALSE(has(good(queue.cmq({"send", "c"})).err, "deduplicated"));
+        CHECK(queue.bodies() == Texts{"a", "b", "c"});
+    }
+
+    TEST_CASE("a peek into a pipe says that it stopped at ten, unless --count asked for that") {
+        const Queue queue;
+        const auto peek = [&queue](const Texts& more = {}) {
+            Texts words{"queue", "peek", queue.name};
+            words.insert(words.end(), more.begin(), more.end());
+            return good(broker().cmq(words)).err;
+        };
+        good(queue.cmq({"send", "--lines"}, "1\n2\n3\n4\n5\n6\n7\n8\n9\n10\n"));
+        CHECK(peek().empty());
+        good(queue.cmq({"send", "11"}));
+        CHECK(peek() == "cmq: stopped at 10; there are more messages; see --count\n");
+        CHECK(peek({"--count", "10"}).empty());
     }
 
     TEST_CASE("what is not NDJSON is refused with its cause, and nothing is stored") {

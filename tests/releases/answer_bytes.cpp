@@ -11,9 +11,11 @@
 namespace cmq::releases {
 namespace {
 
-/// An answer may gain keys. These are the ones that 676c683c lacks, with their values when not set.
+/// An answer may gain keys. These are the ones that 676c683c lacks, with the values that they have
+/// here.
 std::string without_added_keys(std::string json) {
-    for (const std::string_view added : {R"(,"maxBurst":0)", R"(,"attention":false)"})
+    for (const std::string_view added :
+         {R"(,"maxBurst":0)", R"(,"attention":false)", R"(,"deduplicated":true)"})
         for (auto at = json.find(added); at != std::string::npos; at = json.find(added, at))
             json.erase(at, added.size());
     constexpr std::string_view checksum = R"(,"bodyChecksum":")";

@@ -89,10 +89,9 @@ TEST_SUITE("unit/client") {
     }
 
     TEST_CASE("ids come singly or as a list") {
-        CHECK(decode_message_ids(R"({"code":0,"message":"","msgId":"1"})")->front() == "1");
-        CHECK(
-            decode_message_ids(R"({"code":0,"message":"","msgList":[{"msgId":"1"},{"msgId":"2"}]})")
-                ->size() == 2);
+        CHECK(decode_stored(R"({"code":0,"message":"","msgId":"1"})")->ids.front() == "1");
+        CHECK(decode_stored(R"({"code":0,"message":"","msgList":[{"msgId":"1"},{"msgId":"2"}]})")
+                  ->ids.size() == 2);
     }
 
     TEST_CASE("peeked messages say their phase and where to go on") {
