@@ -29,10 +29,18 @@ def counts(queue):
     return shown["activeMsgNum"], shown["inactiveMsgNum"]
 
 
-def requests(action):
+def metric(pattern):
     with urllib.request.urlopen(f"http://{sys.argv[1]}/metrics") as page:
-        lines = re.findall(rf'^cmq_requests_total{{.*action="{action}".*}} (\S+)$', page.read().decode(), re.M)
-    return sum(map(float, lines))
+        return sum(map(float, re.findall(rf"^{pattern} (\S+)$", page.read().decode(), re.M)))
+
+
+def requests(action):
+    return metric(f'cmq_requests_total{{.*action="{action}".*}}')
+
+
+def commits_after(deletes):
+    wait_until("a new metrics page", lambda: requests("BatchDeleteMessage") >= deletes)
+    return metric("cmq_log_commits_total")
 
 
 def delete(queue, handles, count):
@@ -87,4 +95,16 @@ handles = {message["msgBody"]: message["receiptHandle"]
            for message in (good("ReceiveMessage", queueName="ordered") for _ in range(2))}
 answer = delete("ordered", [handles["c"]], 16)
 check("a FIFO group stays blocked", next_of(answer, "msgBody") == ["d"], answer)
+
+good("CreateQueue", queueName="chain", visibilityTimeout=3600, fifo="true")
+bodies = [str(number) for number in range(42)]
+fill("chain", bodies, msgGroup="one")
+answer = delete("chain", [good("ReceiveMessage", queueName="chain")["receiptHandle"]], 1)
+before, got = commits_after(deletes=11), []
+while answer["next"]["code"] == 0 and len(got) < 40:
+    answer = delete("chain", next_of(answer, "receiptHandle"), 1)
+    got += next_of(answer, "msgBody") if answer["next"]["code"] == 0 else []
+check("a delete frees its FIFO group for its own receive", got == bodies[2:], got)
+commits = commits_after(deletes=11 + len(got)) - before
+check("and both share a commit", commits < 60, commits)
 sys.exit(1 if wire.failures else 0)
