@@ -53,7 +53,7 @@ def judge(outcome):
     has_failed = status not in (None, 0, 130, -signal.SIGINT, -signal.SIGKILL, -signal.SIGPIPE)
     rules = {
         "lost": missing - kept - unsent - unknown,
-        "doubled": outcome.sends and not re.search(r"duplicat|twice", errors) and doubled,
+        "doubled": outcome.sends and not re.search(r"\bduplicat|twice", errors) and doubled,
         "called unsent": unsent & arrived,
         "false success": status == 0 and (missing or outcome.takes and kept),
         "gave up": missing & set(outcome.due),
@@ -81,6 +81,7 @@ SAMPLES = [
     ("lost", replace(SENT, arrived=[1], status=10, errors="message 2 not sent")),
     ("lost", replace(SENT, arrived=[1], status=130, errors="what follows message 2 was not sent")),
     ("doubled", replace(SENT, arrived=[1, 2, 2, 3])),
+    ("doubled", replace(SENT, arrived=[1, 2, 2, 3], errors="deduplicated 1 message by its deduplication id")),
     ("called unsent", replace(SENT, status=10, errors="message 3 not sent")),
     ("called unsent", Outcome(1, [1], sends=True, status=9, errors="cmq: could not send")),
     ("false success", replace(SENT, arrived=[1, 2], errors="message 3 not sent")),
