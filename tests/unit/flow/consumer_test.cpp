@@ -189,6 +189,36 @@ private:
     std::string problems;
 };
 
+/// Checks two laws of a run in which the broker has always answered.
+void check_leases_and_status(ConsumerRun& it, std::optional<Code> error) {
+    const auto& options = it.options;
+    // No lease expires while the message is held. A kept message is held until it was read.
+    for (const auto& [body, end] : it.broker.lapses()) {
+        const auto read = it.output.first_read.find(body);
+        const bool was_let_go = read != it.output.first_read.end()
+                                    ? read->second < end
+                                    : it.stop.is_raised() || it.output.is_reader_gone();
+        CHECK_MESSAGE((options.keeps && (was_let_go || options.end.count == 1)), "the lease of ",
+                      body, " expired");
+    }
+    if (options.keeps) CHECK(it.broker.deleted.empty());
+    const std::set<std::string> taken(it.taken().begin(), it.taken().end());
+    if (options.keeps && options.end.are_ready) CHECK(taken.size() == it.taken().size());
+    // The exit status follows from what happened.
+    if (it.stop.is_raised()) return;
+    const std::set<std::string> handled(it.handled().begin(), it.handled().end());
+    if (error == Code::io) {
+        CHECK(it.output.is_reader_gone());
+    } else if (options.keeps && error == Code::partial) {
+        CHECK(!it.broker.lapses().empty());
+    } else if (taken.empty() && !options.keeps) {
+        CHECK(error == (options.end.empty_for ? std::nullopt : std::optional(Code::empty)));
+    } else if (!options.keeps) {
+        const auto failure = handled.empty() ? Code::internal : Code::partial;
+        CHECK(error == (handled == taken ? std::nullopt : std::optional(failure)));
+    }
+}
+
 /// Draws options and trouble for a run, and checks what they allow to be expected of it.
 void run_at_random(std::uint64_t seed) {
     INFO("SEED=", seed);
@@ -207,6 +237,7 @@ void run_at_random(std::uint64_t seed) {
 
     const bool has_programs = draw.one_in(2), has_failures = has_programs && draw.one_in(3);
     const bool loses_reader = !has_programs && !follows && draw.one_in(4);
+    options.keeps = !has_programs && !empties && draw.one_in(4);
     const Duration longest = setup.messages > 20 || draw.one_in(2) ? 20ms : 15s;
     if (has_programs) {
         it.execute(1 + draw.below(4), [&](const std::string&) {
@@ -237,6 +268,8 @@ void run_at_random(std::uint64_t seed) {
         if (!has_failover) CHECK(error.has_value() == !dead.empty());
     }
     if (has_failover) return;  // answers may have been lost
+    check_leases_and_status(it, error);
+    if (options.keeps) return;
     CHECK(sorted(it.broker.deleted) == sorted(it.handled()));
     CHECK(left.in_flight == 0);
     for (const auto& letter : dead)
@@ -410,6 +443,41 @@ TEST_SUITE("unit/flow") {
         CHECK(it.run() == Code::io);
         CHECK(it.broker.view().ready == 198);
         CHECK(it.broker.deleted == numbered_bodies(2));
+    }
+
+    SCENARIO("a stream has many requests under way, also with --follow") {
+        for (const auto& end : {End::when_drained(0), End::never()}) {
+            ConsumerRun it({.messages = 8'000, .lease = 30});
+            it.options.end = end;
+            it.broker.on_delete = [](const std::string&) {};
+            it.stop.raise_after(20s);
+            CHECK(!it.run());
+            CHECK(it.output.lines == it.broker.stored);
+            CHECK(it.broker.round_trips < 100);  // One request at a time needs 500 or 1,000.
+        }
+    }
+
+    SCENARIO(
+        "a drain that keeps messages holds them until they are read, and never releases them") {
+        ConsumerRun it({10});
+        it.options.end = End::when_drained(0);
+        it.options.keeps = true;
+        it.output.pipe_to_reader(5s, 4);
+        CHECK(!it.run());
+        CHECK(it.time.elapsed() > 20s);
+        CHECK(it.broker.view().in_flight >= 6);
+        for (const auto& [body, end] : it.broker.lapses())
+            CHECK(it.output.first_read.at(body) < end);
+    }
+
+    SCENARIO("--until-idle ends once the queue has been empty for that long") {
+        ConsumerRun it({1});
+        it.options.end = End::when_empty(60s);
+        it.time.after(50s, [&] { it.broker.put({"b1"}); });
+        it.time.after(115s, [&] { it.broker.put({"too late"}); });
+        CHECK(!it.run());
+        CHECK(it.output.lines == Bodies{"a0", "b1"});
+        CHECK(it.time.elapsed() > 110s);
     }
 
     SCENARIO("a reader that goes after three lines removes three messages") {

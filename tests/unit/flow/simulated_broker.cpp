@@ -253,6 +253,13 @@ bool SimulatedBroker::is_leased(const std::string& handle) const {
     return time_.wall() < leases_.at(std::stoull(handle)).end;
 }
 
+std::vector<std::pair<std::string, Stamp>> SimulatedBroker::lapses() const {
+    std::vector<std::pair<std::string, Stamp>> all;
+    for (const auto& [handle, lease] : leases_)
+        if (!lease.is_settled && lease.end <= time_.wall()) all.emplace_back(lease.body, lease.end);
+    return all;
+}
+
 Duration SimulatedBroker::latency() { return time_.up_to(time_.one_in(20) ? 50ms : 3ms); }
 
 void SimulatedBroker::catch_up() {
@@ -351,6 +358,7 @@ std::string SimulatedBroker::remove(const auth::Parameters& parameters) {
         const std::uint64_t number = std::stoull(handle);
         const auto reply = std::get<broker::Deleted>(*state_.remove({number}));
         if (reply.failed.empty()) {
+            leases_.at(number).is_settled = true;
             on_delete(deleted.emplace_back(leases_.at(number).body));
         } else {
             errors.emplace_back(with_outcome(Json::parse(bad_handle),
@@ -380,6 +388,7 @@ std::string SimulatedBroker::change_visibility(const auth::Parameters& parameter
                              ? state_.apply(broker::Unreceive{"q", {handle}})
                              : state_.apply(change);
     if (!outcome) return std::string(bad_handle);
+    leases_.at(handle).is_settled = timeout == 0;
     const auto end = leases_.at(handle).end = state_.now + std::chrono::seconds{timeout};
     return done(with_outcome({{"nextVisibleTime", seconds_of(end)}},
                              std::get<broker::VisibilityChanged>(*outcome).lease));

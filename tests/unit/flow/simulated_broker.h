@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "client/client.h"
@@ -47,6 +48,8 @@ public:
     void set(const broker::AttributeChanges& attributes);
     /// Whether the lease with this handle has lasted until now.
     bool is_leased(const std::string& handle) const;
+    /// Returns the body and the end of each lease that has expired.
+    std::vector<std::pair<std::string, Stamp>> lapses() const;
 
     /// The latest requests and answers, for the report of a failed check.
     std::string history() const;
@@ -68,6 +71,7 @@ private:
     struct Lease {
         std::string body;
         Stamp end;
+        bool is_settled = false;  // by a delete or a release
     };
 
     bool is_down() const { return time_.steady() < down_until_; }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cerrno>
+#include <map>
 #include <streambuf>
 #include <string>
 #include <utility>
@@ -38,7 +39,8 @@ public:
     std::uint64_t unread_bytes() const override { return unread_.size(); }
     void while_write_waits(std::function<bool()>) override {}  // no write waits
 
-    Bodies lines;  // that the file or the reader has taken
+    Bodies lines;                             // that the file or the reader has taken
+    std::map<std::string, Stamp> first_read;  // of each line
     bool is_read_by_caller = false;
 
 private:
@@ -60,6 +62,7 @@ private:
     void read_line() {
         if (unread_.empty()) return;
         lines.push_back(unread_.substr(0, unread_.find('\n')));
+        first_read.try_emplace(lines.back(), time_.wall());
         unread_.erase(0, lines.back().size() + 1);
     }
 

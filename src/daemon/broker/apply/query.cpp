@@ -217,7 +217,7 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     answer.generation = milliseconds_of(queue.created) + queue.rewinds.epoch();
     answer.sent = queue.next;
     if (queue.ledger) answer.drops = drops_of(core, queue, view, now);
-    if (queue.ledger) answer.purged = (*queue.ledger)[Ending::purged];
+    if (queue.ledger && core.format >= format_19) answer.purged = (*queue.ledger)[Ending::purged];
     if (queue.attributes.fifo) answer.is_blocked = are_groups_blocked(core, queue, now);
     answer.failures = failures_of(core, queue, view, now);
     answer.rewindable = view.tally.done;

@@ -1,0 +1,311 @@
+// The consumer's machine by itself: events in, and the tasks that must come out.
+#include "flow/receive/machine.h"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+namespace cmq::flow_test {
+namespace {
+
+using namespace std::chrono_literals;
+using namespace cmd::receiving;
+using cmd::JobFailure;
+using cmd::JobRun;
+
+/// Returns a task as the tests write it: "receive 16", "delete 1 2 +16".
+struct TaskText {
+    std::string operator()(const Receive& task) const {
+        return "receive " + std::to_string(task.count);
+    }
+    std::string operator()(const Extend& task) const { return "extend " + task.handle; }
+    std::string operator()(const Delete& task) const {
+        return "delete " + span(task.handles.front(), task.handles.back()) +
+               (task.next > 0 ? " +" + std::to_string(task.next) : "");
+    }
+    std::string operator()(const Release& task) const {
+        return (task.failure ? "fail " : "release ") + task.handle;
+    }
+    std::string operator()(const Look& /*task*/) const { return "look"; }
+    std::string operator()(const ListWorkers& /*task*/) const { return "list"; }
+    std::string operator()(const Start& task) const {
+        return "start " + span(task.messages.front()->handle, task.messages.back()->handle);
+    }
+    std::string operator()(const PrintUnstored& /*task*/) const { return "print"; }
+    std::string operator()(const Finish& /*task*/) const { return "finish"; }
+    static std::string span(const std::string& first, const std::string& last) {
+        return first == last ? first : first + ".." + last;
+    }
+};
+
+client::QueueDetails plain_queue() {
+    client::QueueDetails queue;
+    queue.attributes.visibility_timeout = 30;
+    queue.purged = 0;
+    return queue;
+}
+
+/// Answers a machine's tasks. Each function returns the tasks that follow, and any exit.
+class Script {
+public:
+    explicit Script(Rules rules, client::QueueDetails queue = plain_queue())
+        : machine_(std::move(rules), std::move(queue), now_) {}
+
+    std::string pass(Duration time = {}) {
+        now_ = {now_.steady + time, now_.wall + time};
+        return step(TimePassed{});
+    }
+    std::string step(Event event) {
+        auto actions = machine_.step({std::move(event)}, now_);
+        std::string text;
+        for (auto& task : actions.tasks) {
+            text += (text.empty() ? "" : ", ") + std::visit(TaskText{}, task.work);
+            tasks_.push_back(std::move(task));
+        }
+        for (const auto& notice : actions.notices) said += notice.text + '\n';
+        if (!actions.exit) return text;
+        if (!*actions.exit) error = actions.exit->error();
+        return text + "exit";
+    }
+    template <class Work>
+    std::size_t pending() const {
+        return std::ranges::count_if(
+            tasks_, [](const Task& task) { return std::holds_alternative<Work>(task.work); });
+    }
+    /// Answers the oldest task of this kind with Answer{task, results...}.
+    template <class Answer, class Work, class... Results>
+    std::string answer(Results... results) {
+        const auto found = std::ranges::find_if(
+            tasks_, [](const Task& task) { return std::holds_alternative<Work>(task.work); });
+        REQUIRE(found != tasks_.end());
+        const auto task = *found;
+        tasks_.erase(found);
+        if constexpr (requires(Answer made) { made.task; }) {
+            return step(Answered{task.lane, task.slot,
+                                 Answer{std::get<Work>(task.work), std::move(results)...}});
+        } else {
+            return step(Answered{task.lane, task.slot, Answer{std::move(results)...}});
+        }
+    }
+
+    /// New messages have the handles 1, 2, 3 ..., which are their keys, too.
+    std::string deliver(std::size_t count, std::size_t bytes = 1) {
+        std::vector<client::Message> messages;
+        for (; count > 0; --count)
+            messages.push_back(message(std::to_string(handles_ + 1), 1, bytes));
+        return answer<Received, Receive>(std::move(messages));
+    }
+    std::string redeliver(const std::string& id) {
+        return answer<Received, Receive>(std::vector{message(id, 2, 1)});
+    }
+    std::string deliver_nothing() { return answer<Received, Receive>(fail(Code::empty, "")); }
+    std::string print(std::size_t count, std::vector<Key> confirmed = {}) {
+        return answer<Passed, Start>(count, std::move(confirmed));
+    }
+    std::string end_job(bool succeeds) {
+        JobRun run;
+        run.failures = {succeeds ? std::nullopt
+                                 : std::optional(JobFailure{"exit status 1", "exited with 1"})};
+        return answer<JobEnded, Start>(std::move(run));
+    }
+    std::string deleted(std::vector<client::NotDeleted> refused = {}) {
+        return answer<Deleted, Delete>(std::move(refused), false, std::vector<client::Message>{});
+    }
+    std::string released(client::LeaseOutcome outcome = {"retry"}) {
+        return answer<Released, Release>(std::move(outcome));
+    }
+    std::string finished() { return answer<Finished, Finish>(); }
+
+    std::string said;
+    std::optional<Error> error;
+
+private:
+    client::Message message(const std::string& id, std::uint64_t receives, std::size_t bytes) {
+        client::Message made;
+        made.id = id;
+        made.body.assign(bytes, 'x');
+        made.receives = receives;
+        made.handle = std::to_string(++handles_);
+        made.next_visible = made.first_received + 30s;
+        return made;
+    }
+
+    Now now_{Steady{} + 1h, Stamp{}};
+    Machine machine_;
+    std::deque<Task> tasks_;
+    std::uint64_t handles_ = 0;
+};
+
+Rules worker(End end) { return {.end = end, .use = Rules::Use::run, .batch = 1}; }
+
+}  // namespace
+
+TEST_SUITE("unit/flow") {
+    SCENARIO("a message in a pipe is renewed until it is read, and only then deleted") {
+        Script it({.end = End::after(2, {}), .is_paced = true});
+        CHECK(it.pass() == "receive 2");
+        CHECK(it.deliver(2) == "start 1");
+        CHECK(it.print(1).empty());
+        CHECK(it.pass(9s).empty());
+        CHECK(it.pass(1s) == "extend 1, extend 2");
+        CHECK(it.step(Confirmed{{1}}) == "delete 1");
+        CHECK(it.deleted() == "start 2");
+        CHECK(it.print(1).empty());
+        CHECK(it.step(ReaderIs::gone) == "finish");
+        CHECK(it.finished() == "release 2");
+        CHECK(it.released() == "exit");
+        CHECK(it.error.value_or(Error{}).message ==
+              "1 message was printed but not read; it went back to the queue");
+    }
+
+    SCENARIO("the window widens with each full answer, where the queue and the bytes allow it") {
+        struct Row {
+            const char* name;
+            broker::Attributes attributes;
+            std::size_t count, bytes;
+            const char* next;
+        };
+        for (const auto& row :
+             {Row{"full", {}, 16, 1, "start 1..16, receive 16"},
+              Row{"short", {}, 15, 1, "start 1..15"}, Row{"large", {}, 16, 600'000, "start 1..16"},
+              Row{"FIFO", {.fifo = true}, 16, 1, "start 1..16"},
+              Row{"rate", {.rate = 1}, 16, 1, "start 1..16"},
+              Row{"limit", {.max_in_flight = 99}, 16, 1, "start 1..16"}}) {
+            CAPTURE(row.name);
+            auto queue = plain_queue();
+            queue.attributes = row.attributes;
+            Script it({.end = End::never()}, queue);
+            CHECK(it.pass() == "receive 16");
+            CHECK(it.deliver(row.count, row.bytes) == row.next);
+        }
+    }
+
+    SCENARIO("what came ahead goes back when the output slows, and so do the answers behind it") {
+        Script it({.end = End::never()});
+        it.pass();
+        it.deliver(16);
+        CHECK(it.deliver(16) == "receive 16");
+        CHECK(it.pass(999ms).empty());
+        it.pass(1ms);
+        CHECK(it.pending<Release>() == 16);
+        it.deliver(16);
+        CHECK(it.pending<Release>() == 32);
+        CHECK(it.pending<Receive>() == 0);
+    }
+
+    SCENARIO("a drain that keeps messages stops when one comes again, and does not print it") {
+        Script it({.end = End::when_drained(3), .keeps = true, .is_paced = true});
+        it.pass();
+        CHECK(it.deliver(2) == "start 1..2");
+        CHECK(it.print(2, {1, 2}) == "receive 1");
+        CHECK(it.redeliver("1") == "release 3");
+        CHECK(it.released() == "finish");
+        CHECK(it.finished() == "exit");
+        CHECK(it.error.value_or(Error{}).code == Code::partial);
+    }
+
+    SCENARIO("with a count, a failed job stays hidden until the end") {
+        Script it(worker(End::after(2, {})));
+        CHECK(it.pass() == "receive 1");
+        CHECK(it.deliver(1) == "start 1");
+        CHECK(it.end_job(false) == "receive 1");
+        CHECK(it.deliver(1) == "start 2");
+        CHECK(it.pass(10s) == "extend 1, extend 2");
+        CHECK(it.end_job(true) == "delete 2");
+        CHECK(it.deleted() == "finish");
+        CHECK(it.finished() == "fail 1");
+        CHECK(it.released() == "exit");
+        CHECK(it.error.value_or(Error{}).message.starts_with("1 of 2 messages failed"));
+    }
+
+    SCENARIO("after a signal a running job ends, and nothing more is received") {
+        Script it(worker(End::never()));
+        it.pass();
+        it.deliver(1);
+        CHECK(it.step(Signalled{}).empty());
+        CHECK(it.end_job(true) == "delete 1");
+        CHECK(it.deleted() == "finish");
+        CHECK(it.finished() == "exit");
+    }
+
+    SCENARIO("a job counts once, also if it runs again after its lease was lost") {
+        Script it(worker(End::when_drained(2)));
+        it.pass();
+        it.deliver(1);
+        it.end_job(true);
+        CHECK(it.deleted({{"1", {Code::not_found, ""}, {"retry", 0, "", "timeout"}}}) ==
+              "receive 1");
+        CHECK(it.redeliver("1") == "start 2");
+        it.end_job(true);
+        CHECK(it.deleted() == "receive 1");
+        it.deliver(1);
+        it.end_job(true);
+        CHECK(it.deleted() == "finish");
+        CHECK(it.finished() == "exit");
+        CHECK(!it.error);
+    }
+
+    SCENARIO("--until-empty forgives a failure only if another worker has taken the job") {
+        struct Row {
+            const char* name;
+            client::LeaseOutcome release;
+            std::size_t consumers;
+            std::optional<std::uint64_t> purged;  // nothing: an older broker
+            std::uint64_t expired;
+            bool is_forgiven;
+        };
+        for (const auto& row :
+             {Row{"taken", {"retry"}, 2, 0, 0, true}, Row{"alone", {"retry"}, 1, 0, 0, false},
+              Row{"purged", {"retry"}, 2, 1, 0, false}, Row{"expired", {"retry"}, 2, 0, 1, false},
+              Row{"dead", {broker::outcomes::dead_lettered}, 2, 0, 0, false},
+              Row{"taken, older broker", {}, 2, {}, 0, true},
+              Row{"gone before its retry", {"retry", 60}, 2, {}, 0, false}}) {
+            CAPTURE(row.name);
+            Script it(worker(End::when_empty(0s)));
+            it.pass();
+            it.deliver(1);
+            CHECK(it.end_job(false) == "fail 1");
+            CHECK(it.released(row.release) == "receive 1");
+            it.pass(1s);
+            CHECK(it.deliver_nothing() == "look");
+            auto queue = plain_queue();
+            queue.purged = row.purged;
+            queue.drops = {{"retention", row.expired}};
+            CHECK(it.answer<Looked, Look>(cmd::QueueStatus{queue, true}) == "list");
+            const broker::ConsumerList list{std::vector<broker::ConsumerView>(row.consumers)};
+            CHECK(it.answer<WorkersListed, ListWorkers>(list) == "finish");
+            CHECK(it.finished() == "exit");
+            CHECK(it.error.has_value() != row.is_forgiven);
+        }
+    }
+
+    SCENARIO("each end waits for a broker that is away for its own time") {
+        struct Row {
+            End end;
+            Duration patience;
+        };
+        for (const auto& row : {Row{End::when_drained(1), 5s}, Row{End::after(1, {}), 30s},
+                                Row{End::after(1, 7s), 7s}, Row{End::when_empty(0s), 30s}}) {
+            Script it({.end = row.end});
+            const auto refuse = [&] {
+                return it.answer<Received, Receive>(fail(Code::unreachable, "refused"));
+            };
+            it.pass();
+            CHECK(refuse().empty());
+            CHECK(it.pass(row.patience - 1ms).starts_with("receive"));
+            CHECK(refuse().empty());
+            CHECK(it.pass(3s).starts_with("receive"));
+            CHECK(refuse() == "finish");
+        }
+    }
+}
+
+}  // namespace cmq::flow_test
