@@ -176,6 +176,7 @@ struct ChildStream {
     }
 };
 
+// Without --job-timeout, a second signal finds an orphaned descendant only by its _CMQ_RUN.
 constexpr auto run_marks_variable = "_CMQ_RUN", watchdog_variable = "_CMQ_WATCHDOG";
 
 /// Keeps the marks of the runs that we are part of, so that they find our programs, too.
