@@ -353,7 +353,8 @@ struct Receive final : Taking {
 
     static void describe_rules(Arguments& arguments) {
         arguments.about(
-            "Takes one message, or more with --count, --drain, --until-empty or --follow. A "
+            "Takes one message, or more with --count, --drain, --until-empty, --until-idle or "
+            "--follow. A "
             "program after -- gets each body on its standard input; the message is deleted if the "
             "program exits with 0, and is otherwise redelivered. The exit status is 4 if no "
             "message arrived, 1 if the program failed for every message, and 10 if it failed for "

@@ -79,6 +79,10 @@ TEST_SUITE("cli") {
             own,
             R"(mkfifo pipe; "$0" receive q --drain --no-ack > pipe & exec 3< pipe; read -r -u 3; wait $!)"));
         CHECK(counts_of(own) == "0 10 0\n");
+        good(own.cmq({"send", "q", "--lines"}, numbered_lines(100)));
+        good(shell(own, R"sh("$0" receive q --drain --no-ack | {
+            until [ "$("$0" queue show q -o 'template={ready}')" = 0 ] || [ $((n += 1)) -gt 900 ]
+            do sleep 0.1; done; sleep 2; head -1; })sh"));
     }
 
     TEST_CASE("--until-empty forgives a failure that another worker mends, but not a purge") {

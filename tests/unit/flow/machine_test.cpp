@@ -188,6 +188,24 @@ TEST_SUITE("unit/flow") {
         }
     }
 
+    SCENARIO("the window stays narrow where a lost lease costs an attempt, or leases are short") {
+        struct Row {
+            broker::Attributes attributes;
+            std::size_t batches;
+        };
+        for (const auto& row :
+             {Row{{.visibility_timeout = 30}, 128}, Row{{.visibility_timeout = 2}, 16},
+              Row{{.visibility_timeout = 30, .max_receives = 5}, 8}}) {
+            auto queue = plain_queue();
+            queue.attributes = row.attributes;
+            Script it({.end = End::never()}, queue);
+            it.pass();
+            std::size_t batches = 0;
+            for (; batches < 200 && it.pending<Receive>() > 0; ++batches) it.deliver(16);
+            CHECK(batches == row.batches);
+        }
+    }
+
     SCENARIO("what came ahead goes back when the output slows, and so do the answers behind it") {
         Script it({.end = End::never()});
         it.pass();

@@ -11,8 +11,8 @@ namespace cmq::cmd::receiving {
 namespace {
 
 constexpr Duration longest_poll = std::chrono::seconds{broker::polling_wait.most};
-constexpr Duration short_poll{1'000};  // between two looks at the queue
-constexpr std::uint32_t window_max = 128;
+constexpr Duration short_poll{1'000};                        // between two looks at the queue
+constexpr std::size_t narrow_window = 8, wide_window = 128;  // batches
 constexpr std::size_t window_bytes_max = std::size_t{16} << 20U;
 /// After a delete has received nothing, so many batches are deleted without a receive. An empty
 /// receive counts against the rate limit, which allows only a tenth more receives than sends.
@@ -110,6 +110,8 @@ std::optional<Duration> Machine::next_wait(const Slot& slot) const {
     const auto& end = rules_.end;
     // Without a limit, the first request must show at once whether the broker is there.
     if (!is_answering_ && (!end.wait || end.is_never())) return Duration{0};
+    // A slot cannot see its reader during a request, and must not renew what that has read.
+    if (has_reader() && slot.count(Phase::passed) > 0) return Duration{0};
     if (!end.wait) return {};
     auto wait = rest_of_wait();
     if (end.empty_for) wait = slot.is_idle ? short_poll : Duration{0};
@@ -136,7 +138,7 @@ void Machine::on(std::uint32_t slot, Lane lane, Received&& answer) {
     const auto count = answer.task.count;
     const bool is_ahead = lane == Lane::receives;
     const bool is_empty = !messages && messages.error().code == Code::empty;
-    const bool was_trial = !is_answering_ && !rules_.end.wait;
+    const bool was_trial = answer.task.wait && !rules_.end.wait;
     give_up_claim(slot, count, messages ? messages->size() : 0);
     if ((answer.has_lost_answer && rules_.end.are_ready) ||
         (!messages && messages.error().code == Code::unknown_outcome))
@@ -182,9 +184,21 @@ void Machine::resize_window(const std::vector<client::Message>& messages) {
         return;
     }
     if (wanted_ > std::uint64_t{3} * batch_max) want_attributes();
-    const auto most = queue_ && may_run_ahead(*queue_) ? window_bytes_max / bytes : 1;
-    window_ = static_cast<std::uint32_t>(std::clamp<std::size_t>(
-        std::min<std::size_t>(window_ + (keeps_up_ ? 1 : 0), most), 1, window_max));
+    const auto most = std::clamp<std::size_t>(window_bytes_max / bytes, 1, widest_window());
+    window_ =
+        static_cast<std::uint32_t>(std::min<std::size_t>(window_ + (keeps_up_ ? 1 : 0), most));
+}
+
+/// If we die, the messages in the window lose an attempt, and those that a target has stored may be
+/// sent again. A wide window also takes long to release, which a short lease does not allow.
+std::size_t Machine::widest_window() const {
+    if (!queue_ || !may_run_ahead(*queue_)) return 1;
+    const auto& its = queue_->attributes;
+    if (its.max_receives > 0 || its.results || rules_.use == Rules::Use::forward)
+        return narrow_window;
+    const auto seconds =
+        static_cast<std::size_t>(std::max<std::int64_t>(its.visibility_timeout, 1));
+    return std::min(wide_window, narrow_window * seconds);
 }
 
 void Machine::want_attributes() {

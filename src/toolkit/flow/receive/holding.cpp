@@ -28,16 +28,16 @@ bool is_redelivery(const client::Message& earlier, const client::Message& later)
     const auto origin = [](const client::Message& one) {
         return one.origin ? one.origin->queue : "";
     };
-    return earlier.id == later.id && earlier.copy == later.copy &&
-           earlier.receives < later.receives && earlier.body == later.body &&
+    return earlier.id == later.id && earlier.copy == later.copy && earlier.body == later.body &&
            origin(earlier) == origin(later);
 }
 
 }  // namespace
 
-/// Returns how many messages take up the window of a slot. Those that wait for our own end do not.
+/// Returns how many messages take up the window of a slot. Those that wait for our own end do not,
+/// and kept ones in a pipe only when the queue has no more.
 std::uint32_t Machine::load(const Slot& slot) const {
-    const bool is_read = rules_.is_paced && reader_ <= ReaderIs::absent;
+    const bool is_read = has_reader() && (!rules_.keeps || slot.is_idle);
     return slot.asked + slot.count(Phase::hiding) + slot.count(Phase::waiting) +
            slot.count(Phase::working) + (is_read ? slot.count(Phase::passed) : 0) +
            slot.count(Phase::settling);
@@ -84,8 +84,10 @@ void Machine::arrive(std::uint32_t slot, std::vector<client::Message>&& messages
     for (auto& one : *batch) {
         const std::shared_ptr<client::Message> message(batch, &one);
         const auto lease = first_lease(one, leased);
-        if (one.receives > 1 && replaces_held(message, lease)) continue;
-        const bool is_repeat = one.receives > 1 && left_behind_.contains(identity_of(one));
+        // `cmq chaos` repeats a message as a first receive, and a target must get it only once.
+        const bool may_be_known = one.receives > 1 || rules_.use == Rules::Use::forward;
+        if (may_be_known && replaces_held(message, lease)) continue;
+        const bool is_repeat = may_be_known && left_behind_.contains(identity_of(one));
         if (is_repeat) note_repeat();
         const auto key = next_key_++;
         auto& held = held_[key] = {Phase::waiting, slot, message, lease, now_.steady, is_ahead};
@@ -109,11 +111,11 @@ void Machine::arrive(std::uint32_t slot, std::vector<client::Message>&& messages
 /// Returns whether a message has come again because its lease expired while we hold it. The work on
 /// it then goes on under the new lease. A program that has released its own message wants it again.
 bool Machine::replaces_held(const std::shared_ptr<client::Message>& message, const Lease& lease) {
-    const bool may_release = rules_.use == Rules::Use::run || rules_.keeps;
+    const bool is_forwarded = rules_.use == Rules::Use::forward;
     const auto [first, last] = by_id_.equal_range(hash_of_id(*message));
     for (auto entry = first; entry != last; ++entry) {
         auto& held = held_.at(entry->second);
-        if (!is_redelivery(*held.message, *message)) continue;
+        if (held.arrived == now_.steady || !is_redelivery(*held.message, *message)) continue;
         if (held.phase == Phase::settling && rules_.end.are_ready && !held.run)
             left_behind_.insert(identity_of(*message));
         // A jump of the broker's clock makes a message older.
@@ -121,7 +123,7 @@ bool Machine::replaces_held(const std::shared_ptr<client::Message>& message, con
             (!held.lease.has_ended_early && !held.lease.is_in_time(now_)) ||
             held.message->enqueued - message->enqueued > std::chrono::seconds{1};
         if (held.phase < Phase::waiting || held.phase > Phase::passed ||
-            (may_release && !has_expired))
+            !(is_forwarded || has_expired))
             continue;
         held.message = message;
         held.lease = lease;
@@ -232,12 +234,12 @@ void Machine::on(Extended&& answer) {
 /// time, and more as it keeps reading: `| head -3` removes three messages.
 std::uint32_t Machine::room_in_output(const Slot& slot) const {
     constexpr std::uint64_t trust = 8;  // messages to print before one more goes ahead
-    if (!rules_.is_paced || reader_ > ReaderIs::absent) return rules_.batch;
+    if (!has_reader()) return rules_.batch;
     const auto unread = slot.count(Phase::passed);
-    const auto step =
-        rules_.keeps ? batch_max : std::clamp<std::uint64_t>(passed_ / trust, 1, batch_max);
-    const bool has_room = step == batch_max && window_ > 1 ? unread < unread_max : unread == 0;
-    return has_room ? static_cast<std::uint32_t>(step) : 0;
+    if (rules_.keeps) return unread < unread_max ? rules_.batch : 0;
+    const auto step = std::clamp<std::uint64_t>(passed_ / trust, 1, batch_max);
+    const auto most = std::clamp<std::uint64_t>(passed_ / (2 * trust), step, unread_max);
+    return unread + step <= most ? static_cast<std::uint32_t>(step) : 0;
 }
 
 /// Gives a free slot its next messages.
@@ -249,6 +251,8 @@ void Machine::hand_over(std::uint32_t slot) {
     if (is_delete_unanswered_ && rules_.use == Rules::Use::print && !rules_.end.is_never())
         return stop(fail(Code::partial,
                          "the broker does not answer; printed messages may be delivered again"));
+    if (rules_.use == Rules::Use::forward && now_.steady >= rules_.deadline)
+        return stop(tl::unexpected(out_of_time()));
     Start start;
     const auto count = std::min<std::size_t>(room_in_output(its), its.waiting.size());
     for (std::size_t at = 0; at < count; ++at) {
@@ -282,7 +286,8 @@ void Machine::on(Passed&& answer) {
         const auto held = held_.find(keys[at]);
         if (held == held_.end() || held->second.phase != Phase::working) continue;
         at < answer.count ? set_phase(held->second, Phase::passed) : unseen.push_back(keys[at]);
-        if (!rules_.is_paced) keeps_up_ = now_.steady < held->second.arrived + slow_output / 4;
+        if (!rules_.is_paced || rules_.keeps)
+            keeps_up_ = now_.steady < held->second.arrived + slow_output / 4;
     }
     if (!answer.status || answer.count < keys.size()) stop(std::move(answer.status));
     confirm(answer.confirmed);
@@ -293,7 +298,8 @@ void Machine::on(Passed&& answer) {
 /// Deletes messages that have reached their reader or target, unless they are to be kept.
 void Machine::confirm(const std::vector<Key>& keys) {
     if (keys.empty()) return;
-    if (rules_.is_paced) keeps_up_ = now_.steady < held_.at(keys.back()).arrived + slow_output / 4;
+    if (rules_.is_paced && !rules_.keeps)
+        keeps_up_ = now_.steady < held_.at(keys.back()).arrived + slow_output / 4;
     if (rules_.keeps) {
         for (const auto key : keys) remove(key);
         return;

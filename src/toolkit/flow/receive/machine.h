@@ -155,6 +155,7 @@ private:
     void on(std::uint32_t slot, Lane lane, Received&& answer);
     void note_next(std::uint32_t slot, Deleted& answer);
     void resize_window(const std::vector<client::Message>& messages);
+    std::size_t widest_window() const;
     void note_idle(std::uint32_t slot);
     void on(std::uint32_t slot, Looked&& answer);
     void check_empty(const Look& task, const QueueStatus& status);
@@ -167,6 +168,7 @@ private:
     Error out_of_time() const;
 
     // holding.cpp
+    bool has_reader() const { return rules_.is_paced && reader_ <= ReaderIs::absent; }
     std::uint32_t load(const Slot& slot) const;
     bool is_busy() const;
     void set_phase(Held& held, Phase phase);
