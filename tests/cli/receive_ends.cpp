@@ -33,9 +33,9 @@ template <class Then>
 int status_of_failing_worker(const Broker& broker, const char* retry_delay, Then then) {
     good(broker.cmq({"queue", "create", "q", retry_delay}));
     good(broker.cmq({"send", "q", "job"}));
-    const auto failing = broker.start_cmq({"receive", "q", "--until-empty", "--", "sh", "-c",
-                                           "echo begun; n=0; until [ -e go ] || [ $((n += 1)) -gt "
-                                           "9000 ]; do sleep 0.02; done; false"});
+    const auto* job =
+        "echo begun; until [ -e go ] || [ $((n += 1)) -gt 9000 ]; do sleep 0.02; done; false";
+    const auto failing = broker.start_cmq({"receive", "q", "--until-empty", "--", "sh", "-c", job});
     REQUIRE(failing->read_line() == "begun");
     const auto other = broker.start_cmq({"receive", "q", "--follow", "--", "cat"});
     await("the other worker", [&] {

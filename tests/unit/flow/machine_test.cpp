@@ -86,7 +86,7 @@ public:
         const auto found = std::ranges::find_if(
             tasks_, [](const Task& task) { return std::holds_alternative<Work>(task.work); });
         REQUIRE(found != tasks_.end());
-        const auto task = *found;
+        const auto task = std::move(*found);
         tasks_.erase(found);
         if constexpr (requires(Answer made) { made.task; }) {
             return step(Answered{task.lane, task.slot,
