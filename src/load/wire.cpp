@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "base/text.h"
 #include "client/answer.h"
+#include "wire/attachments.h"
 #include "wire/error_codes.h"
 #include "wire/form.h"
 #include "wire/json_input.h"
@@ -99,7 +100,8 @@ constexpr std::string_view method_parameter = "&SignatureMethod=HmacSHA256&Times
 /// Picks the members that a run needs from the stream of JSON tokens.
 class Collector : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, Collector> {
 public:
-    explicit Collector(LoadAnswer& answer) : answer_(answer) {}
+    Collector(LoadAnswer& answer, protocol::Attachments& attachments)
+        : answer_(answer), attachments_(attachments) {}
 
     bool StartObject() {
         if (++depth_ == 2) is_in_next_ = key_ == "next";
@@ -131,13 +133,17 @@ public:
         if (key_ == "code" && depth_ == 1) answer_.code = static_cast<int>(value);
         if (key_ == "code" && is_at_next()) answer_.next_code = static_cast<int>(value);
         if (key_ == "dequeueCount") item_.receives = value;
-        return true;
+        if (key_ != "msgBodySize") return true;
+        const auto attached = attachments_.take(value);
+        item_.body = attached.value_or("");
+        return attached.has_value();
     }
 
 private:
     bool is_at_next() const { return depth_ == 2 && is_in_next_; }
 
     LoadAnswer& answer_;
+    protocol::Attachments& attachments_;
     LoadAnswer::Item item_;
     std::string_view key_;
     int depth_ = 0;
@@ -266,11 +272,15 @@ std::string LoadRequests::with_list(std::string text, std::string_view list,
 net::HttpClient::Request LoadRequests::send(std::span<const std::string> bodies) const {
     if (!has_forms_) return packed(tcp::ask_send(queue_, bodies));
     const auto text = begin(bodies.size() == 1 ? "SendMessage" : "BatchSendMessage");
+    auto plain = with_list(text, "msgBody", bodies);
+    const auto is_plain = [](auto& body) {
+        return protocol::plain_form_bytes(body) == body.size();
+    };
+    if (std::ranges::all_of(bodies, is_plain)) return finish(std::move(plain));
     std::vector<std::string> encoded;
     encoded.reserve(bodies.size());
     for (const auto& body : bodies) encoded.push_back(protocol::form_encode(body));
-    return finish(with_list(text, "msgBody", encoded),
-                  key_->sign({with_list(text, "msgBody", bodies)}));
+    return finish(with_list(text, "msgBody", encoded), key_->sign({plain}));
 }
 
 net::HttpClient::Request LoadRequests::remove(std::span<const std::string> handles,
@@ -282,7 +292,7 @@ net::HttpClient::Request LoadRequests::remove(std::span<const std::string> handl
         return packed(tcp::ask_remove(queue_, numbers));
     }
     auto text = begin(handles.size() == 1 ? "DeleteMessage" : "BatchDeleteMessage");
-    if (next > 0) text.append("&nextNumOfMsg=").append(std::to_string(next));
+    if (next > 0) text.append("&attachBodies=true&nextNumOfMsg=").append(std::to_string(next));
     return finish(with_list(std::move(text), "receiptHandle", handles));
 }
 
@@ -290,6 +300,7 @@ net::HttpClient::Request LoadRequests::receive(std::size_t count, std::chrono::s
     if (!has_forms_)
         return packed(tcp::ask_receive(queue_, static_cast<std::uint32_t>(count), wait));
     auto text = begin(count == 1 ? "ReceiveMessage" : "BatchReceiveMessage");
+    text.append("&attachBodies=true");
     if (count > 1) text.append("&numOfMsg=").append(std::to_string(count));
     text.append("&pollingWaitSeconds=").append(std::to_string(wait.count()));
     text.append("&queueName=").append(queue_);
@@ -304,13 +315,15 @@ net::HttpClient::Request LoadRequests::probe() const {
 Result<LoadAnswer> read_load_answer(std::string& text) {
     LoadAnswer answer;
     if (!is_json(text)) return read_packet(text);
-    Collector collector(answer);
+    protocol::Attachments attachments(text);
+    Collector collector(answer, attachments);
     rapidjson::Reader reader;
-    protocol::InPlaceJsonInput stream(text);
+    protocol::InPlaceJsonInput stream(text);  // ends at the first NUL
     const auto parsed = reader.Parse<rapidjson::kParseInsituFlag>(stream, collector);
     if (parsed.IsError() || answer.code < 0)
         return fail(Code::internal, parsed.IsError() ? rapidjson::GetParseError_En(parsed.Code())
                                                      : "an answer without a code");
+    if (!attachments.done()) return fail(Code::internal, "bytes follow the last body");
     return answer;
 }
 

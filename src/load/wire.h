@@ -1,9 +1,9 @@
 // load/wire.h: requests, answers and message bodies of a load run, made and read cheaply.
 //
 // client::Client does the same at ten times the cost. Here parameters are written in the order in
-// which they are signed. A request without bodies needs no escapes, and is written only once, for
-// both the signed text and the form. Over TCP the requests are packets of protocol/tcp.h.
-// Pure except for the clock.
+// which they are signed. A request that needs no escapes is written only once, for both the signed
+// text and the form. Over TCP the requests are packets of protocol/tcp.h. Pure except for the
+// clock.
 #pragma once
 
 #include <chrono>
@@ -23,8 +23,8 @@ namespace cmq::load {
 
 inline constexpr std::size_t load_body_bytes_min = 53;  // no filler
 
-/// A body is JSON, because escaping is part of what real messages cost over HTTP. Its id names its
-/// sender and its position among the sender's messages, and ends with a checksum of all the rest:
+/// A body is JSON, as most real messages are. Its id names its sender and its position among the
+/// sender's messages, and ends with a checksum of all the rest:
 ///
 ///     {"id":"run(8 hex) sender(4) sequence(12) microseconds(12) crc(8)","items":[filler ...]}
 struct LoadBody {

@@ -42,19 +42,25 @@ constexpr auto is_reserved = [](auto byte) {
             (byte == '~')) == 0;
 };
 
-constexpr auto form_spellings = [] {
+/// parse_form could read an unescaped '=' in a value. But brokers take a request that has
+/// "Version=2012-11-05" anywhere near its beginning for one of SQS.
+constexpr auto is_form_syntax = [](auto byte) {
+    return (byte == '%') | (byte == '&') | (byte == '+') | (byte == '=');
+};
+
+constexpr Spellings percent_spellings(auto is_escaped) {
     Spellings all{};
     for (std::size_t byte = 0; byte < all.size(); ++byte)
         all[byte] =
-            is_reserved(static_cast<unsigned char>(byte))
+            is_escaped(static_cast<unsigned char>(byte))
                 ? Spelling{{'%', upper_hex_digits[byte / 16], upper_hex_digits[byte % 16]}, 3}
                 : Spelling{{static_cast<char>(byte)}, 1};
     return all;
-}();
+}
 
-void append_form_encoded(std::string& encoded, std::string_view text) {
-    const auto plain_bytes = [](std::string_view rest) { return bytes_before(rest, is_reserved); };
-    escape(text, plain_bytes, form_spellings, [&](std::string_view piece) { encoded += piece; });
+void append_to_form(std::string& form, std::string_view text) {
+    static constexpr auto spellings = percent_spellings(is_form_syntax);
+    escape(text, plain_form_bytes, spellings, [&](std::string_view piece) { form += piece; });
 }
 
 /// Returns false if an escape is malformed. Nothing moves before the first escape.
@@ -106,9 +112,11 @@ std::optional<std::string_view> element_of(std::string_view given, std::string_v
 }  // namespace
 
 std::string form_encode(std::string_view text) {
+    static constexpr auto spellings = percent_spellings(is_reserved);
+    const auto plain_bytes = [](std::string_view rest) { return bytes_before(rest, is_reserved); };
     std::string encoded;
     encoded.reserve(text.size() + text.size() / 8);
-    append_form_encoded(encoded, text);
+    escape(text, plain_bytes, spellings, [&](std::string_view piece) { encoded += piece; });
     return encoded;
 }
 
@@ -151,12 +159,14 @@ std::string to_form(const auth::Parameters& parameters) {
     text.reserve(bytes + bytes / 8);
     for (const auto& [name, value] : parameters) {
         if (!text.empty()) text += '&';
-        append_form_encoded(text, name);
+        append_to_form(text, name);
         text += '=';
-        append_form_encoded(text, value);
+        append_to_form(text, value);
     }
     return text;
 }
+
+std::size_t plain_form_bytes(std::string_view text) { return bytes_before(text, is_form_syntax); }
 
 Fields::Fields(const auth::Parameters& parameters) : parameters_(&parameters) {
     for (const auto& parameter : parameters) {

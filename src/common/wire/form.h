@@ -27,7 +27,10 @@ Decoded<std::string> form_decode(std::string_view text);  // %XX and '+'
 /// `value_bytes_max` encoded bytes are read. errors  10420; 10310: a name is too long.
 Decoded<auth::Parameters> parse_form(std::string_view text,
                                      std::size_t value_bytes_max = form_bytes_max);
+/// Returns a form for the body of a POST, not for a URL: only % & + and = are escaped.
 std::string to_form(const auth::Parameters& parameters);
+/// Returns how many bytes at the beginning of `text` to_form writes without an escape.
+std::size_t plain_form_bytes(std::string_view text);
 
 /// Look-ups by trimmed name; an empty value counts as not given. Points into the parameters,
 /// whose names must not change while it is in use.

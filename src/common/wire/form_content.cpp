@@ -11,7 +11,7 @@
 namespace cmq::protocol {
 namespace {
 
-/// In a form, '+' and '/' take three bytes each, so a large body could exceed form_bytes_max.
+/// In a form, '+' takes three bytes, so a large body could exceed form_bytes_max.
 /// Smaller bodies keep the standard alphabet, because an older broker stores them undecoded.
 bool needs_url_alphabet(std::span<const std::string_view> bodies) {
     std::size_t encoded_bytes = 0;

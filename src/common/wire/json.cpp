@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "base/byte_search.h"
+#include "wire/attachments.h"
 #include "wire/escapes.h"
 
 namespace cmq::protocol {
@@ -64,6 +65,22 @@ JsonWriter& JsonWriter::digits(std::string_view name, std::uint64_t value) {
 
 JsonWriter& JsonWriter::truth(std::string_view name, bool value) {
     return key(name).put(value ? "true" : "false");
+}
+
+JsonWriter& JsonWriter::attach(std::string_view name, std::string_view bytes) {
+    attachments_.push_back(bytes);
+    return count(name, bytes.size());
+}
+
+std::string JsonWriter::take() const {
+    if (attachments_.empty()) return {buffer_.data(), size_};
+    auto size = size_ + 1;
+    for (const auto bytes : attachments_) size += bytes.size();
+    std::string text;
+    text.reserve(size);
+    text.append(buffer_.data(), size_).push_back(attachments_mark);
+    for (const auto bytes : attachments_) text += bytes;
+    return text;
 }
 
 }  // namespace cmq::protocol

@@ -26,8 +26,11 @@ public:
     JsonWriter& count(std::string_view name, std::uint64_t value);
     JsonWriter& digits(std::string_view name, std::uint64_t value);  // as a string
     JsonWriter& truth(std::string_view name, bool value);
+    /// Writes the size of `bytes`, which must stay valid until `take` has put them after the JSON
+    /// (wire/attachments.h).
+    JsonWriter& attach(std::string_view name, std::string_view bytes);
 
-    std::string take() const { return {buffer_.data(), size_}; }
+    std::string take() const;
 
 private:
     JsonWriter& separate();
@@ -42,6 +45,7 @@ private:
     static constexpr std::size_t inline_bytes = 2'048;
     SmallVector<char, inline_bytes> buffer_{inline_bytes, default_init};
     std::size_t size_ = 0;  // of the text at the start of `buffer_`
+    SmallVector<std::string_view, 16> attachments_;
 };
 
 }  // namespace cmq::protocol

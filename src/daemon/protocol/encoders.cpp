@@ -89,8 +89,10 @@ std::string_view name_of(broker::Happening what) {
 
 namespace {
 
-void write_body(JsonWriter& json, std::string_view body) {
-    if (is_utf8(body)) {
+void write_body(JsonWriter& json, std::string_view body, const EncodeOptions& options) {
+    if (options.attaches_bodies) {
+        json.attach("msgBodySize", body);
+    } else if (is_utf8(body)) {
         json.text("msgBody", body);
     } else {
         json.text("msgBody", to_utf8_lossy(body)).text("msgBodyBase64", base64_encode(body));
@@ -126,8 +128,9 @@ void write_origin(JsonWriter& json, const std::shared_ptr<const broker::Origin>&
     if (!origin->errors.empty()) json.text("deadLetterStderr", to_utf8_lossy(origin->errors));
 }
 
-void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const broker::Body& body) {
-    write_body(json, body.text);
+void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const broker::Body& body,
+                    const EncodeOptions& options) {
+    write_body(json, body.text, options);
     json.digits("msgId", delivery.id.value)
         .digits("receiptHandle", delivery.handle.value)
         .number("enqueueTime", seconds_of(delivery.enqueued))
@@ -163,7 +166,7 @@ void write_until(JsonWriter& json, const broker::Peeked::Item& item) {
 void write_peeked(JsonWriter& json, const broker::Peeked::Item& item, const broker::Body& body,
                   const EncodeOptions& options) {
     json.begin_object();
-    if (!options.omits_bodies) write_body(json, body.text);
+    if (!options.omits_bodies) write_body(json, body.text, options);
     json.digits("msgId", item.id.value)
         .count("sequence", item.sequence.value)
         .text("phase", body.is_damaged() ? "damaged" : name_of(item.phase))
@@ -364,16 +367,16 @@ void message_ids(JsonWriter& json, const broker::Answer& answer, const EncodeOpt
     if (sent.duplicate) json.truth("deduplicated", true);
 }
 
-void message(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
-    write_delivery(json, reply<broker::Received>(answer).deliveries[0], answer.bodies[0]);
+void message(JsonWriter& json, const broker::Answer& answer, const EncodeOptions& options) {
+    write_delivery(json, reply<broker::Received>(answer).deliveries[0], answer.bodies[0], options);
 }
 
-void messages(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
+void messages(JsonWriter& json, const broker::Answer& answer, const EncodeOptions& options) {
     const auto& deliveries = reply<broker::Received>(answer).deliveries;
     json.begin_list("msgInfoList");
     for (std::size_t at = 0; at < deliveries.size(); ++at) {
         json.begin_object();
-        write_delivery(json, deliveries[at], answer.bodies[at]);
+        write_delivery(json, deliveries[at], answer.bodies[at], options);
         json.end_object();
     }
     json.end_list();

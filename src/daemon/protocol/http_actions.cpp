@@ -374,6 +374,8 @@ Decoded<Call> decode(Parsed& parsed, broker::Namespace space, std::string_view u
     if (command) add_trace(command->action, parsed.trace_parent, trace_state);
     if (command && (call->next_count > 0 || holds<broker::Receive>(command->action)))
         call->label = CMQ_TRY(consumer_label_in(fields, user_agent));
+    if (call && parsed.api == Api::legacy)
+        call->attaches_bodies = CMQ_TRY(truth(fields, "attachBodies")).value_or(false);
     return call;
 }
 

@@ -99,6 +99,7 @@ struct Call {
     std::uint32_t next_count = 0;    // of a delete: it also receives up to so many messages
     broker::SharedLabel label{};     // of a call that receives
     broker::WorkerId next_worker{};  // goes with `next_count`
+    bool attaches_bodies = false;    // for EncodeOptions
 };
 
 /// Of a large request with an unknown key id, long values are cut: `verify` refuses it anyway.
@@ -134,6 +135,7 @@ struct EncodeOptions {
     std::vector<std::string> tcp_addresses;  // for RouteQuery
     bool omits_bodies = false;  // of peeked messages; `encode` takes it from the request
     std::optional<NodeFacts> node{};
+    bool attaches_bodies = false;  // see wire/attachments.h
 };
 std::string encode(const Requested& asked, const broker::Answer& answer,
                    const EncodeOptions& options);

@@ -39,6 +39,8 @@ public:
         }
         auto call = decode(*parsed, keys.get(), timestamp_window);
         is_admitted = call.has_value();
+        // A relaying node labels every response as JSON.
+        attaches_bodies = call && call->attaches_bodies && !is_forwarded();
         asked_ = *std::move(parsed);
         return call;
     }
@@ -79,7 +81,10 @@ public:
             if (!key) return refusal(protocol::wire_error({broker::Reason::key_refused, {}}));
             options.node = api_.options_.describe_node(key);
         }
-        return {200, "application/json", protocol::encode(asked_, answer, options), false, true};
+        options.attaches_bodies = attaches_bodies;
+        using namespace std::string_view_literals;
+        const auto type = attaches_bodies ? "application/octet-stream"sv : "application/json"sv;
+        return {200, type, protocol::encode(asked_, answer, options), false, true};
     }
     net::Response refusal(const protocol::WireError& error) const override {
         return {200, "application/json",

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "protocol/action_table.h"
+#include "wire/attachments.h"
 
 namespace cmq::server {
 namespace {
@@ -21,13 +22,14 @@ net::Request request_from(const std::string& remote) {
     return request;
 }
 
-/// Adds the member "next" to a JSON object that has others.
+/// Adds the member "next" to a JSON object that has others. The attachments of `next` follow it.
 void add_next(std::string& object, std::string_view next) {
     constexpr std::string_view name = ",\"next\":";
     CMQ_CHECK(object.ends_with('}'));
     object.pop_back();
     object.reserve(object.size() + name.size() + next.size() + 1);
-    object.append(name).append(next).push_back('}');
+    const auto json = protocol::json_part(next);
+    object.append(name).append(json).append("}").append(next.substr(json.size()));
 }
 
 class NextReceive final : public Exchange {
@@ -38,11 +40,14 @@ public:
         request->client = deletion_->request->client;
         action = protocol::action_name(batch_receive());
         is_admitted = true;
+        attaches_bodies = deletion_->attaches_bodies;
     }
 
     net::Response response(const broker::Answer& answer) const override {
         const auto id = std::to_string(request_id);
-        return {200, {}, protocol::encode(batch_receive(), answer, {id, {}})};
+        protocol::EncodeOptions options{id, {}};
+        options.attaches_bodies = attaches_bodies;
+        return {200, {}, protocol::encode(batch_receive(), answer, options)};
     }
     net::Response refusal(const protocol::WireError& error) const override {
         return {200, {}, protocol::encode_error({error, {}}, std::to_string(request_id))};

@@ -112,6 +112,7 @@ public:
     bool is_admitted = false;   // the client is authenticated
     bool skips_faults = false;
     bool loses_answer = false;
+    bool attaches_bodies = false;     // to the JSON of its answer
     bool crosses_namespaces = false;  // an operator acts outside the namespace of its key
 
 private:

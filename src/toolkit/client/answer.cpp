@@ -15,6 +15,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/text.h"
+#include "wire/attachments.h"
 #include "wire/json_input.h"
 
 namespace cmq::client {
@@ -107,8 +108,9 @@ Result<Envelope> open_envelope(std::string_view answer) {
     Envelope envelope;
     // Iterative: what answers may be anything, nested however deep.
     constexpr auto flags = rapidjson::kParseIterativeFlag;
-    protocol::JsonInput input(answer);
-    if (is_utf8(answer)) {
+    const auto json = protocol::json_part(answer);
+    protocol::JsonInput input(json);
+    if (is_utf8(json)) {
         envelope.fields.ParseStream<flags>(input);
     } else {
         envelope.fields.ParseStream<flags | rapidjson::kParseValidateEncodingFlag>(input);
@@ -164,8 +166,9 @@ Result<typename Table::Values> attributes_in(const Json& object, const Table& ta
     return values;
 }
 
-/// The body, from base64 where the broker says that it is not UTF-8.
+/// The body, from base64 where the broker says that it is not UTF-8. Empty if it is attached.
 Result<std::string> body(const Json& object) {
+    if (has(object, "msgBodySize")) return std::string();
     if (!has(object, "msgBodyBase64")) return free_text(object, "msgBody");
     const auto encoded = CMQ_TRY(text(object, "msgBodyBase64"));
     return base64_decode(encoded);
@@ -226,6 +229,23 @@ Result<Message> message_of(const Json& fields) {
     if (has(fields, "jobNumber")) message.job = CMQ_TRY(count(fields, "jobNumber"));
     message.is_redriven = is_true(fields, "redriven");
     return message;
+}
+
+/// Reads the messages in `object`, which is part of `answer`, with their attached bodies.
+template <class Value>
+Result<std::vector<Value>> messages_in(const Json& object, std::string_view answer,
+                                       Result<Value> (*read)(const Json& item)) {
+    auto messages = CMQ_TRY(all_of(object, "msgInfoList", read));
+    protocol::Attachments attachments(answer);
+    const auto* items = member(object, "msgInfoList")->Begin();
+    for (std::size_t at = 0; at < messages.size(); ++at) {
+        if (!has(items[at], "msgBodySize")) continue;
+        const auto attached = attachments.take(CMQ_TRY(count(items[at], "msgBodySize")));
+        if (!attached) return odd("a body is shorter than its msgBodySize");
+        messages[at].body = *attached;
+    }
+    if (!attachments.done()) return odd("bytes follow the last body");
+    return messages;
 }
 
 /// Returns the target as in SubscribeOptions::to.
@@ -576,7 +596,7 @@ Result<Stored> decode_stored(std::string_view answer) {
 }
 
 Result<std::vector<Message>> decode_messages(std::string_view answer) {
-    return of_change(all_of(CMQ_TRY(fields_of_change(answer)), "msgInfoList", message_of));
+    return of_change(messages_in(CMQ_TRY(fields_of_change(answer)), answer, message_of));
 }
 
 Result<std::vector<NotDeleted>> decode_deleted(std::string_view answer) {
@@ -593,7 +613,7 @@ Result<std::vector<Message>> decode_next_messages(std::string_view answer) {
     const auto* next = member(envelope.fields, "next");
     if (!next) return std::vector<Message>{};
     const auto code = static_cast<int>(CMQ_TRY(of_change(number(*next, "code"))));
-    if (code == 0) return of_change(all_of(*next, "msgInfoList", message_of));
+    if (code == 0) return of_change(messages_in(*next, answer, message_of));
     auto error = error_of(code, free_text(*next, "message").value_or(""));
     if (error.code == Code::unknown_outcome) return tl::unexpected(std::move(error));
     return std::vector<Message>{};
@@ -645,7 +665,7 @@ Result<std::vector<TrackEvent>> decode_track(std::string_view answer) {
 Result<Peeked> decode_peeked(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of(answer));
     Peeked peeked;
-    peeked.messages = CMQ_TRY(all_of(fields, "msgInfoList", peeked_of));
+    peeked.messages = CMQ_TRY(messages_in(fields, answer, peeked_of));
     const auto* next = member(fields, "nextSequence");
     if (next && !next->IsNull()) peeked.next = CMQ_TRY(count(fields, "nextSequence"));
     return peeked;
@@ -671,7 +691,7 @@ Result<broker::TicketList> decode_tickets(std::string_view answer) {
 Result<Watched> decode_watched(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of(answer));
     Watched watched;
-    watched.messages = CMQ_TRY(all_of(fields, "msgInfoList", peeked_of));
+    watched.messages = CMQ_TRY(messages_in(fields, answer, peeked_of));
     watched.cursor = CMQ_TRY(text(fields, "cursor"));
     watched.next = CMQ_TRY(count(fields, "nextSequence"));
     watched.end = CMQ_TRY(count(fields, "endSequence"));

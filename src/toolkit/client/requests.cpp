@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "client/answer.h"
 #include "client/connection.h"
+#include "wire/attachments.h"
 #include "wire/error_codes.h"
 #include "wire/form.h"
 #include "wire/packets.h"
@@ -48,6 +49,11 @@ bool has_parameter(const auth::Parameters& parameters, std::string_view name) {
     return std::ranges::any_of(parameters, [name](const auto& one) { return one.first == name; });
 }
 
+bool is_peek(std::string_view action) {
+    return action == "PeekMessage" || action == "WatchMessages" || action == "FindMessages" ||
+           action == "ListTransactions";
+}
+
 }  // namespace
 
 Result<net::HttpClient> open_http_client(net::Loops& loops, const Endpoint& endpoint,
@@ -62,7 +68,10 @@ Result<net::HttpClient> open_http_client(net::Loops& loops, const Endpoint& endp
 std::string form_for(const Endpoint& endpoint, std::string_view action, auth::Parameters parameters,
                      const Signer& signer, Freshness freshness) {
     const auto& [program, name] = signer.label;
-    if (action.ends_with("ReceiveMessage") || has_parameter(parameters, "nextNumOfMsg")) {
+    const bool receives =
+        action.ends_with("ReceiveMessage") || has_parameter(parameters, "nextNumOfMsg");
+    if (receives || is_peek(action)) parameters.emplace_back("attachBodies", "true");
+    if (receives) {
         if (signer.worker_id != 0)
             parameters.emplace_back("workerId", std::to_string(signer.worker_id));
         if (!program.empty()) parameters.emplace_back("consumerProgram", program);
@@ -98,9 +107,10 @@ net::HttpClient::Request request_to(const Endpoint& endpoint, std::string form) 
 /// Looks for the member without parsing the answer, which may be large: within texts, quotes are
 /// escaped. Only some brokers echo it.
 Status check_echo(std::string_view answer, std::uint64_t nonce, const Endpoint& endpoint) {
+    if (endpoint.speaks != net::Speaks::http) return {};
     const auto name = ",\"" + std::string(request_id) + "\":";
-    const auto found = answer.find(name);
-    if (endpoint.speaks != net::Speaks::http || found == answer.npos) return {};
+    const auto found = protocol::json_part(answer).find(name);
+    if (found == answer.npos) return {};
     auto value = answer.substr(found + name.size());
     if (value.starts_with('"')) value.remove_prefix(1);
     if (value.substr(0, value.find_first_not_of("0123456789")) == id_of(nonce)) return {};

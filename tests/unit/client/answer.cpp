@@ -69,6 +69,19 @@ TEST_SUITE("unit/client") {
         CHECK((*messages)[0].body == "\xff\xfe");
     }
 
+    TEST_CASE("an attached body must have exactly its size") {
+        const auto with_attached = [](const std::string& bytes) {
+            const std::string json =
+                R"({"code":0,"message":"","msgInfoList":[{"msgBodySize":2,"msgId":"7",
+                    "receiptHandle":"9","enqueueTime":1,"nextVisibleTime":1,
+                    "firstDequeueTime":1,"dequeueCount":1}]})";
+            return decode_messages(json + '\0' + bytes);
+        };
+        CHECK(with_attached("\xff\xfe").value().at(0).body == "\xff\xfe");
+        for (const auto* wrong : {"", "a", "abc"})
+            CHECK(with_attached(wrong).error().code == Code::unknown_outcome);
+    }
+
     TEST_CASE("nothing to receive is empty, not an answer") {
         const auto messages = decode_messages(R"({"code":7000,"message":"(10200)no message"})");
         REQUIRE_FALSE(messages);

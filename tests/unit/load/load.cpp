@@ -119,6 +119,13 @@ TEST_SUITE("unit/load") {
             R"({"msgBody":"x","receiptHandle":"1"},{"msgBody":"y","receiptHandle":"2"}]})";
         CHECK(read(many).messages.size() == 2);
 
+        const auto json = R"({"code":0,"msgInfoList":[{"msgBodySize":1,"receiptHandle":"1"},)"
+                          R"({"msgBodySize":2,"receiptHandle":"2"}]})" +
+                          std::string(1, '\0');
+        auto attached = json + "x\"y";
+        CHECK(read(attached).messages.at(1).body == "\"y");
+        for (auto wrong : {json + "xy", json + "wxyz"}) CHECK_FALSE(read_load_answer(wrong));
+
         const std::string run(100, 'x');
         auto escaped = R"({"code":0,"msgBody":")" + run + "\\n" + run + R"(\u00e4"})";
         CHECK(read(escaped).messages.at(0).body == run + '\n' + run + "\xc3\xa4");

@@ -37,7 +37,9 @@ public:
         if (!parsed) return encode_error(parsed.error(), request_id);
         const auto call = decode(*parsed, space);
         if (!call) return encode_error({call.error(), parsed->client_request_id}, request_id);
-        return encode(*parsed, perform(*call), {request_id, tcp_addresses});
+        EncodeOptions options{request_id, tcp_addresses};
+        options.attaches_bodies = call->attaches_bodies;
+        return encode(*parsed, perform(*call), options);
     }
 
     template <class Request>

@@ -55,6 +55,10 @@ TEST_SUITE("unit/protocol") {
         CHECK(form_encode(" +/中") == "%20%2B%2F%E4%B8%AD");
     }
 
+    SCENARIO("a whole form escapes only the four bytes of its syntax") {
+        CHECK(to_form({{"a", R"({"中": "/%&+="})"}}) == R"(a={"中": "/%25%26%2B%3D"})");
+    }
+
     SCENARIO("'+' is a blank, and escapes are of either case") {
         CHECK(decoded("a+b%20c%2B%2b") == "a b c++");
         CHECK(decoded("") == "");

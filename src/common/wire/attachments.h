@@ -1,0 +1,43 @@
+// wire/attachments.h: answers whose message bodies follow the JSON, unescaped. Pure.
+//
+//     {"code":0,...,"msgInfoList":[{"msgBodySize":5,...},{"msgBodySize":3,...}]} NUL hello bye
+//
+// A request asks for this with attachBodies=true. The bodies are in the order of their sizes, with
+// nothing between them. JSON has no NUL byte, so an answer without one has no attachments.
+// JsonWriter::attach writes them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+namespace cmq::protocol {
+
+inline constexpr char attachments_mark = '\0';
+
+/// Returns the JSON at the beginning of an answer.
+inline std::string_view json_part(std::string_view answer) {
+    return answer.substr(0, answer.find(attachments_mark));
+}
+
+/// Reads the attachments of an answer in order. Points into the answer.
+class Attachments {
+public:
+    explicit Attachments(std::string_view answer) : rest_(answer.substr(json_part(answer).size())) {
+        if (!rest_.empty()) rest_.remove_prefix(1);
+    }
+
+    /// Returns nothing if fewer than `size` bytes are left.
+    std::optional<std::string_view> take(std::uint64_t size) {
+        if (size > rest_.size()) return std::nullopt;
+        const auto taken = rest_.substr(0, size);
+        rest_.remove_prefix(size);
+        return taken;
+    }
+    bool done() const { return rest_.empty(); }
+
+private:
+    std::string_view rest_;
+};
+
+}  // namespace cmq::protocol
