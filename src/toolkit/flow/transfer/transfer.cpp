@@ -289,7 +289,7 @@ Transferred transfer_messages(Ends& ends, const Environment& environment, const 
         .deadline = ends.here.deadline.value_or(Steady::max())};
     if (ends.from.attributes.visibility_timeout < short_lease.count())
         rules.hides_for = stream_patience;
-    receiving::Shell shell({&ends.source, 1}, ends.here, client::Client::open);
+    receiving::Shell shell({&ends.source, 1}, ends.here, ends.connect);
     Transfer handler(ends, shell, environment, rate, err);
     const auto received = shell.run(environment, {std::move(rules), ends.from, {&handler}});
     auto moved = handler.outcome();

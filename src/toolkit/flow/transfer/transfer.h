@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <ostream>
@@ -55,6 +56,8 @@ struct Ends {
     client::QueueDetails from, to;
     std::string context_option;  // leads to the target: " --context prod"
     std::string queue;           // the source, as the user named it
+    /// Opens the client that renews leases at the source.
+    std::function<Result<client::Client>(client::Options)> connect = client::Client::open;
 
     Outbox::Pace pace() const {
         return to.attributes.fifo ? Outbox::Pace::single : Outbox::Pace::ahead;
