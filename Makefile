@@ -189,6 +189,7 @@ bench-cost: $(BUILD)/cmq
 	+@$(PYTHON) -B tests/bench/copies.py $< $(ARGS)
 	+@PYTHON='$(PYTHON)' tests/bench/wakeups.sh $< $(filter --check,$(ARGS))
 	+@$(PYTHON) -B tests/bench/compaction.py $< $(filter --check,$(ARGS))
+	+@$(PYTHON) -B tests/bench/commits.py $< $(filter --check,$(ARGS))
 bench-shards: $(BUILD)/cmq
 	+@tests/bench/shards.sh $<
 bench-catch-up: $(BUILD)/cmq

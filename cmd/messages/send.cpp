@@ -263,6 +263,7 @@ private:
     }
 
     Outbox open_outbox(Context& context, client::Client& client, Outbox::Stored stored) {
+        const auto its_pace = pace(context, client);
         auto destination = to();
         const client::Options limit{
             .deadline = deadline_, .retry_for = context.retry_for(), .notices = context.notices()};
@@ -272,7 +273,6 @@ private:
                    (!results_ || results_->collect([] { return true; }));
         };
         if (is_stream()) destination.input = name_of_input(context.in);
-        const auto its_pace = pace(context, client);
         if (!file && body.value_or("-") == "-") say_reading(context);
         return {client, std::move(destination), its_pace, context.err, std::move(stored)};
     }
@@ -606,6 +606,7 @@ struct Send : Putting {
     std::optional<std::string> at;
     bool wants_results = false;
     broker::Attributes settings;  // of the queue, if `pace` could read them
+    bool checks_follows = false;  // as in Outbox::Target; `pace` finds it out
 
     using Putting::Putting;
     Send()
@@ -693,6 +694,8 @@ struct Send : Putting {
         const auto queue = client.queue(target);  // an error comes again with the first message
         if (queue) settings = queue->attributes;
         if (queue) csv.row_bytes_max = static_cast<std::size_t>(settings.max_message_bytes);
+        // Purges are counted from format 19 on. Before it, some node may ignore `follows`.
+        checks_follows = is_stream() && queue && queue->purged.has_value();
         const bool is_fifo = queue && queue->attributes.fifo;
         if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
             context.err << "cmq: \"" << printable(target)
@@ -744,9 +747,11 @@ struct Send : Putting {
     }
 
     Outbox::Target to() const override {
-        return {target, "send to", [this](auto bodies, const auto& options) {
-                    return client::sending(target, bodies, options);
-                }};
+        const auto call = [this](auto bodies, const auto& options) {
+            return client::sending(target, bodies, options);
+        };
+        return {
+            .name = target, .attempt = "send to", .call = call, .checks_follows = checks_follows};
     }
 };
 

@@ -13,4 +13,10 @@ TEST_SUITE("cli") {
             run({python(), "-B", "tests/cli/streams/grid.py", cmq_binary(), "--sample"});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
     }
+
+    SCENARIO(
+        "a pipelined group keeps its order through refusals, a purge and kills of the leader") {
+        const auto outcome = run({python(), "-B", "tests/cli/streams/order.py", cmq_binary()});
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+    }
 }

@@ -130,6 +130,11 @@ Decoded<Call> send(const Fields& fields, broker::Namespace space, Bodies how_man
         send.halt_after = CMQ_TRY(halt_after_of(fields));
     }
     send.dedup_id = CMQ_TRY(dedup_id_of(fields));
+    if (const auto id = fields.find(broker::follows_field); id && !id->empty()) {  // ours
+        if (std::ssize(*id) > broker::dedup_id_bytes_max)
+            return refuse(Row::out_of_range, broker::follows_field);
+        send.follows.push_back(*id);
+    }
     send.bodies = CMQ_TRY(bodies_of(fields, how_many));
     send.stream = CMQ_TRY(stream_of(fields));
     send.properties = CMQ_TRY(properties_of(fields));

@@ -23,14 +23,16 @@ struct ProducerRun {
 
     /// Stops at the first error, as `cmq send` does.
     Status send(const Bodies& bodies, Pace pace) {
-        auto client = broker.connect();
+        auto client = broker.connect(connection);
         const auto call = [](auto batch, const auto& options) {
             return client::sending("q", batch, options);
         };
         cmd::Outbox::Target target{"q", "send to", call};
         target.awaits_room = awaits_room;
+        target.checks_follows = chains;
         cmd::Outbox outbox(client, target, pace, errors, [&](auto batch, auto) {
             for (const auto& message : batch) confirmed.push_back(message.body);
+            on_stored();
         });
         Status added;
         for (std::size_t at = 0; at < bodies.size() && added; ++at) {
@@ -50,8 +52,27 @@ struct ProducerRun {
         return client::SendOptions{};
     };
     std::function<bool(const Error&, Steady)> awaits_room;
+    std::function<void()> on_stored = [] {};
+    client::Options connection;
+    bool chains = false;
     Bodies confirmed, in_doubt;
     std::ostringstream errors;
+};
+
+/// A pipelined stream of one group.
+struct ChainRun : ProducerRun {
+    explicit ChainRun(std::uint64_t seed = 1) : ProducerRun(seed) { chains = true; }
+
+    Status send_all() { return send(bodies, Pace::by_group); }
+    /// Calls `event` once, at a random place of the stream, while requests are under way.
+    void on_the_way(std::function<void()> event) {
+        on_stored = [this, event, after = 32 + time.below(1'000), is_due = true]() mutable {
+            if (confirmed.size() >= after && std::exchange(is_due, false)) event();
+        };
+    }
+    void purge() { CHECK(broker.state().apply(broker::ClearQueue{"q"}).has_value()); }
+
+    Bodies bodies = numbered_bodies(2'200, 1);
 };
 
 struct TwoBrokers {
@@ -72,8 +93,10 @@ struct TwoBrokers {
 
     cmd::Transferred transfer(const cmd::Rate& rate = {}) {
         auto both = ends();
-        auto moved = cmd::transfer_messages(both, source.connect(cmd::renewing({})), environment,
-                                            rate, {}, errors);
+        both.connect = [this](client::Options options) {
+            return source.connect(std::move(options));
+        };
+        auto moved = cmd::transfer_messages(both, environment, rate, {}, errors);
         CHECK(deleted_early.empty());
         return moved;
     }
@@ -112,9 +135,10 @@ Bodies bodies_in_random_groups(VirtualTime& time) {
 }
 
 /// Sends changing groups through failovers, a rate limit, a full queue and oversized messages.
-void send_groups_at_random(std::uint64_t seed) {
+void send_groups_at_random(std::uint64_t seed, bool chains) {
     INFO("SEED=", seed);
     ProducerRun it(seed);
+    it.chains = chains;
     auto& time = it.time;
     const auto pace = time.one_in(2) ? Pace::by_group : Pace::ahead;
     it.options_of = [pace](const std::string& body) {
@@ -160,6 +184,45 @@ void send_groups_at_random(std::uint64_t seed) {
     for (const auto& body : it.in_doubt) std::erase(known, body);
     if (!std::ranges::is_sorted(known, {}, number))
         CHECK(it.errors.str().find("later messages may be stored before it") != std::string::npos);
+}
+
+void disturb_chain(std::uint64_t seed) {
+    INFO("SEED=", seed);
+    ChainRun it(seed);
+    const auto fill = [&it] { it.broker.set({.max_messages = 1, .any_range = true}); };
+    const std::vector<std::function<void()>> events{
+        [&] { it.broker.fail_over(it.time.up_to(2s)); }, [&] { it.purge(); },
+        [&] { it.time.pass(6min); }, fill,
+        [&] { it.broker.throttles_send = [&it] { return it.time.one_in(20); }; }};
+    it.on_the_way(events[seed % events.size()]);
+    it.awaits_room = [&it](const Error&, Steady) {
+        it.time.pass(6min);
+        it.broker.set({.max_messages = 10'000, .any_range = true});
+        return true;
+    };
+    CHECK(it.send_all().has_value());
+    CHECK(it.broker.stored == it.bodies);
+    CHECK(it.confirmed == it.bodies);
+    CHECK(it.errors.str() == "");
+}
+
+/// Loses answers, and then the ids: in an outage of six minutes, or by a purge. The real session
+/// warns of a lost call that it repeats so late.
+void forget_lost_chain(std::uint64_t seed) {
+    INFO("SEED=", seed);
+    ChainRun it(seed);
+    it.connection.patience = 10min;
+    it.on_the_way([&] {
+        it.time.pass(1ms);
+        it.broker.fail_over(seed % 2 == 0 ? 6min : 1s);
+        if (seed % 2 == 1) it.purge();
+    });
+    CHECK(it.send_all().has_value());
+    CHECK(by_group(it.broker.stored)["a"] == it.bodies);
+    CHECK(it.confirmed == it.bodies);
+    auto admitted = it.bodies;
+    admitted.insert(admitted.end(), it.broker.sent_as_lost.begin(), it.broker.sent_as_lost.end());
+    CHECK(includes(admitted, it.broker.stored));
 }
 
 void send_at_random(std::uint64_t seed) {
@@ -254,7 +317,71 @@ TEST_SUITE("unit/flow") {
     }
 
     SCENARIO("each group keeps its order through refusals and failovers") {
-        simulation::for_seeds(200, send_groups_at_random);
+        simulation::for_seeds(200, [](std::uint64_t seed) { send_groups_at_random(seed, false); });
+    }
+
+    SCENARIO("pipelined groups keep their order through refusals and failovers") {
+        simulation::for_seeds(300, [](std::uint64_t seed) { send_groups_at_random(seed, true); });
+    }
+
+    SCENARIO("one group is pipelined only if the broker can keep its order") {
+        ChainRun it;
+        std::size_t round_trips = 138;  // one for each batch
+        WHEN("it can") { round_trips = 4; }
+        WHEN("the broker is older") { it.chains = false; }
+        WHEN("the messages have their own deduplication ids") {
+            it.bodies.resize(round_trips);
+            it.options_of = [](const auto& body) { return client::SendOptions{.dedup_id = body}; };
+        }
+        CHECK(it.send_all().has_value());
+        CHECK(it.broker.stored == it.bodies);
+        CHECK(it.broker.round_trips == round_trips);
+    }
+
+    SCENARIO("a message does not follow one whose id the queue may know from another sender") {
+        ChainRun it;
+        it.options_of = [](const std::string& body) {
+            return client::SendOptions{.dedup_id = body == "a2" ? "known" : "", .tags = {body}};
+        };
+        REQUIRE(it.send({"a2"}, Pace::by_group).has_value());
+        it.broker.throttles_send = [sends = 0]() mutable { return ++sends == 2; };
+        CHECK(it.send(numbered_bodies(5, 1), Pace::by_group).has_value());
+        CHECK(it.broker.stored == Bodies{"a2", "a0", "a1", "a3", "a4"});
+    }
+
+    SCENARIO("a pipelined group is stored once and in order, and without a warning") {
+        simulation::for_seeds(15, disturb_chain);
+    }
+
+    SCENARIO("a pipelined group goes on behind a refused line, and is pipelined again") {
+        ChainRun it;
+        it.bodies[20].resize(1025, 'x');
+        CHECK(!it.send_all());
+        it.bodies.erase(it.bodies.begin() + 20);
+        CHECK(it.broker.stored == it.bodies);
+        CHECK(it.errors.str().starts_with("cmq: message 21 not sent: the body is larger"));
+        CHECK(std::ranges::count(it.errors.str(), '\n') == 1);
+        CHECK(it.broker.round_trips < 100);
+    }
+
+    SCENARIO("a pipelined group that stops leaves no gap, although room comes back") {
+        ChainRun it;
+        it.broker.set({.max_messages = 100, .any_range = true});
+        it.bodies[200].resize(1025, 'x');  // Its batch must not be split and sent.
+        it.awaits_room = [&it](const Error&, Steady) {
+            it.time.pass(1s);
+            it.broker.set({.max_messages = 10'000, .any_range = true});
+            return false;
+        };
+        CHECK(!it.send_all());
+        CHECK(it.broker.stored == numbered_bodies(100, 1));
+        CHECK(it.confirmed == it.broker.stored);
+        CHECK(
+            it.errors.str().ends_with("message 113 to 1120 not sent: an earlier message failed\n"));
+    }
+
+    SCENARIO("a pipelined group names what it repeats after the broker has forgotten its ids") {
+        simulation::for_seeds(4, forget_lost_chain);
     }
 
     SCENARIO("messages of 1,000 groups take few round trips, and are stored in order") {

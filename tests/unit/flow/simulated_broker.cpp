@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <iterator>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <numeric>
@@ -56,6 +57,7 @@ constexpr std::string_view no_message = R"j({"code":7000,"message":"(10200)"})j"
                            queue_full = R"j({"code":4410,"message":"(10240)"})j",
                            throttled = R"j({"code":4420,"message":"(10250)"})j",
                            dedup_id_used = R"j({"code":4460,"message":"(11050)"})j",
+                           out_of_turn = R"j({"code":4000,"message":"(10350)"})j",
                            too_large = R"j({"code":4400,"message":"(10230)"})j";
 
 tl::unexpected<Error> no_connection() { return fail(Code::unreachable, "connection refused"); }
@@ -140,6 +142,13 @@ public:
             if ((is_lost && repeat == Repeat::never) || time_.steady() >= end)
                 return is_lost ? no_answer() : no_connection();
         }
+    }
+
+    Result<std::string> put(const client::Call& sent) override {
+        if (sent.lost)
+            std::ranges::copy(values_of(sent.parameters, "msgBody"),
+                              std::back_inserter(broker_.sent_as_lost));
+        return Session::put(sent);
     }
 
     Result<std::string> settle(std::string_view action,
@@ -316,8 +325,11 @@ std::string SimulatedBroker::send(const auth::Parameters& parameters) {
                          dedup_id,
                          {bodies.begin(), bodies.end()}};
     command.properties.group = group;
+    const auto follows = values_of(parameters, "follows");
+    command.follows = {follows.begin(), follows.end()};
     const auto outcome = state_.apply(command);
     if (!outcome) {
+        if (outcome.error().field == broker::follows_field) return std::string(out_of_turn);
         if (outcome.error().reason == broker::Reason::queue_full) return std::string(queue_full);
         if (outcome.error().reason == broker::Reason::dedup_id_used)
             return std::string(dedup_id_used);

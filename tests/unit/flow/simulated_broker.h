@@ -55,6 +55,7 @@ public:
     std::string history() const;
 
     Bodies stored, deleted;          // in the order in which it happened
+    Bodies sent_as_lost;             // again, by a sender that has told its session of the loss
     bool knows_next = true;          // false: it ignores nextNumOfMsg, as earlier releases do
     bool loses_next_delete = false;  // only the answer to that one request
     bool has_healthy_peer = false;   // in the list of consumers

@@ -340,6 +340,16 @@ TEST_SUITE("unit/protocol") {
         CHECK(api.good("Action=GetQueueAttributes&queueName=orders")["activeMsgNum"] == 2);
     }
 
+    SCENARIO("a send is refused until the queue has the one that it follows") {
+        TestApiWithQueue api;
+        const std::string second = "msgBody=y&dedupId=e&follows=d";
+        CHECK(api.json("Action=SendMessage&queueName=orders&" + second)["message"] ==
+              "(10350)parameter follows value or length is out of range");
+        send(api, "msgBody=x&dedupId=d&follows=");
+        send(api, second);
+        CHECK(api.good("Action=GetQueueAttributes&queueName=orders")["activeMsgNum"] == 2);
+    }
+
     SCENARIO("a rewind takes seconds and milliseconds") {
         for (const std::string time : {"1700000000", "1700000000000"}) {
             TestApiWithQueue api("&rewindSeconds=600");

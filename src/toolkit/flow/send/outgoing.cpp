@@ -290,26 +290,35 @@ Status Outbox::settle_all() {
     return first;
 }
 
+/// Returns whether the batch of `message` may follow another, and be followed. Its deduplication id
+/// must be random: the broker could remember any other id from an earlier command.
+bool Outbox::may_chain(const OutgoingMessage& message) const {
+    return target_.checks_follows && pace_ != Pace::single && is_ordered(message.options) &&
+           message.options.dedup_id.empty() && message.origin.empty();
+}
+
 /// Returns whether a batch under way must be stored first. If that were refused for the moment, a
 /// later one of its group would overtake it, and one with its deduplication id would replace it.
-bool Outbox::must_wait(const client::SendOptions& options) const {
-    return is_ordered(options) && std::ranges::any_of(under_way_, [&options](const Batch& batch) {
-               const auto& earlier = batch.messages.front().options;
-               return earlier.group == options.group ||
-                      (!options.dedup_id.empty() && earlier.dedup_id == options.dedup_id);
+bool Outbox::must_wait(const OutgoingMessage& message) const {
+    const auto& options = message.options;
+    return is_ordered(options) && std::ranges::any_of(under_way_, [&](const Batch& batch) {
+               const auto& earlier = batch.messages.front();
+               if (may_chain(earlier) && may_chain(message)) return false;
+               return earlier.options.group == options.group ||
+                      (!options.dedup_id.empty() && earlier.options.dedup_id == options.dedup_id);
            });
 }
 
 /// The first batch goes out alone: a wrong name or a missing queue is an error before more is read.
-/// So do all batches of a stream with one group, which gains nothing from a second connection.
+/// So do batches of one group that cannot be chained: they gain nothing from a second connection.
 Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
     waiting_bytes_ = 0;
     if (messages.empty()) return {};
     const auto& options = messages.front().options;
-    while (must_wait(options)) CMQ_TRY(settle_oldest());
-    const bool is_alone =
-        pace_ == Pace::single ||
-        (is_ordered(options) && last_group_.value_or(options.group) == options.group);
+    while (must_wait(messages.front())) CMQ_TRY(settle_oldest());
+    const bool stays_in_group =
+        is_ordered(options) && last_group_.value_or(options.group) == options.group;
+    const bool is_alone = pace_ == Pace::single || (stays_in_group && !may_chain(messages.front()));
     if (is_ordered(options)) last_group_ = options.group;
     auto call = call_of(messages);
     // Ids are printed in the order of the messages, also when this batch is refused here.
@@ -323,12 +332,26 @@ Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
         if (!pipeline_ && !is_alone) pipeline_ = CMQ_TRY(client_.pipeline());
         return {};
     }
-    batch.asked_at = SystemClock().wall();
-    pipeline_->ask(batch.call);
     const auto window = window_for(batch.messages);
-    under_way_.push_back(std::move(batch));
+    ask(std::move(batch));
     while (under_way_.size() >= window) CMQ_TRY(settle_oldest());
     return {};
+}
+
+/// Puts a batch into the pipeline. Only this attempt names the previous batch of its group. Another
+/// attempt comes after the outcome of that batch, whose id the broker may have forgotten by then.
+void Outbox::ask(Batch batch) {
+    const auto& first = batch.messages.front();
+    const auto previous =
+        std::find_if(under_way_.rbegin(), under_way_.rend(), [&first](const Batch& earlier) {
+            return earlier.messages.front().options.group == first.options.group;
+        });
+    batch.follows = may_chain(first) && previous != under_way_.rend();
+    batch.asked_at = SystemClock().wall();
+    if (batch.follows) batch.call.parameters.emplace_back("follows", dedup_id_in(previous->call));
+    pipeline_->ask(batch.call);
+    if (batch.follows) batch.call.parameters.pop_back();
+    under_way_.push_back(std::move(batch));
 }
 
 Result<client::Call> Outbox::call_of(const std::vector<OutgoingMessage>& messages) const {
@@ -344,10 +367,10 @@ Result<client::Call> Outbox::call_of(const std::vector<OutgoingMessage>& message
     return call;
 }
 
-/// A batch that had no answer, or was refused for the moment, is sent again by itself. After a lost
-/// connection, the next pipeline goes to the broker that the client found then. If it found none,
-/// no other batch is sent again: the broker forgets deduplication ids after some minutes, and would
-/// store them twice.
+/// A batch is sent again by itself if it had no answer, or was refused for the moment, or perhaps
+/// because of the batch that it follows. After a lost connection, the next pipeline goes to the
+/// broker that the client found then. If it found none, no other batch is sent again: the broker
+/// forgets deduplication ids after some minutes, and would store them twice.
 Status Outbox::settle_oldest() {
     auto batch = std::move(under_way_.front());
     under_way_.pop_front();
@@ -363,9 +386,13 @@ Status Outbox::settle_oldest() {
              << " was sent again, so later messages may be stored before it; each group keeps its "
                 "order"
              << std::endl;
+    const bool is_chain_broken = batch.follows && !stored && is_about_one(stored.error());
+    // Otherwise its messages would be sent one by one, and leave a gap in their group.
+    if (is_chain_broken && is_hopeless_)
+        stored = fail(Code::unavailable, "an earlier message failed");
     // The client reads a refused key again.
     if (!stored && !is_hopeless_ &&
-        (client::next_after(stored.error()) == client::Next::retry ||
+        (is_chain_broken || client::next_after(stored.error()) == client::Next::retry ||
          stored.error().code == Code::unauthenticated)) {
         is_cut_off_ = is_cut_off_ || !answer || !client::is_rate_limited(stored.error());
         if (stored.error().code == Code::unknown_outcome)
@@ -376,8 +403,11 @@ Status Outbox::settle_oldest() {
     }
     const auto sent_before = sent_;
     auto settled = settle(batch, std::move(stored));
-    if (!is_stored && sent_ > sent_before)
-        for (auto& later : under_way_) later.overtakes = batch.messages.front().number;
+    if (is_stored || sent_ == sent_before) return settled;
+    const auto& first = batch.messages.front();
+    for (auto& later : under_way_)
+        if (!later.follows || later.messages.front().options.group != first.options.group)
+            later.overtakes = first.number;
     return settled;
 }
 

@@ -56,8 +56,8 @@ std::optional<std::chrono::seconds> delay_left(const client::PeekedMessage& mess
 /// Batches messages with the same options, and tells in order which were stored. When a batch is
 /// refused because of one message, its messages are sent again one by one, so that only that one
 /// fails. Each batch has a deduplication id, so that one without an answer can be sent again, and
-/// is stored once. Batches go out in the order of their messages, and never before the previous
-/// batch of their group has its final outcome.
+/// is stored once. Batches go out in the order of their messages. Each waits for the final outcome
+/// of the previous batch of its group, or names that batch as one that it follows (D4d).
 class Outbox {
 public:
     /// Where messages go.
@@ -76,13 +76,15 @@ public:
         bool takes_batches = true;
         /// A message without a deduplication id gets none: the target derives one from its content.
         bool deduplicates = false;
+        /// It refuses a send unless it has stored the one that the parameter `follows` names.
+        bool checks_follows = false;
     };
     using Stored = std::function<void(std::span<const OutgoingMessage> messages,
                                       std::span<const std::string> ids)>;
     enum class Pace {
         single,    // a batch goes out when the one before is stored: messages keep their order
         by_group,  // as `ahead`, but messages without a group form a group, as in a FIFO queue
-        ahead      // several are under way, one for each group; a retry may be stored after them
+        ahead      // several are under way; a retry may be stored after those of other groups
     };
     /// `client` and `err` outlive this. Failures are reported on `err` as they happen.
     Outbox(client::Client& client, Target target, Pace pace, std::ostream& err, Stored stored)
@@ -114,13 +116,16 @@ private:
         client::Call call;
         Stamp asked_at{};             // in the pipeline
         std::uint64_t overtakes = 0;  // an earlier message that was sent again meanwhile; 0: none
+        bool follows = false;         // It went out before the previous of its group was answered.
     };
 
     Status send_batch(std::vector<OutgoingMessage> messages);
     bool is_ordered(const client::SendOptions& options) const {
         return pace_ != Pace::ahead || !options.group.empty();
     }
-    bool must_wait(const client::SendOptions& options) const;
+    bool may_chain(const OutgoingMessage& message) const;
+    bool must_wait(const OutgoingMessage& message) const;
+    void ask(Batch batch);
     Result<client::Call> call_of(const std::vector<OutgoingMessage>& messages) const;
     Status settle_all();
     Status settle_oldest();
@@ -141,7 +146,7 @@ private:
     std::deque<Batch> under_way_;                 // sent there, not answered yet
     std::optional<std::string> last_group_;       // of the last batch that keeps an order
     bool has_warned_of_order_ = false;
-    bool is_cut_off_ = false;   // its connection was lost
+    bool is_cut_off_ = false;   // its connection was lost, or a chain of batches has broken
     bool is_hopeless_ = false;  // failed batches are not sent again any more
     std::uint64_t sent_ = 0, failed_ = 0, reached_ = 0, reached_line_ = 0, stopped_at_ = 0;
     std::uint64_t deduplicated_ = 0;  // of `sent_`, by their own ids or their content

@@ -1,0 +1,63 @@
+"""Counts the messages for each commit of one node, in two streams of the commands.
+
+A stream is fast if its requests share commits, so these budgets are lower bounds. They hold for the optimized build.
+"""
+
+import argparse
+import re
+import subprocess
+import sys
+import tempfile
+
+from counts import PATIENCE, ProductionBroker, Program, wait_until
+
+MESSAGES = 100_000
+LINES = "".join(f"{number}\n" for number in range(MESSAGES))
+
+
+def messages_per_commit(program, client, words, stdin=subprocess.DEVNULL):
+    """Runs a command that must print a line for each message into a file."""
+    def commits():
+        return float(re.search(r"(?m)^cmq_log_commits_total (\S+)", client.request("GET", "/metrics")[1])[1])
+
+    before = commits()
+    with open(program.home / "output", "w+") as output:
+        status = program.start(*words.split(), stdin=stdin, stdout=output).wait(PATIENCE)
+        count = MESSAGES / max(commits() - before, 1)
+        output.seek(0)
+        if status != 0 or len(set(output)) != MESSAGES:
+            raise RuntimeError(f"cmq {words} did not handle every message; exit status {status}")
+    return count
+
+
+def counts(binary):
+    """Yields the name, the count and the budget of each stream."""
+    with tempfile.TemporaryDirectory() as home, Program(binary, home) as program:
+        broker = ProductionBroker(program, "data")
+        client = broker.use()
+        program.run("queue", "create", "ordered", "--fifo")
+        program.run("queue", "create", "plain")
+        program.run("send", "plain", "--lines", stdin=LINES.encode())
+        wait_until("the broker has written its spare log files", broker.has_spare_log_files)
+        (program.home / "input").write_text(LINES)
+        with open(program.home / "input") as lines:
+            count = messages_per_commit(program, client, "send ordered --lines --group g", lines)
+        yield "send of one group", count, 200
+        yield "receive --drain", messages_per_commit(program, client, "receive plain --drain"), 250
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary")
+    parser.add_argument("--check", action="store_true", help="fail unless each count is over its budget")
+    options = parser.parse_args()
+    missed = []
+    for name, count, budget in counts(options.binary):
+        print(f"{name}: {count:.0f} messages for each commit (budget: over {budget})")
+        if count <= budget:
+            missed.append(name)
+    return f"too few messages for each commit: {', '.join(missed)}" if options.check and missed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

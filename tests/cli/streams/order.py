@@ -1,0 +1,137 @@
+"""Disturbs a long stream of one FIFO group while its requests are under way, and checks what the queue holds then."""
+
+import fcntl
+import json
+import re
+import subprocess
+import sys
+import tempfile
+from contextlib import closing
+from http.client import HTTPConnection
+from pathlib import Path
+
+import sites
+from judge import Outcome, judge
+from waiting import TIMEOUT, attempts, wait_until
+
+ALL = list(range(1, 8001))
+
+
+class Stream:
+    """A sender that cannot get far ahead of the ids that the test has read."""
+
+    def __init__(self, site, queue, options="", scheme="https", refused=()):
+        self.site, self.queue, self.ids = site, queue, []
+        site.cmq(f"queue create {queue} --fifo --max-message-size 1KiB")
+        source, self.log = site.home / f"{queue}.in", site.home / f"{queue}.err"
+        source.write_text("".join(f"{number}{' ' * 2000 * (number in refused)}\n" for number in ALL))
+        with open(source) as lines, open(self.log, "w") as log:
+            self.process = site.spawn(
+                [site.binary, *f"send {queue} --lines --group g --timeout {TIMEOUT}s {options}".split()],
+                {"CMQ_ENDPOINT": site.endpoints(scheme), "CMQ_CA_FILE": str(site.ca_file)},
+                stdin=lines, stdout=subprocess.PIPE, stderr=log, pipesize=4096)
+
+    def read(self, count=len(ALL)):
+        while len(self.ids) < count and (line := self.process.stdout.readline()):
+            self.ids.append(int(line))
+
+    def finish(self):
+        """Returns the bodies that the queue holds, in its order."""
+        self.read()
+        self.status, self.errors = self.process.wait(TIMEOUT), self.log.read_text()
+        held = [json.loads(line) for line in self.site.cmq(f"export {self.queue}").splitlines()]
+        assert [int(one["id"]) for one in held] == self.ids[-len(held):], self.errors
+        assert "warning" not in self.errors, self.errors
+        return [int(one["body"]) for one in held]
+
+
+def commits(node):
+    with closing(HTTPConnection(sites.LOOPBACK, node.ports["http"], timeout=TIMEOUT)) as connection:
+        connection.request("GET", "/metrics")
+        return float(re.search(r"(?m)^cmq_log_commits_total (\S+)", connection.getresponse().read().decode())[1])
+
+
+def batches_share_commits(site):
+    for scheme in "http", "https", "tcps":
+        before = commits(site.nodes[0])
+        stream = Stream(site, f"calm-{scheme}", scheme=scheme)
+        assert stream.finish() == ALL and stream.status == 0 and not stream.errors, stream.errors
+        assert commits(site.nodes[0]) - before < len(ALL) / 16, scheme
+
+
+def lines_are_refused(site):
+    refused = 17, 3000, 3001, 3500
+    stream = Stream(site, "refusing", refused=refused)
+    assert stream.finish() == [number for number in ALL if number not in refused]
+    assert stream.status == 10 and f"4 of {len(ALL)} messages failed" in stream.errors, stream.errors
+
+
+def queue_stays_full(site):
+    stream = Stream(site, "full")
+    stream.read(100)
+    site.cmq("queue set full --max-messages 6005")
+    stored = stream.finish()
+    assert stored == ALL[:6005] and stream.status == 10 and "full" in stream.errors, stream.errors
+    assert not judge(Outcome(len(ALL), stored, status=stream.status, errors=stream.errors, sends=True)), stream.errors
+
+
+def queue_gets_room(site):
+    stream = Stream(site, "tight", "--retry-for forever")
+    stream.read(100)
+    site.cmq("queue set tight --max-messages 6005")
+    stream.read(4000)
+    fcntl.fcntl(stream.process.stdout, fcntl.F_SETPIPE_SZ, 1 << 18)  # All ids fit.
+    wait_until(stream.log.read_text, lambda: "waiting for room" in stream.log.read_text())
+    site.cmq("queue set tight --max-messages 100000")
+    assert stream.finish() == ALL and stream.status == 0, stream.errors
+
+
+def queue_is_purged(site):
+    stream = Stream(site, "purged")
+    stream.read(2000)
+    site.cmq("queue purge purged --yes")
+    stored = stream.finish()
+    assert stored[0] > 2000 and stored == ALL[stored[0] - 1:] and stream.status == 0, stream.errors
+
+
+def leader_of(site):
+    for _ in attempts("a leader with all replicas", pause_max=0.5):
+        status = json.loads(site.cmq("cluster status -o json", statuses=range(13)) or "{}")
+        leaders = [one["address"] for one in status.get("nodes", ()) if one["role"] == "leader"]
+        if leaders and status["copies_in_sync"] == 3:
+            return next(node for node in site.nodes if leaders[0].endswith(f":{site.relays[node].port}"))
+
+
+def leaders_are_killed(site):
+    """The first leader is the sender's own node."""
+    stream = Stream(site, "failing", "--retry-for forever")
+    for count in 1500, 4500:
+        leader = leader_of(site)
+        stream.read(count)
+        leader.process.kill()
+        leader.process.wait(TIMEOUT)
+        with open(leader.log, "w") as log:
+            leader.process = site.spawn(leader.process.args, stdout=log, stderr=log)
+        leader.await_ready()
+    assert stream.finish() == ALL and stream.status == 0, stream.errors
+
+
+class LedCluster(sites.Cluster):
+    role = "leader"
+
+
+def main():
+    cases = {
+        sites.Broker: [batches_share_commits, lines_are_refused, queue_stays_full, queue_gets_room, queue_is_purged],
+        LedCluster: [leaders_are_killed]}
+    with tempfile.TemporaryDirectory() as home:
+        for kind, its_cases in cases.items():
+            with kind(Path(sys.argv[1]).resolve(), Path(home, kind.__name__)) as site:
+                site.open()
+                for case in its_cases:
+                    print(case.__name__, flush=True)
+                    case(site)
+
+
+if __name__ == "__main__":
+    main()
