@@ -460,7 +460,7 @@ TEST_SUITE("cli") {
         CHECK(queue.receive().status == 4);
     }
 
-    TEST_CASE("a drain that keeps messages ends before they come again") {
+    TEST_CASE("a drain that keeps messages ends when they come again") {
         const Queue queue({"--visibility-timeout", "1s"});
         std::string lines;
         for (int line = 100; line < 400; ++line)
@@ -468,9 +468,12 @@ TEST_SUITE("cli") {
         REQUIRE(queue.send({"--lines"}, lines).status == 0);
         const auto drain = broker().start_cmq({"receive", queue.name, "--drain", "--no-ack"});
         std::string printed = drain->read_line() + '\n';
-        // More than a pipe holds: the others wait for us, until the first is visible again.
-        await("messages in flight", [&] { return queue.show()["in_flight"] != 0; });
-        await("the visibility timeout", [&] { return queue.show()["in_flight"] == 0; });
+        // More than a pipe holds: the others wait for us, until those that we read are ready again.
+        await("the visibility timeout", [&] {
+            const auto first = broker().cmq(
+                {"queue", "peek", queue.name, "--count=1", "-o", "template={phase} {receives}"});
+            return first.out == "ready 1\n";
+        });
         const auto drained = drain->finish();
         CHECK(drained.status == 10);
         CHECK_MESSAGE(drained.err.find("would be printed twice") != std::string::npos, drained.err);

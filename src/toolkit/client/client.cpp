@@ -423,7 +423,7 @@ Result<std::unique_ptr<Pipeline>> Client::pipeline(Calls calls) const {
 
 Stamp Client::broker_time() const { return session_->broker_time(); }
 
-void Client::set_deadline(Steady deadline) { session_->set_deadline(deadline); }
+void set_deadline(Client& client, Steady deadline) { client.session_->set_deadline(deadline); }
 
 void Client::cancel() { session_->cancel(); }
 

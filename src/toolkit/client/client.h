@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "api/attribute_values.h"
+#include "base/clock.h"
 #include "base/result.h"
 #include "client/admin.h"
 #include "client/calls.h"
@@ -195,8 +196,6 @@ public:
     Result<std::unique_ptr<Pipeline>> pipeline(Calls calls = Calls::usual) const;
     /// The broker's clock, by the last answer that had a date; ours until then. Whole seconds.
     Stamp broker_time() const;
-    /// Replaces Options::deadline.
-    void set_deadline(std::chrono::steady_clock::time_point deadline);
     /// Ends a receive or `ready` with unknown_outcome, and a search for a leader; requests that
     /// change something continue. Any thread; may be called repeatedly.
     void cancel();
@@ -209,6 +208,7 @@ public:
 private:
     friend class SkippingFaults;
     friend class Ticket;
+    friend void set_deadline(Client& client, Steady deadline);
     friend Status edit_message(Client& client, std::string_view queue, const Selected& message,
                                std::string_view old_sha256, std::string_view body);
     std::unique_ptr<Session> session_;
@@ -227,6 +227,9 @@ private:
     Session& session_;
     bool before_;
 };
+
+/// Replaces Options::deadline.
+void set_deadline(Client& client, Steady deadline);
 
 /// Replaces the body of a message, if the present one has the digest `old_sha256`.
 /// errors  exists: it has another body, is in flight, or cannot be edited; not_found; invalid.

@@ -57,14 +57,14 @@ client::QueueDetails plain_queue() {
 class Script {
 public:
     explicit Script(Rules rules, client::QueueDetails queue = plain_queue())
-        : machine_(std::move(rules), std::move(queue), now_) {}
+        : machine_{std::move(rules), std::move(queue), now_} {}
 
     std::string pass(Duration time = {}) {
         now_ = {now_.steady + time, now_.wall + time};
         return step(TimePassed{});
     }
     std::string step(Event event) {
-        auto actions = machine_.step({std::move(event)}, now_);
+        auto actions = cmd::receiving::step(machine_, {std::move(event)}, now_);
         std::string text;
         for (auto& task : actions.tasks) {
             text += (text.empty() ? "" : ", ") + std::visit(TaskText{}, task.work);
@@ -139,7 +139,7 @@ private:
     }
 
     Now now_{Steady{} + 1h, Stamp{}};
-    Machine machine_;
+    State machine_;
     std::deque<Task> tasks_;
     std::uint64_t handles_ = 0;
 };

@@ -110,7 +110,7 @@ Status await_empty(client::Client& client, const std::string& queue, Steady dead
                 notices << "cmq: waiting: " << printable(work_left(its, cause)) << std::endl;
         }
         // The look that begins at the deadline gets time to find out what is left.
-        if (deadline - now < last_look) client.set_deadline(deadline + last_look);
+        if (deadline - now < last_look) set_deadline(client, deadline + last_look);
         scheduler.pause(
             std::min(pause, std::chrono::ceil<std::chrono::milliseconds>(deadline - now)));
     }

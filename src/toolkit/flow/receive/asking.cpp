@@ -5,7 +5,7 @@
 #include "cli/print.h"
 #include "client/retry.h"
 #include "config/values.h"
-#include "flow/receive/machine.h"
+#include "flow/receive/transitions.h"
 
 namespace cmq::cmd::receiving {
 namespace {
@@ -31,316 +31,335 @@ std::string where_the_rest_is(const client::QueueDetails& queue) {
            "be delivered again)";
 }
 
-}  // namespace
-
-/// Fills the window of a slot. Only a receive that goes alone may wait, or decide about the end.
-void Machine::ask(std::uint32_t slot) {
-    auto& its = slots_[slot];
-    const auto has_room = [&] {
-        return window_ > 1 ? load(its) + rules_.batch <= window_ * rules_.batch
-                           : load(its) + its.tasks == 0;
-    };
-    while (stage_ == Stage::running && wanted_ > 0 && !its.rests && has_room()) {
-        if (const auto allowed = check_may_ask(); !allowed) return stop(allowed);
-        if (now_.steady < paused_until_) return wake_at(std::min(paused_until_, rules_.deadline));
-        if (backs_off(slot)) return;
-        if (window_ > 1) {
-            give(Lane::receives, slot, Receive{claim(slot), Duration{0}, now_});
-        } else {
-            has_gap_ = false;
-            give(Lane::slot, slot, Receive{claim(slot), next_wait(its), now_});
-        }
-    }
-}
-
-Status Machine::check_may_ask() const {
-    if (reader_ == ReaderIs::gone)
+Status check_may_ask(const State& state) {
+    if (state.reader == ReaderIs::gone)
         return fail(Code::io, "standard output is closed; nothing more is received");
-    if (now_.steady >= rules_.deadline) return tl::unexpected(out_of_time());
+    if (state.now.steady >= state.rules.deadline) return tl::unexpected(out_of_time(state));
     return {};
 }
 
-Error Machine::out_of_time() const {
-    return {Code::timed_out, "--timeout " +
-                                 config::format_duration(rules_.timeout.value_or(forever)) +
-                                 " passed after " + counted(taken(), "message")};
-}
-
 /// Returns how many messages the next receive of a slot asks for, and counts them as under way.
-std::uint32_t Machine::claim(std::uint32_t slot) {
-    const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(wanted_, rules_.batch));
-    wanted_ -= count;
-    slots_[slot].asked += count;
+std::uint32_t claim(State& state, std::uint32_t slot) {
+    const auto count =
+        static_cast<std::uint32_t>(std::min<std::uint64_t>(state.wanted, state.rules.batch));
+    state.wanted -= count;
+    state.slots[slot].asked += count;
     return count;
 }
 
-void Machine::give_up_claim(std::uint32_t slot, std::uint32_t count, std::size_t came) {
-    slots_[slot].asked -= count;
-    wanted_ += count - std::min<std::uint64_t>(count, came);
-    if (came > 0 && rules_.end.is_one_batch) wanted_ = 0;
-}
-
-/// Returns how many messages to receive with a delete of `deleted` messages, which saves a round
-/// trip. A lost answer hides them, so only a consumer that waits for such messages does this.
-std::uint32_t Machine::claim_with_delete(std::uint32_t slot, std::size_t deleted) {
-    auto& its = slots_[slot];
-    const bool is_last = window_ == 1 && load(its) == deleted;
-    if (!is_last || stage_ != Stage::running || !check_may_ask()) return 0;
-    if (!rules_.end.allows_retries() && !drain_may_await_lost()) return 0;
-    if (its.plain_deletes == 0) {
-        has_gap_ = false;
-        return claim(slot);
-    }
-    --its.plain_deletes;
-    return 0;
+void give_up_claim(State& state, std::uint32_t slot, std::uint32_t count, std::size_t came) {
+    state.slots[slot].asked -= count;
+    state.wanted += count - std::min<std::uint64_t>(count, came);
+    if (came > 0 && state.rules.end.is_one_batch) state.wanted = 0;
 }
 
 /// Returns whether the messages of a lost answer are ready again soon, and have lost no attempt. A
 /// single slot runs its jobs in order, which a lost answer would change.
-bool Machine::drain_may_await_lost() const {
+bool drain_may_await_lost(const State& state) {
     constexpr std::int64_t wait_seconds_max = 60;
-    if (!rules_.end.are_ready || rules_.slots == 1 || rules_.timeout || !queue_) return false;
-    const auto& its = queue_->attributes;
+    if (!state.rules.end.are_ready || state.rules.slots == 1 || state.rules.timeout || !state.queue)
+        return false;
+    const auto& its = state.queue->attributes;
     return its.visibility_timeout <= wait_seconds_max && its.retry_delay == 0 &&
            its.dead_letters.empty() && !its.results;
 }
 
-/// Returns how long the broker may hold the next receive; nothing: the setting of the queue.
-std::optional<Duration> Machine::next_wait(const Slot& slot) const {
-    const auto& end = rules_.end;
-    // Without a limit, the first request must show at once whether the broker is there.
-    if (!is_answering_ && (!end.wait || end.is_never())) return Duration{0};
-    // A slot cannot see its reader during a request, and must not renew what that has read.
-    if (has_reader() && slot.count(Phase::passed) > 0) return Duration{0};
-    if (!end.wait) return {};
-    auto wait = rest_of_wait();
-    if (end.empty_for) wait = slot.is_idle ? short_poll : Duration{0};
-    const bool has_rate = queue_ && queue_->attributes.rate > 0;
-    if (end.are_ready && (has_rate || now_.steady < hidden_until_)) wait = short_poll;
-    const auto overdue = std::min(longest_poll, left_until(slot.retry_overdue));
-    return std::min<Duration>(
-        {wait, std::chrono::ceil<std::chrono::seconds>(overdue), left_until(rules_.deadline)});
-}
-
-Duration Machine::left_until(Steady end) const {
+Duration left_until(const State& state, Steady end) {
     if (end == Steady::max()) return forever;
-    return std::max(Duration{0}, std::chrono::ceil<Duration>(end - now_.steady));
+    return std::max(Duration{0}, std::chrono::ceil<Duration>(end - state.now.steady));
 }
 
 /// The wait does not run while any slot is busy, or that one would be left to work alone.
-Duration Machine::rest_of_wait() const {
-    const auto wait = rules_.end.wait.value_or(Duration{0});
-    return wait == forever || is_busy() ? wait : left_until(active_at_ + wait);
+Duration rest_of_wait(const State& state) {
+    const auto wait = state.rules.end.wait.value_or(Duration{0});
+    return wait == forever || is_busy(state) ? wait : left_until(state, state.active_at + wait);
 }
 
-void Machine::on(std::uint32_t slot, Lane lane, Received&& answer) {
-    auto& messages = answer.messages;
-    const auto count = answer.task.count;
-    const bool is_ahead = lane == Lane::receives;
-    const bool is_empty = !messages && messages.error().code == Code::empty;
-    const bool was_trial = answer.task.wait && !rules_.end.wait;
-    give_up_claim(slot, count, messages ? messages->size() : 0);
-    if ((answer.has_lost_answer && rules_.end.are_ready) ||
-        (!messages && messages.error().code == Code::unknown_outcome))
-        lost_ += count;
-    if (messages || is_empty) {
-        if (std::exchange(gone_since_, {})) actions_.notices.push_back({Notice::Kind::resumed});
-        was_reached_ = is_answering_ = true;
-        answered_at_ = now_.steady;
-    }
-    slots_[slot].is_idle = is_empty && !is_ahead;
-    if (messages)
-        return arrive(slot, *std::move(messages), is_ahead ? answer.task.asked : now_, is_ahead);
-    window_ = 1;
-    if (is_ahead || stage_ != Stage::running) return;  // The next receive meets an error again.
-    if (!is_empty) return note_failure(messages.error());
-    if (!was_trial) note_idle(slot);
-}
-
-/// Takes the messages that were asked for with a delete.
-void Machine::note_next(std::uint32_t slot, Deleted& answer) {
-    const auto count = answer.task.next;
-    if (count == 0) return;
-    const auto came = answer.next ? answer.next->size() : 0;
-    give_up_claim(slot, count, came);
-    if (answer.next && came > 0) return arrive(slot, *std::move(answer.next), now_, false);
-    slots_[slot].plain_deletes = plain_deletes_after_miss;
-    if (answer.next || !rules_.end.are_ready || !queue_) return;
-    lost_ += count;
-    hidden_until_ =
-        now_.steady + std::chrono::seconds{queue_->attributes.visibility_timeout} + short_poll;
-}
-
-/// Widens the window by one batch for each full answer, as long as the output keeps up.
-void Machine::resize_window(const std::vector<client::Message>& messages) {
-    std::size_t bytes = 1;
-    for (const auto& message : messages) bytes += message.body.size();
-    const bool is_short = messages.size() < batch_max;
-    // The broker may have left out a message that did not fit into the answer.
-    if (is_short && bytes + broker::max_message_bytes.most > broker::answer_bytes_max)
-        has_gap_ = true;
-    if (is_short || has_gap_ || rules_.use == Rules::Use::run) {
-        window_ = 1;
-        return;
-    }
-    if (wanted_ > std::uint64_t{3} * batch_max) want_attributes();
-    const auto most = std::clamp<std::size_t>(window_bytes_max / bytes, 1, widest_window());
-    window_ =
-        static_cast<std::uint32_t>(std::min<std::size_t>(window_ + (keeps_up_ ? 1 : 0), most));
+/// Returns how long the broker may hold the next receive; nothing: the setting of the queue.
+std::optional<Duration> next_wait(const State& state, const Slot& slot) {
+    const auto& end = state.rules.end;
+    // Without a limit, the first request must show at once whether the broker is there.
+    if (!state.is_answering && (!end.wait || end.is_never())) return Duration{0};
+    // A slot cannot see its reader during a request, and must not renew what that has read.
+    if (has_reader(state) && slot.count(Phase::passed) > 0) return Duration{0};
+    if (!end.wait) return {};
+    auto wait = rest_of_wait(state);
+    if (end.empty_for) wait = slot.is_idle ? short_poll : Duration{0};
+    const bool has_rate = state.queue && state.queue->attributes.rate > 0;
+    if (end.are_ready && (has_rate || state.now.steady < state.hidden_until)) wait = short_poll;
+    const auto overdue = std::min(longest_poll, left_until(state, slot.retry_overdue));
+    return std::min<Duration>({wait, std::chrono::ceil<std::chrono::seconds>(overdue),
+                               left_until(state, state.rules.deadline)});
 }
 
 /// If we die, the messages in the window lose an attempt, and those that a target has stored may be
 /// sent again. A wide window also takes long to release, which a short lease does not allow.
-std::size_t Machine::widest_window() const {
-    if (!queue_ || !may_run_ahead(*queue_)) return 1;
-    const auto& its = queue_->attributes;
-    if (its.max_receives > 0 || its.results || rules_.use == Rules::Use::forward)
+std::size_t widest_window(const State& state) {
+    if (!state.queue || !may_run_ahead(*state.queue)) return 1;
+    const auto& its = state.queue->attributes;
+    if (its.max_receives > 0 || its.results || state.rules.use == Rules::Use::forward)
         return narrow_window;
     const auto seconds =
         static_cast<std::size_t>(std::max<std::int64_t>(its.visibility_timeout, 1));
     return std::min(wide_window, narrow_window * seconds);
 }
 
-void Machine::want_attributes() {
-    if (now_.steady < next_attributes_) return;
-    next_attributes_ = Steady::max();
-    give(Lane::renewals, 0, Look{Look::For::attributes});
-}
-
 /// A receive has got nothing. The slot may have to find out why, or whether that is the end.
-void Machine::note_idle(std::uint32_t slot) {
-    auto& its = slots_[slot];
-    const auto& end = rules_.end;
-    const bool is_overdue = now_.steady >= its.retry_overdue;
+void note_idle(State& state, std::uint32_t slot) {
+    auto& its = state.slots[slot];
+    const auto& end = state.rules.end;
+    const bool is_overdue = state.now.steady >= its.retry_overdue;
     if (is_overdue) its.retry_overdue = Steady::max();
-    if (rules_.worker_id != 0 && (is_overdue || now_.steady >= next_listing_)) {
-        next_listing_ = now_.steady + 2 * short_poll;
-        give(Lane::slot, slot, ListWorkers{});
+    if (state.rules.worker_id != 0 && (is_overdue || state.now.steady >= state.next_listing)) {
+        state.next_listing = state.now.steady + 2 * short_poll;
+        give(state, Lane::slot, slot, ListWorkers{});
     }
     if (end.empty_for) {
         const bool awaits_first =
-            taken() == 0 && std::chrono::floor<Duration>(now_.steady - begun_) < end.first_wait;
-        if (awaits_first || is_busy() || now_.steady < next_look_) return;
-        next_look_ = now_.steady + short_poll / 2;
-        give(Lane::slot, slot, Look{Look::For::emptiness, its.count(Phase::passed), activity_});
-    } else if (end.are_ready && queue_ && queue_->attributes.rate > 0) {
-        give(Lane::slot, slot, Look{Look::For::rate});
+            taken(state) == 0 &&
+            std::chrono::floor<Duration>(state.now.steady - state.begun) < end.first_wait;
+        if (awaits_first || is_busy(state) || state.now.steady < state.next_look) return;
+        state.next_look = state.now.steady + short_poll / 2;
+        give(state, Lane::slot, slot,
+             Look{Look::For::emptiness, its.count(Phase::passed), state.activity});
+    } else if (end.are_ready && state.queue && state.queue->attributes.rate > 0) {
+        give(state, Lane::slot, slot, Look{Look::For::rate});
     } else {
-        its.rests = rest_of_wait() == Duration{0} && now_.steady >= hidden_until_;
+        its.rests = rest_of_wait(state) == Duration{0} && state.now.steady >= state.hidden_until;
     }
 }
 
-void Machine::on(std::uint32_t slot, Looked&& answer) {
-    using enum Look::For;
-    const auto& [task, status] = answer;
-    if (status) queue_ = status->details;
-    if (task.purpose == attributes) {
-        next_attributes_ = now_.steady + std::chrono::seconds{status ? 10 : 1};
-    } else if (task.purpose == shortfall) {
-        check_shortfall(status);
-    } else if (stage_ != Stage::running) {
-        return;
-    } else if (!status) {
-        note_failure(status.error());
-    } else if (task.purpose == emptiness) {
-        check_empty(task, *status);
-    } else {
-        slots_[slot].rests = !awaits_permit(status->details) && now_.steady >= hidden_until_;
-    }
-}
-
-void Machine::check_empty(const Look& task, const QueueStatus& status) {
+void check_empty(State& state, const Look& task, const QueueStatus& status) {
     const auto& queue = status.details;
-    if (queue.attributes.pause > 0 && queue.ready > 0) say_news("the queue is paused; waiting");
+    if (queue.attributes.pause > 0 && queue.ready > 0)
+        say_news(state, "the queue is paused; waiting");
     // Another slot may have got a message that arrived after the broker counted.
-    if (!status.is_empty || task.activity != activity_) return empty_since_.reset();
+    if (!status.is_empty || task.activity != state.activity) return state.empty_since.reset();
     // Another consumer may have taken a message that arrived between two looks.
     const auto sent = queue.sent.value_or(0);
-    if (!empty_since_ || empty_since_->second != sent) empty_since_ = {now_.steady, sent};
-    if (std::chrono::floor<Duration>(now_.steady - empty_since_->first) < rules_.end.empty_for)
+    if (!state.empty_since || state.empty_since->second != sent)
+        state.empty_since = {state.now.steady, sent};
+    if (std::chrono::floor<Duration>(state.now.steady - state.empty_since->first) <
+        state.rules.end.empty_for)
         return;
-    if (auto text = left_behind(queue, rules_.queue); !text.empty()) say_news(std::move(text));
-    if (tally_.failed() + tally_.undeleted() > 0) give(Lane::slot, 0, ListWorkers{});
-    has_found_empty_ = true;
-    stop();
+    if (auto text = left_behind(queue, state.rules.queue); !text.empty())
+        say_news(state, std::move(text));
+    if (state.tally.failed() + state.tally.undeleted() > 0)
+        give(state, Lane::slot, 0, ListWorkers{});
+    state.has_found_empty = true;
+    stop(state);
 }
 
 /// Returns whether it is the queue's rate that holds back its ready messages. Where something else
 /// may do so, that shows once a permit is overdue.
-bool Machine::awaits_permit(const client::QueueDetails& queue) const {
+bool awaits_permit(const State& state, const client::QueueDetails& queue) {
     const auto& its = queue.attributes;
     if (its.rate == 0 || its.pause > 0 || queue.ready == 0) return false;
     if (!its.fifo && (its.max_in_flight == 0 || queue.in_flight == 0)) return true;
     const auto interval = Duration{std::chrono::hours{1}} / its.rate;
-    return now_.steady < active_at_ + interval + 2 * short_poll;
+    return state.now.steady < state.active_at + interval + 2 * short_poll;
 }
 
 /// Explains why fewer messages came than were wanted. Those of a lost answer stay in flight until
 /// their leases end. If none is in flight, nothing was lost: a proxy may have cut an idle
 /// connection.
-void Machine::check_shortfall(const Result<QueueStatus>& status) {
+void check_shortfall(State& state, const Result<QueueStatus>& status) {
     const auto* queue = status ? &status->details : nullptr;
-    if (queue && queue->in_flight == 0 && (lost_ > 0 || queue->attributes.pause == 0)) return;
-    if (lost_ > 0)
-        return stop(fail(taken() == 0 ? Code::unknown_outcome : Code::partial,
-                         "answers were lost; up to " + counted(lost_, "message") +
+    if (queue && queue->in_flight == 0 && (state.lost > 0 || queue->attributes.pause == 0)) return;
+    if (state.lost > 0)
+        return stop(state,
+                    fail(taken(state) == 0 ? Code::unknown_outcome : Code::partial,
+                         "answers were lost; up to " + counted(state.lost, "message") +
                              " in them will be delivered again after the visibility timeout"));
     if (queue)
-        say_news(counted(taken(), "message") + " arrived instead of " +
-                 std::to_string(rules_.end.count) + "; " + where_the_rest_is(*queue));
-}
-
-/// Pauses after a request has failed, or stops if the error will not pass in time.
-void Machine::note_failure(const Error& error) {
-    constexpr Duration first_pause{100}, longest_pause{3'000};
-    if (reader_ == ReaderIs::gone) return;  // The receive was cancelled for that reason.
-    const auto now = now_.steady;
-    if (error.code == Code::timed_out && now >= rules_.deadline)
-        return stop(fail(Code::timed_out, out_of_time().message + ": " + error.message));
-    const auto since = gone_since_.value_or(now);
-    const bool is_throttled = client::is_rate_limited(error);
-    // A rate limit is no outage: a stream goes on for as long as its messages take.
-    if (is_throttled && rules_.end.is_stream()) answered_at_ = now;
-    const bool may_pass = is_worth_awaiting(error);
-    const bool has_time = rules_.retry_for ? now < since + *rules_.retry_for : has_patience();
-    if (!may_pass || !has_time) {
-        if (may_pass) actions_.notices.push_back({Notice::Kind::gave_up});
-        auto told = error;
-        if (error.code == Code::timed_out && !rules_.timeout) told.code = Code::unreachable;
-        if (error.code == Code::unknown_outcome)
-            told.message +=
-                "; messages in the answer will be delivered again after the visibility timeout";
-        has_receive_failed_ = true;
-        return stop(tl::unexpected(std::move(told)));
-    }
-    gone_since_ = since;
-    was_reached_ = true;
-    is_answering_ = false;
-    actions_.notices.push_back({.kind = Notice::Kind::waiting, .error = error});
-    // The client has already repeated a throttled request with longer pauses.
-    paused_until_ = now + first_pause;
-    if (!is_throttled) paused_until_ = std::min(paused_until_ + (now - since), now + longest_pause);
-    if (rules_.retry_for) paused_until_ = std::min(paused_until_, since + *rules_.retry_for);
+        say_news(state, counted(taken(state), "message") + " arrived instead of " +
+                            std::to_string(state.rules.end.count) + "; " +
+                            where_the_rest_is(*queue));
 }
 
 /// A broker that never answered may be a wrong address, which is reported at once. One that took
 /// the request was there: a proxy may have cut the connection because it was silent.
-bool Machine::is_worth_awaiting(const Error& error) const {
-    const auto& end = rules_.end;
+bool is_worth_awaiting(const State& state, const Error& error) {
+    const auto& end = state.rules.end;
     const bool was_there =
-        was_reached_ || (end.is_stream() ? client::is_rate_limited(error)
-                                         : end.wait && error.code == Code::unknown_outcome);
-    return (was_there || rules_.retry_for) &&
+        state.was_reached || (end.is_stream() ? client::is_rate_limited(error)
+                                              : end.wait && error.code == Code::unknown_outcome);
+    return (was_there || state.rules.retry_for) &&
            client::next_after(error, {.was_reached = was_there, .insists = true}) ==
                client::Next::retry;
 }
 
-bool Machine::has_patience() const {
-    const auto outage = rules_.end.outage;
-    if (!outage) return rest_of_wait() > Duration{0};
+bool has_patience(const State& state) {
+    const auto outage = state.rules.end.outage;
+    if (!outage) return rest_of_wait(state) > Duration{0};
     if (*outage == forever) return true;
-    if (rules_.timeout) return now_.steady < rules_.deadline;
-    return now_.steady < std::max(active_at_, answered_at_) + *outage;
+    if (state.rules.timeout) return state.now.steady < state.rules.deadline;
+    return state.now.steady < std::max(state.active_at, state.answered_at) + *outage;
+}
+
+/// Pauses after a request has failed, or stops if the error will not pass in time.
+void note_failure(State& state, const Error& error) {
+    constexpr Duration first_pause{100}, longest_pause{3'000};
+    if (state.reader == ReaderIs::gone) return;  // The receive was cancelled for that reason.
+    const auto now = state.now.steady;
+    if (error.code == Code::timed_out && now >= state.rules.deadline)
+        return stop(state,
+                    fail(Code::timed_out, out_of_time(state).message + ": " + error.message));
+    const auto since = state.gone_since.value_or(now);
+    const bool is_throttled = client::is_rate_limited(error);
+    // A rate limit is no outage: a stream goes on for as long as its messages take.
+    if (is_throttled && state.rules.end.is_stream()) state.answered_at = now;
+    const bool may_pass = is_worth_awaiting(state, error);
+    const bool has_time =
+        state.rules.retry_for ? now < since + *state.rules.retry_for : has_patience(state);
+    if (!may_pass || !has_time) {
+        if (may_pass) state.actions.notices.push_back({Notice::Kind::gave_up});
+        auto told = error;
+        if (error.code == Code::timed_out && !state.rules.timeout) told.code = Code::unreachable;
+        if (error.code == Code::unknown_outcome)
+            told.message +=
+                "; messages in the answer will be delivered again after the visibility timeout";
+        state.has_receive_failed = true;
+        return stop(state, tl::unexpected(std::move(told)));
+    }
+    state.gone_since = since;
+    state.was_reached = true;
+    state.is_answering = false;
+    state.actions.notices.push_back({.kind = Notice::Kind::waiting, .error = error});
+    // The client has already repeated a throttled request with longer pauses.
+    state.paused_until = now + first_pause;
+    if (!is_throttled)
+        state.paused_until = std::min(state.paused_until + (now - since), now + longest_pause);
+    if (state.rules.retry_for)
+        state.paused_until = std::min(state.paused_until, since + *state.rules.retry_for);
+}
+
+}  // namespace
+
+void ask(State& state, std::uint32_t slot) {
+    auto& its = state.slots[slot];
+    const auto has_room = [&] {
+        return state.window > 1
+                   ? load(state, its) + state.rules.batch <= state.window * state.rules.batch
+                   : load(state, its) + its.tasks == 0;
+    };
+    while (state.stage == Stage::running && state.wanted > 0 && !its.rests && has_room()) {
+        if (const auto allowed = check_may_ask(state); !allowed) return stop(state, allowed);
+        if (state.now.steady < state.paused_until)
+            return wake_at(state, std::min(state.paused_until, state.rules.deadline));
+        if (backs_off(state, slot)) return;
+        if (state.window > 1) {
+            give(state, Lane::receives, slot, Receive{claim(state, slot), Duration{0}, state.now});
+        } else {
+            state.has_gap = false;
+            give(state, Lane::slot, slot,
+                 Receive{claim(state, slot), next_wait(state, its), state.now});
+        }
+    }
+}
+
+Error out_of_time(const State& state) {
+    return {Code::timed_out, "--timeout " +
+                                 config::format_duration(state.rules.timeout.value_or(forever)) +
+                                 " passed after " + counted(taken(state), "message")};
+}
+
+std::uint32_t claim_with_delete(State& state, std::uint32_t slot, std::size_t deleted) {
+    auto& its = state.slots[slot];
+    const bool is_last = state.window == 1 && load(state, its) == deleted;
+    if (!is_last || state.stage != Stage::running || !check_may_ask(state)) return 0;
+    if (!state.rules.end.allows_retries() && !drain_may_await_lost(state)) return 0;
+    if (its.plain_deletes == 0) {
+        state.has_gap = false;
+        return claim(state, slot);
+    }
+    --its.plain_deletes;
+    return 0;
+}
+
+void on(State& state, std::uint32_t slot, Lane lane, Received&& answer) {
+    auto& messages = answer.messages;
+    const auto count = answer.task.count;
+    const bool is_ahead = lane == Lane::receives;
+    const bool is_empty = !messages && messages.error().code == Code::empty;
+    const bool was_trial = answer.task.wait && !state.rules.end.wait;
+    give_up_claim(state, slot, count, messages ? messages->size() : 0);
+    if ((answer.has_lost_answer && state.rules.end.are_ready) ||
+        (!messages && messages.error().code == Code::unknown_outcome))
+        state.lost += count;
+    if (messages || is_empty) {
+        if (std::exchange(state.gone_since, {}))
+            state.actions.notices.push_back({Notice::Kind::resumed});
+        state.was_reached = state.is_answering = true;
+        state.answered_at = state.now.steady;
+    }
+    state.slots[slot].is_idle = is_empty && !is_ahead;
+    if (messages)
+        return arrive(state, slot, *std::move(messages), is_ahead ? answer.task.asked : state.now,
+                      is_ahead);
+    state.window = 1;
+    if (is_ahead || state.stage != Stage::running)
+        return;  // The next receive meets an error again.
+    if (!is_empty) return note_failure(state, messages.error());
+    if (!was_trial) note_idle(state, slot);
+}
+
+void note_next(State& state, std::uint32_t slot, Deleted& answer) {
+    const auto count = answer.task.next;
+    if (count == 0) return;
+    const auto came = answer.next ? answer.next->size() : 0;
+    give_up_claim(state, slot, count, came);
+    if (answer.next && came > 0)
+        return arrive(state, slot, *std::move(answer.next), state.now, false);
+    state.slots[slot].plain_deletes = plain_deletes_after_miss;
+    if (answer.next || !state.rules.end.are_ready || !state.queue) return;
+    state.lost += count;
+    state.hidden_until = state.now.steady +
+                         std::chrono::seconds{state.queue->attributes.visibility_timeout} +
+                         short_poll;
+}
+
+void resize_window(State& state, const std::vector<client::Message>& messages) {
+    std::size_t bytes = 1;
+    for (const auto& message : messages) bytes += message.body.size();
+    const bool is_short = messages.size() < batch_max;
+    // The broker may have left out a message that did not fit into the answer.
+    if (is_short && bytes + broker::max_message_bytes.most > broker::answer_bytes_max)
+        state.has_gap = true;
+    if (is_short || state.has_gap || state.rules.use == Rules::Use::run) {
+        state.window = 1;
+        return;
+    }
+    if (state.wanted > std::uint64_t{3} * batch_max) want_attributes(state);
+    const auto most = std::clamp<std::size_t>(window_bytes_max / bytes, 1, widest_window(state));
+    state.window = static_cast<std::uint32_t>(
+        std::min<std::size_t>(state.window + (state.keeps_up ? 1 : 0), most));
+}
+
+void want_attributes(State& state) {
+    if (state.now.steady < state.next_attributes) return;
+    state.next_attributes = Steady::max();
+    give(state, Lane::renewals, 0, Look{Look::For::attributes});
+}
+
+void on(State& state, std::uint32_t slot, Looked&& answer) {
+    using enum Look::For;
+    const auto& [task, status] = answer;
+    if (status) state.queue = status->details;
+    if (task.purpose == attributes) {
+        state.next_attributes = state.now.steady + std::chrono::seconds{status ? 10 : 1};
+    } else if (task.purpose == shortfall) {
+        check_shortfall(state, status);
+    } else if (state.stage != Stage::running) {
+        return;
+    } else if (!status) {
+        note_failure(state, status.error());
+    } else if (task.purpose == emptiness) {
+        check_empty(state, task, *status);
+    } else {
+        state.slots[slot].rests =
+            !awaits_permit(state, status->details) && state.now.steady >= state.hidden_until;
+    }
 }
 
 }  // namespace cmq::cmd::receiving

@@ -1,6 +1,6 @@
 // flow/receive/consumer.h: all that `cmq receive` does once its options are checked.
 //
-//     Consumer --> Shell (threads and clients) <--> Machine (all decisions)
+//     Consumer --> Shell (threads and clients) <--> machine (all decisions)
 //                    +--> Printer, or one JobHandler for each of --parallel
 #pragma once
 

@@ -61,7 +61,7 @@ struct Look {
     enum class For : std::uint8_t { attributes, emptiness, rate, shortfall };
     For purpose = For::attributes;
     std::uint64_t held = 0;      // as for queue_status
-    std::uint64_t activity = 0;  // Machine::activity_, to notice that the answer is out of date
+    std::uint64_t activity = 0;  // State::activity, to notice that the answer is out of date
 };
 struct ListWorkers {};
 /// Prints or forwards the messages, or runs a job for them.

@@ -31,7 +31,7 @@ Status Shell::run(const Environment& environment, Parts parts) {
     std::unique_lock lock(mutex_);
     environment_ = &environment;
     deadline_ = parts_.rules.deadline;
-    machine_.emplace(parts_.rules, parts_.queue, now());
+    machine_ = State{parts_.rules, parts_.queue, now()};
     for (std::uint32_t slot = 1; slot < slots_; ++slot)
         workers_[slot].thread = environment.scheduler.start(
             [this, slot] { serve(workers_[slot], parts_.handlers[slot]); });
@@ -43,7 +43,7 @@ Status Shell::run(const Environment& environment, Parts parts) {
     environment_ = nullptr;
     auto ended = exit_.value_or(Status{});
     lock.unlock();
-    if (ended || !machine_->has_receive_failed()) return ended;
+    if (ended || !machine_->has_receive_failed) return ended;
     return explained(*workers_.front().client, "receive from", parts_.rules.queue, ended.error(),
                      Advice::create);
 }
@@ -70,16 +70,16 @@ void Shell::post(Event event) {
     events.push_back(std::move(event));
     std::unique_lock lock(mutex_);
     if (exit_) return;
-    auto actions = machine_->step(std::move(events), now());
+    auto actions = step(*machine_, std::move(events), now());
     carry_out(actions);
-    const auto taken = machine_->taken();
+    const auto done = taken(*machine_);
     lock.unlock();  // Standard error may block, and leases must be renewed meanwhile.
     for (const auto& notice : actions.notices) tell(notice);
     const auto& rules = parts_.rules;
-    if (rules.use == Rules::Use::run || taken == 0 || !environment_->progress.is_due()) return;
+    if (rules.use == Rules::Use::run || done == 0 || !environment_->progress.is_due()) return;
     const bool has_total = rules.end.count != unlimited;
     environment_->progress.show(
-        taken, has_total ? std::optional(share_of(taken, rules.end.count)) : std::nullopt);
+        done, has_total ? std::optional(share_of(done, rules.end.count)) : std::nullopt);
 }
 
 void Shell::carry_out(Actions& actions) {
@@ -180,7 +180,7 @@ bool Shell::await_tasks(Worker& worker, std::deque<Task>& tasks) {
     }
     std::ranges::move(worker.inbox, std::back_inserter(tasks));
     worker.inbox.clear();
-    if (worker.lane == Lane::slot && parts_.rules.timeout) worker.client->set_deadline(deadline_);
+    if (worker.lane == Lane::slot && parts_.rules.timeout) set_deadline(*worker.client, deadline_);
     return !exit_;
 }
 
@@ -197,7 +197,7 @@ Status Shell::while_leased(Key key, const std::string& what,
     constexpr Duration first_pause{100}, longest_pause{1'000};
     const auto may_go_on = [&] {
         const std::lock_guard lock(mutex_);
-        return now().steady < deadline_ && machine_->is_leased(key, now());
+        return now().steady < deadline_ && is_leased(*machine_, key, now());
     };
     const auto begun = now().steady;
     std::string reason;
@@ -219,7 +219,7 @@ Status Shell::while_leased(Key key, const std::string& what,
 
 Shell::Counts Shell::counts() {
     const std::lock_guard lock(mutex_);
-    return machine_ ? Counts{machine_->taken(), machine_->failed()} : Counts{};
+    return machine_ ? Counts{taken(*machine_), machine_->tally.failed()} : Counts{};
 }
 
 }  // namespace cmq::cmd::receiving

@@ -44,7 +44,7 @@ public:
     /// What one run works with. All of it outlives that run.
     struct Parts {
         Rules rules{};
-        std::optional<client::QueueDetails> queue{};  // as for Machine
+        std::optional<client::QueueDetails> queue{};  // as in State
         std::vector<Handler*> handlers{};             // one for each slot
         OwnTimeouts* own_timeouts = nullptr;
         std::function<bool()> is_reader_gone{};             // any thread; may be empty
@@ -96,7 +96,7 @@ private:
     std::mutex mutex_;                          // of all below
     const Environment* environment_ = nullptr;  // null: it does not run
     std::deque<Worker> workers_;                // the slots, then the other lanes
-    std::optional<Machine> machine_;
+    std::optional<State> machine_;
     Steady wake_at_ = Steady::max(), deadline_ = Steady::max();
     bool is_cancelled_ = false;  // since the timer last stepped the machine
     std::optional<Status> exit_;

@@ -384,7 +384,7 @@ Status ResultCollector::await_reader() {
 
 /// Gives the client the time that a wait for the reader has added.
 void ResultCollector::follow_deadline() {
-    if (const auto at = deadline_.at(); at != Steady::max()) client_.set_deadline(at);
+    if (const auto at = deadline_.at(); at != Steady::max()) set_deadline(client_, at);
 }
 
 Status ResultCollector::acknowledge() {
