@@ -509,7 +509,8 @@ struct With final : Command {
         const auto key = CMQ_TRY(config::read_secret(first.at("secret_key_file")));
         const client::Options known{.endpoints = endpoint,
                                     .ca_file = first.at("ca_file"),
-                                    .signer = {first.at("secret_id"), key}};
+                                    .signer = {first.at("secret_id"), key},
+                                    .prefers_socket = true};
         auto client = CMQ_TRY(client::Client::open(known));
         for (std::uint32_t node = 2; node <= nodes; ++node) {
             const auto token = CMQ_TRY(client.admin().create_join_token(std::chrono::minutes{10}));

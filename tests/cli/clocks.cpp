@@ -93,6 +93,9 @@ TEST_SUITE("cli") {
         auto options = broker.options();
         for (const auto& [name, value] : clock.place().environment)
             options.environment[name] = value;
+        // The broker's Unix socket does not serve this name.
+        const auto https = "https://localhost" + broker.https().substr(broker.https().rfind(':'));
+        options.environment["CMQ_ENDPOINT"] = https;
         const auto created = run({cmq_binary(), "queue", "create", "orders"}, options);
         CHECK_MESSAGE(created.status == 0, created.err);
         CHECK_MESSAGE(created.err.find("clock of this machine is 8h behind") != std::string::npos,
@@ -110,6 +113,8 @@ TEST_SUITE("cli") {
 
         clock.move(24h * 900);
         options.environment["CMQ_ENDPOINT"] = broker.https();
+        good(run({cmq_binary(), "queue", "list"}, options));  // The socket needs no certificate.
+        options.environment["CMQ_ENDPOINT"] = https;
         const auto late = run({cmq_binary(), "queue", "list"}, options);
         CHECK(late.status == 9);
         CHECK_MESSAGE(late.err.find("it expired on ") != std::string::npos, late.err);

@@ -22,6 +22,7 @@ public:
 
     int get() const { return number_; }
     bool is_open() const { return number_ >= 0; }
+    int release() { return std::exchange(number_, -1); }  // The caller must close it.
 
 private:
     int number_ = -1;

@@ -32,4 +32,12 @@ Status keep_listener_certificate(store::Files& files, const Options& options,
     return write_whole(files, options.certificate, issued.certificate);
 }
 
+bool has_own_certificate(store::Files& files, const Options& options, const std::string& host) {
+    const auto text_of = [&files](const auto& file) {
+        return read_whole(files, file).value_or("");
+    };
+    const net::Identity own{text_of(options.certificate), text_of(options.key)};
+    return net::has_issued(text_of(options.ca_file), own) && net::is_for(own.certificate, {host});
+}
+
 }  // namespace cmq::node

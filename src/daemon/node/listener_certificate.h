@@ -15,4 +15,7 @@ namespace cmq::node {
 Status keep_listener_certificate(store::Files& files, const Options& options,
                                  const HeldSecrets& secrets, Stamp now);
 
+/// Returns whether the server certificate is issued by `options.ca_file`, and names `host`.
+bool has_own_certificate(store::Files& files, const Options& options, const std::string& host);
+
 }  // namespace cmq::node

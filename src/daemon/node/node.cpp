@@ -14,6 +14,7 @@
 #include "engine/core/bulk.h"
 #include "net/addresses.h"
 #include "net/budget.h"
+#include "net/local_socket.h"
 #include "node/disk_limits.h"
 #include "node/health_survey.h"
 #include "node/identity/cluster_record.h"
@@ -162,6 +163,16 @@ std::vector<std::string> endpoints_in(Neighbours* neighbours, raft::NodeId excep
             endpoints.push_back(row.endpoint);
     std::ranges::sort(endpoints);
     return endpoints;
+}
+
+/// Lets commands on this machine skip the TLS handshake with `https`, if that would succeed.
+void offer_socket(net::Server& https, net::Loops& loops, store::Files& files,
+                  const Options& options) {
+    const auto url = "https://" + net::local_authority(options.listen, https.port());
+    const auto parsed = parse_url(url);
+    const auto socket = net::local_socket_path(url, options.ca_file);
+    if (socket && parsed && has_own_certificate(files, options, parsed->host))
+        (void)https.add_socket(loops, *socket);  // Without it, commands use HTTPS.
 }
 
 /// A new log begins in the oldest format, which lacks most settings of --queue and --seed. If a
@@ -555,6 +566,8 @@ Status Node::Parts::open_listeners() {
         show_listener(registry, *listener.server, listener.name);
     }
     offer_tcp();
+    const auto& https = std::ranges::find(listeners, &Options::https_port, &Listener::port)->server;
+    if (options.dev && https) offer_socket(*https, *loops, *files, options);
     return {};
 }
 

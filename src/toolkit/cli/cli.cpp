@@ -518,6 +518,7 @@ Result<client::Options> Context::unsigned_options() const {
             "no broker is configured: give --endpoint, set CMQ_ENDPOINT, or start one here: "
             "cmq serve --dev");
     options.ca_file = known.value(setting::ca_file);
+    options.prefers_socket = true;
     options.check_broker = temporary_broker_check(options.endpoints);
     return options;
 }

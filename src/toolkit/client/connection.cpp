@@ -22,6 +22,7 @@
 #include "client/packet_connection.h"
 #include "client/requests.h"
 #include "client/server_trust.h"
+#include "net/local_socket.h"
 #include "net/proxy_variables.h"
 #include "net/resolver.h"
 #include "wire/packets.h"
@@ -202,6 +203,27 @@ void send_paths_unchanged(Client& client) {
     }
 }
 
+/// Speaks plain HTTP on the sockets that a function connects.
+class LocalClient final : public httplib::ClientImpl {
+public:
+    LocalClient(const Endpoint& endpoint, std::function<Result<Descriptor>()> connect)
+        : ClientImpl(endpoint.host, endpoint.port), connect_(std::move(connect)) {}
+
+private:
+    bool create_and_connect_socket(Socket& socket, httplib::Error& error) override {
+        auto connected = connect_();
+        if (connected) {
+            socket.sock = connected->release();
+            return true;
+        }
+        const bool is_late = connected.error().code == Code::timed_out;
+        error = is_late ? httplib::Error::ConnectionTimeout : httplib::Error::Connection;
+        return false;
+    }
+
+    std::function<Result<Descriptor>()> connect_;
+};
+
 }  // namespace
 
 struct Connection::Parts {
@@ -209,6 +231,7 @@ struct Connection::Parts {
     Options options;
     std::optional<ServerTrust> trust{};
     std::unique_ptr<httplib::ClientImpl> http;
+    bool is_local = false;    // `http` uses the Unix socket of a development broker.
     bool is_written = false;  // the whole body of the present request
     Time used_at{};
     bool has_answered = false;
@@ -216,6 +239,7 @@ struct Connection::Parts {
     std::optional<PacketConnection> packets{};  // in place of `http`
     std::optional<Endpoint> offer{};
 
+    Status make_client();
     Status secure();
     void set_connect_time(milliseconds connect_time);
     Result<Answer> post(const std::string& path, std::string_view type, const std::string& body,
@@ -248,20 +272,38 @@ Result<Connection> Connection::open(Endpoint endpoint, Options options) {
         parts->packets.emplace(parts->endpoint, parts->options);
         return Connection(std::move(parts));
     }
-    if (where.secure) {
-        CMQ_TRY(parts->secure());
-    } else {
-        parts->http = std::make_unique<httplib::ClientImpl>(where.host, where.port);
+    const auto& ca_file = parts->options.ca_file;
+    std::error_code ignored;  // whatever it is, the file cannot be used
+    if (where.secure && !ca_file.empty() && !std::filesystem::exists(ca_file, ignored))
+        return fail(Code::invalid, "CA file " + ca_file.string() + " does not exist");
+    if (where.secure && parts->options.prefers_socket) {
+        const auto socket = net::local_socket_path(where.url(), ca_file);
+        parts->is_local = socket && net::is_own_socket(*socket);
     }
-    auto& http = *parts->http;
-    http.set_keep_alive(true);
-    http.set_tcp_nodelay(true);
-    http.set_follow_location(false);
-    http.set_decompress(false);
-    send_paths_unchanged(http);
-    http.set_socket_options([&breaker = parts->breaker](int socket) { breaker.take(socket); });
-    parts->set_connect_time(parts->options.connect_time);
+    CMQ_TRY(parts->make_client());
     return Connection(std::move(parts));
+}
+
+Status Connection::Parts::make_client() {
+    const auto take = [this](int socket) { breaker.take(socket); };
+    if (is_local) {
+        http = std::make_unique<LocalClient>(endpoint, [this, take] {
+            return net::connect_locally(endpoint.url(), options.ca_file, options.connect_time,
+                                        take);
+        });
+    } else if (endpoint.secure) {
+        CMQ_TRY(secure());
+    } else {
+        http = std::make_unique<httplib::ClientImpl>(endpoint.host, endpoint.port);
+    }
+    http->set_keep_alive(true);
+    http->set_tcp_nodelay(true);
+    http->set_follow_location(false);
+    http->set_decompress(false);
+    send_paths_unchanged(*http);
+    http->set_socket_options(take);
+    set_connect_time(options.connect_time);
+    return {};
 }
 
 void Connection::Parts::set_connect_time(milliseconds connect_time) {
@@ -272,16 +314,13 @@ void Connection::Parts::set_connect_time(milliseconds connect_time) {
 }
 
 Status Connection::Parts::secure() {
-    const auto& ca_file = options.ca_file;
-    std::error_code ignored;  // whatever it is, the file cannot be used
-    if (!ca_file.empty() && !std::filesystem::exists(ca_file, ignored))
-        return fail(Code::invalid, "CA file " + ca_file.string() + " does not exist");
     auto client = std::make_unique<httplib::SSLClient>(endpoint.host, endpoint.port);
     if (!client->is_valid())
         return fail(Code::internal, openssl_refuses("to set up TLS").value().message);
     SSL_CTX_set_min_proto_version(tls_context_of(*client), TLS1_2_VERSION);
     client->enable_server_certificate_verification(false);  // ServerTrust does that
-    trust.emplace(endpoint.host, ca_file, options.ca_fingerprint).guard(tls_context_of(*client));
+    trust.emplace(endpoint.host, options.ca_file, options.ca_fingerprint)
+        .guard(tls_context_of(*client));
     http = std::move(client);
     return {};
 }
@@ -369,12 +408,23 @@ Result<Connection::Answer> Connection::Parts::post_packet(net::HttpClient::Reque
 /// new one. errors  unreachable: the host has no address.
 Result<httplib::Error> Connection::Parts::send(httplib::Request& request,
                                                httplib::Response& response, const Limit& limit) {
+    // A precaution only: the breaker ends the request earlier.
+    http->set_read_timeout(options.connect_time + limit.answer + limit.moment + late_answer_time);
     auto error = httplib::Error::Success;
     if (is_kept()) {
         error = send_once(request, response);
         if (error != httplib::Error::Write) return error;
     }
     http->stop();
+    if (is_local) {
+        error = send_once(request, response);
+        if (error != httplib::Error::Connection || breaker.is_broken()) return error;
+        is_local = false;
+        const auto made = make_client();
+        is_local = !made;  // The old client is still there then.
+        CMQ_TRY(made);
+        return send(request, response, limit);
+    }
     const auto known = CMQ_TRY(addresses(limit));
     if (trust) trust->reload();
     http->set_connection_timeout(options.connect_time / std::max<std::size_t>(known.size(), 1));
@@ -416,8 +466,6 @@ Result<Connection::Answer> Connection::Parts::exchange(httplib::Request request,
         if (!too_large) answer.body.append(bytes, count);
         return !too_large;
     };
-    // A precaution only: the breaker ends the request earlier.
-    http->set_read_timeout(options.connect_time + limit.answer + limit.moment + late_answer_time);
     const auto begin = Time::clock::now();
     httplib::Response response;
     breaker.begin(limit);

@@ -44,6 +44,9 @@ public:
         /// checked then. Empty: none.
         std::string ca_fingerprint{};
         Signer signer{};  // for CMQ's TCP protocol
+        /// Use the Unix socket of a development broker in place of HTTPS (net/local_socket.h). Once
+        /// the socket cannot be used, the connection stays with HTTPS.
+        bool prefers_socket = false;
     };
     struct Answer {
         int status = 0;

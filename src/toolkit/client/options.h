@@ -53,6 +53,7 @@ struct Options {
     std::shared_ptr<RetryNotices> notices{};  // null: waits are not announced
     /// Returns the secret id and key as the files have them now, after a refusal. Any thread.
     std::function<Result<Signer>()> read_key{};
+    bool prefers_socket = false;  // as in Connection::Options
 };
 
 /// What a pipeline is for. Calls that settle received messages ignore the deadline, and get

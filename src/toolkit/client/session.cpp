@@ -200,10 +200,11 @@ Result<std::unique_ptr<Session>> Session::open(Options options) {
     std::vector<Connection> connections;
     auto endpoints = CMQ_TRY(parse_endpoints(options.endpoints));
     for (auto& endpoint : endpoints)
-        connections.push_back(
-            CMQ_TRY(Connection::open(std::move(endpoint), {.ca_file = options.ca_file,
-                                                           .connect_time = options.connect_time,
-                                                           .signer = options.signer})));
+        connections.push_back(CMQ_TRY(
+            Connection::open(std::move(endpoint), {.ca_file = options.ca_file,
+                                                   .connect_time = options.connect_time,
+                                                   .signer = options.signer,
+                                                   .prefers_socket = options.prefers_socket})));
     return std::unique_ptr<Session>(
         std::make_unique<NetworkSession>(std::move(options), std::move(connections)));
 }

@@ -345,7 +345,7 @@ void Connection::hand_over(Request request) {
     surplus_ = parser_->keep_alive() && !pending->keep_alive;  // the client does not know yet
     pending->http_1_0 = parser_->http_1_0();
     pending->head_only = request.method == std::string_view("HEAD");
-    request.secure = secure();
+    request.secure = secure() || guest_.is_local;
     pending->has_alt_svc = std::exchange(is_new_, false) && listener_->advertises &&
                            names_port(request, listener_->port);
     pending->bytes = static_cast<std::uint32_t>(request.body.size());

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "net/addresses.h"
+#include "net/local_socket.h"
 #include "net/loops_parts.h"
 #include "net/serve/connection.h"
 
@@ -77,6 +78,17 @@ Result<std::uint16_t> Acceptor::listen(const std::string& address, std::uint16_t
     return acceptor_.local_endpoint().port();
 }
 
+/// Asio needs the protocol only for addresses, and those of a Unix socket are never asked for.
+Status Acceptor::listen(const std::filesystem::path& socket) {
+    auto listening = CMQ_TRY(listen_locally(socket));
+    Failure failure;
+    acceptor_.assign(tcp::v4(), listening.get(), failure);
+    if (failure) return fail(Code::io, socket.string() + ": " + failure.message());
+    listening.release();
+    is_local_ = true;
+    return {};
+}
+
 void Acceptor::accept(Take take) {
     take_ = std::move(take);
     asio::post(acceptor_.get_executor(), [self = shared_from_this()] {
@@ -103,7 +115,7 @@ void Acceptor::on_accepted(Failure failure, std::size_t loop, Accepted socket) {
 
 void Acceptor::pass_on(std::size_t loop, Accepted socket) {
     close_on_exec(socket.native_handle());
-    auto remote = remote_of(socket);
+    auto remote = is_local_ ? "127.0.0.1:0" : remote_of(socket);
     Failure ignored;  // it is then slower, or fails at its first read
     socket.set_option(tcp::no_delay(true), ignored);
     socket.non_blocking(true, ignored);
@@ -231,7 +243,8 @@ void Share::admit(Accepted socket, Guest guest) {
     if (stopped_) return listener->leave(place);
     guest.descriptor = socket.native_handle();
     const auto self = shared_from_this();
-    const auto connection = listener->tls
+    if (guest.is_local) greet_local_client(guest.descriptor);
+    const auto connection = listener->tls && !guest.is_local
                                 ? make_tls_connection(self, std::move(socket), std::move(guest),
                                                       listener->tls->current())
                                 : make_plain_connection(self, std::move(socket), std::move(guest));

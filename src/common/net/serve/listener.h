@@ -9,6 +9,7 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <condition_variable>
+#include <filesystem>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -47,6 +48,8 @@ public:
     /// `address` as listen_addresses returns it. Returns the port; 0 picks any free one.
     /// errors  busy: it is taken; invalid: the machine has no such address; io.
     Result<std::uint16_t> listen(const std::string& address, std::uint16_t port);
+    /// Listens on a Unix socket instead (net/local_socket.h). Its clients count as 127.0.0.1:0.
+    Status listen(const std::filesystem::path& socket);
     void accept(Take take);  // from now on
     void stop();             // any thread; afterwards `take` runs once more at most
     /// Stops listening, but first takes the connections that the system has accepted already:
@@ -67,6 +70,7 @@ private:
     Take take_;
     std::size_t turn_ = 0;
     bool complained_ = false;
+    bool is_local_ = false;  // It listens on a Unix socket.
 };
 
 class Connection;
@@ -117,7 +121,8 @@ private:
 struct Guest {
     std::string remote;  // address:port
     Places::Number place = 0;
-    int descriptor = -1;  // of its socket, once that is admitted
+    bool is_local = false;  // It came through the Unix socket, which stands in for TLS.
+    int descriptor = -1;    // of its socket, once that is admitted
 };
 
 /// An answer on its way to the loop of its connection; see Responder::send_made.

@@ -1,5 +1,7 @@
 #include "net/serve/server.h"
 
+#include <unistd.h>
+
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
 
@@ -79,19 +81,18 @@ struct Server::Parts {
     std::shared_ptr<Listener> listener = std::make_shared<Listener>();
     std::vector<std::shared_ptr<Share>> shares;        // one a loop
     std::vector<std::shared_ptr<Acceptor>> acceptors;  // one an address
+    std::filesystem::path socket;                      // empty: it has no Unix socket
     bool stopped = false;
 };
 
 namespace {
 
-void take(const std::shared_ptr<Share>& share, std::size_t loop, Accepted socket,
-          std::string remote) {
+void take(const std::shared_ptr<Share>& share, std::size_t loop, Accepted socket, Guest guest) {
     auto& listener = *share->listener;
     listener.accepted.fetch_add(1, std::memory_order_relaxed);
-    const auto place = listener.enter(address_of(remote), loop);
-    if (place == 0) return;  // closes the socket
-    asio::post(share->io, [share, socket = std::move(socket),
-                           guest = Guest{std::move(remote), place}]() mutable {
+    guest.place = listener.enter(address_of(guest.remote), loop);
+    if (guest.place == 0) return;  // closes the socket
+    asio::post(share->io, [share, socket = std::move(socket), guest = std::move(guest)]() mutable {
         share->admit(std::move(socket), std::move(guest));
     });
 }
@@ -141,7 +142,7 @@ Result<std::unique_ptr<Server>> Server::open(Loops& loops, Options options, Hand
     for (const auto& acceptor : parts->acceptors)
         acceptor->accept(
             [shares = parts->shares](std::size_t loop, Accepted socket, std::string remote) {
-                take(shares[loop], loop, std::move(socket), std::move(remote));
+                take(shares[loop], loop, std::move(socket), {std::move(remote)});
             });
     return std::unique_ptr<Server>(new Server(std::move(parts)));
 }
@@ -152,6 +153,19 @@ Status Server::probe(Loops& loops, const Options& options) {
 }
 
 std::uint16_t Server::port() const { return parts_->listener->port; }
+
+Status Server::add_socket(Loops& loops, const std::filesystem::path& socket) {
+    const auto acceptor = std::make_shared<Acceptor>(loops);
+    CMQ_TRY(acceptor->listen(socket));
+    parts_->socket = socket;
+    parts_->acceptors.push_back(acceptor);
+    acceptor->accept(
+        [shares = parts_->shares](std::size_t loop, Accepted accepted, std::string remote) {
+            take(shares[loop], loop, std::move(accepted),
+                 {.remote = std::move(remote), .is_local = true});
+        });
+    return {};
+}
 
 void Server::advertise(std::string alt_svc) {
     auto& listener = *parts_->listener;
@@ -169,6 +183,7 @@ void Server::dismiss() {
 
 void Server::stop() {
     if (std::exchange(parts_->stopped, true)) return;
+    if (!parts_->socket.empty()) ::unlink(parts_->socket.c_str());
     parts_->listener->close();
     for (const auto& acceptor : parts_->acceptors) acceptor->stop();
     for (const auto& share : parts_->shares) asio::post(share->io, [share] { share->stop(); });

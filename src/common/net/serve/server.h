@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <filesystem>
 #include <functional>
 #include <memory>
 #include <string>
@@ -87,6 +88,9 @@ public:
     ~Server();
 
     std::uint16_t port() const;
+    /// Also accepts connections without TLS on a Unix socket (net/local_socket.h), which `stop`
+    /// removes. To be called once at most. errors  io.
+    Status add_socket(Loops& loops, const std::filesystem::path& socket);
     /// From now on the first HTTP response on each connection has this Alt-Svc field (RFC 7838),
     /// unless the client names another port: then it comes through a proxy or a port mapping. To be
     /// called once at most.
