@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <utility>
 
 #include "base/text.h"
@@ -61,6 +62,17 @@ bool has_lost_its_directory(const NamedContext& context) {
     return data.is_absolute() && !std::filesystem::exists(data, failure) && !failure;
 }
 
+/// Parses a text only if it differs from the previous one. A command reads its settings several
+/// times, and parsing takes most of that time.
+Result<Yaml> parse_unless_known(const std::string& text, const std::string& source) {
+    thread_local std::optional<std::pair<std::string, Yaml>> known;
+    if (!known || known->first != text) {
+        auto root = CMQ_TRY(parse_yaml(text, source, Scalars::any_bytes));
+        known.emplace(text, std::move(root));
+    }
+    return known->second;
+}
+
 }  // namespace
 
 void Contexts::remove_if(const std::function<bool(const NamedContext&)>& is_unwanted) {
@@ -89,7 +101,7 @@ Result<Contexts> read_contexts(const std::filesystem::path& file) {
     if (!text) return tl::unexpected(text.error());
     CMQ_TRY(check_private(file));
     const auto name = file.string();
-    const auto root = CMQ_TRY(parse_yaml(*text, name, Scalars::any_bytes));
+    const auto root = CMQ_TRY(parse_unless_known(*text, name));
     if (root.kind == Yaml::Kind::nothing) return Contexts{};
     if (root.kind != Yaml::Kind::map)
         return tl::unexpected(wrong_at(name, root.place, "a map with \"contexts\" is expected"));
