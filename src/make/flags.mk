@@ -44,7 +44,10 @@ has_mold  = $(shell echo 'int main() {}' | $(CXX) -fuse-ld=mold -x c++ - -o $@.p
 libraries := $(BUILD)/libraries/$(firstword $(shell echo '$(compiler) $(conda) $(FLAVOUR)' | cat - third_party/libraries.txt | cksum))
 library_flags = $(shell cat $(libraries).cflags)
 # The loader searches the libraries in this order, so those that define most of the symbols come first.
-LDLIBS += -lcrypto -lstdc++ -lsqlite3 $(shell cat $(libraries).libs)
+LDLIBS += $(archives) -lcrypto -lstdc++ -lsqlite3 $(shell cat $(libraries).libs)
+# Each shared library slows the start of a command (D17). --as-needed drops those that an archive has replaced.
+$(BUILD)/cmq: private archives = $(if $(filter asan tsan,$(FLAVOUR)),,$(shell PKG_CONFIG='$(PKG_CONFIG)' \
+    third_party/libraries.sh --archives $(CXX) $(LDFLAGS)))
 $(libraries).cflags: | $(sysroot)
 	@flags=$$(third_party/libraries.sh --cflags build $(CXX) $(CPPFLAGS:-M%=)) && rm -rf $(@D) && mkdir -p $(@D) && \
 	    third_party/libraries.sh --libs >$(libraries).libs && echo "$$flags" >$@
