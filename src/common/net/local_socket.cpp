@@ -70,8 +70,8 @@ Result<Descriptor> listen_locally(const std::filesystem::path& path) {
             ::unlink(at->path().c_str());
     Descriptor socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
     // The file gets the mode that the socket has when it is bound.
-    if (::fchmod(socket.get(), S_IRUSR | S_IWUSR) != 0 || !call_at(::bind, socket, path) ||
-        ::listen(socket.get(), SOMAXCONN) != 0)
+    if (!socket.is_open() || ::fchmod(socket.get(), S_IRUSR | S_IWUSR) != 0 ||
+        !call_at(::bind, socket, path) || ::listen(socket.get(), SOMAXCONN) != 0)
         return fail(Code::io, "cannot listen at " + path.string());
     return socket;
 }
@@ -87,6 +87,7 @@ Result<Descriptor> connect_locally(const std::string& url, const std::filesystem
     const auto path = local_socket_path(url, ca_file);
     if (!path || !is_own_socket(*path)) return unusable;
     Descriptor socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    if (!socket.is_open()) return unusable;
     const timeval limit{timeout.count() / 1'000, timeout.count() % 1'000 * 1'000};
     for (const int option : {SO_SNDTIMEO, SO_RCVTIMEO})
         if (::setsockopt(socket.get(), SOL_SOCKET, option, &limit, sizeof limit) != 0)
