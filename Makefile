@@ -56,7 +56,7 @@ unless_chosen_quick := $(if $(filter file,$(origin FLAVOUR)),FLAVOUR=quick)
 
 include src/make/compile.mk
 
-.PHONY: all help deps build-deps soak try run-try demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-cost bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse fuzz clean unit only
+.PHONY: all help deps build-deps soak try run-try demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-commands bench-cost bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse fuzz clean unit only
 .DEFAULT_GOAL := all
 all: $(product) $(BUILD)/cmq
 
@@ -184,9 +184,12 @@ run-chaos: $(BUILD)/cmq_test $(BUILD)/cmq
 	+CHAOS=$(CHAOS) $(for_tests) tests/support/own_network.sh $< --test-suite=chaos
 bench: $(BUILD)/cmq
 	@tests/bench/nodes.sh $<
-bench-cost: $(BUILD)/cmq
+# The binary of the packages needs a download from Debian, so a plain run counts it only after `make package`.
+bench-cost: $(BUILD)/cmq $(if $(filter --check,$(ARGS))$(wildcard build/sources/httplib.h),$(BUILD)/cmq_static)
+	+@$(PYTHON) -B tests/bench/one_send.py build/bench-cost $^ $(filter --check,$(ARGS))
 	+@$(PYTHON) -B tests/bench/counts.py $< build/bench-cost $(ARGS)
 	+@$(PYTHON) -B tests/bench/copies.py $< $(ARGS)
+	+@$(PYTHON) -B tests/bench/wire_bytes.py $< $(filter --check,$(ARGS))
 	+@PYTHON='$(PYTHON)' tests/bench/wakeups.sh $< $(filter --check,$(ARGS))
 	+@$(PYTHON) -B tests/bench/compaction.py $< $(filter --check,$(ARGS))
 	+@$(PYTHON) -B tests/bench/commits.py $< $(filter --check,$(ARGS))
@@ -197,6 +200,8 @@ bench-catch-up: $(BUILD)/cmq
 # With "+", make shows its lines as they come.
 bench-peers: $(BUILD)/cmq $(addprefix $(BUILD)/bench/,peer_load sqs_load bare_log) build/peers
 	+@tests/bench/peers.sh $^
+bench-commands: $(BUILD)/cmq build/peers
+	+@$(PYTHON) -B tests/bench/commands.py $^
 build/peers: third_party/peers.sh
 	+@$<
 # What a part costs by itself: `make parts`, then build/release/bench/log_commits DIRECTORY.
@@ -255,7 +260,7 @@ analyse: $(libraries).cflags
 
 # clang's libFuzzer; a target needs the pure modules and the request parser only.
 RUNS ?= 100000
-fuzzed := $(call sources,src/common/base src/common/api src/common/wire src/daemon/broker src/daemon/auth src/daemon/protocol src/daemon/amazon src/daemon/raft src/common/schedule) src/common/net/serve/http_parser.cpp src/daemon/engine/core/entry.cpp src/daemon/engine/core/bulk.cpp src/daemon/cluster/join/join_json.cpp src/daemon/cluster/route/call_codec.cpp src/daemon/cluster/shards/surroundings.cpp
+fuzzed := $(call sources,src/common/base src/common/api src/common/wire src/daemon/broker src/daemon/auth src/daemon/protocol src/daemon/amazon src/daemon/raft src/common/schedule) src/common/net/serve/http_parser.cpp src/daemon/engine/core/entry.cpp src/daemon/engine/core/bulk.cpp src/daemon/cluster/join/join_json.cpp src/daemon/cluster/route/call_codec.cpp src/daemon/cluster/shards/surroundings.cpp src/toolkit/client/answer.cpp src/toolkit/client/endpoint.cpp src/load/wire.cpp
 FUZZ   := $(patsubst tests/fuzz/%.cpp,build/fuzz/%,$(wildcard tests/fuzz/*.cpp))
 # RapidJSON adds 0 to a null pointer when it begins.
 build/fuzz/%.o: %.cpp | $(libraries).cflags
