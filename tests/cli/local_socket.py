@@ -5,6 +5,7 @@
 The audit log shows the way that a command took: a client of the socket has port 0.
 """
 
+import contextlib
 import itertools
 import json
 import os
@@ -40,7 +41,7 @@ class Case(unittest.TestCase):
     numbers = itertools.count()
 
     def setUp(self):
-        home = tempfile.TemporaryDirectory(dir="/tmp")  # TMPDIR may be too long for a socket.
+        home = tempfile.TemporaryDirectory()
         self.addCleanup(home.cleanup)
         self.program = Program(BINARY, home.name)
         self.addCleanup(self.program.__exit__)
@@ -59,7 +60,16 @@ class Case(unittest.TestCase):
         return other
 
     def sockets(self):
-        return [file for file in self.identity.iterdir() if file.is_socket()]
+        """Returns the paths at which the broker listens."""
+        held = set()
+        for descriptor in Path(f"/proc/{self.broker.process.pid}/fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                held.add(os.readlink(descriptor))
+        rows = (line.split() for line in Path("/proc/net/unix").read_text().splitlines())
+        paths = {Path(row[7]) for row in rows if len(row) > 7 and f"socket:[{row[6]}]" in held}
+        for path in paths:
+            self.addCleanup(shutil.rmtree, path.parent, ignore_errors=True)
+        return list(paths)
 
     def way(self, *options):
         """Creates a queue, and returns how that command reached the broker."""
@@ -114,17 +124,23 @@ class Socket(Case):
         wait_until("the refusal is logged", lambda: f"remote={THROUGH_SOCKET}" in self.broker.log.read_text())
 
     def test_it_is_private_and_ends_with_the_broker(self):
-        self.assertEqual([file.stat().st_mode & 0o777 for file in self.sockets()], [0o600])
+        path, = self.sockets()
+        self.assertEqual([file.stat().st_mode & 0o777 for file in (path, path.parent)], [0o600, 0o700])
         self.broker.stop()
-        self.assertEqual(self.sockets(), [])
+        self.assertFalse(path.parent.exists())
 
-    def test_a_start_removes_the_socket_of_a_killed_broker(self):
+    def test_a_killed_broker_can_be_copied_and_started_again(self):
         self.broker.process.kill()
         self.broker.process.wait(PATIENCE)
+        shutil.copytree(self.broker.data, self.program.home / "copy")
         self.assertIn(f"cannot connect to {self.endpoint}", self.refusal(NO_CONNECTION, "queue", "list"))
         (self.broker.data / "ports").unlink()
         self.start()
         self.assertEqual((self.way(), len(self.sockets())), ("socket", 1))
+
+    def test_the_path_of_the_data_may_be_long(self):
+        self.start("d" * 200)
+        self.assertEqual(self.way(), "socket")
 
     def test_a_consumer_outlives_a_restart(self):
         self.program.run("queue", "create", "orders")
@@ -180,13 +196,15 @@ class Https(Case):
         self.check_untrusted()
 
     def test_a_directory_that_others_can_enter(self):
-        for mode in 0o710, 0o701, 0o755:
-            self.identity.chmod(mode)
-            self.assertEqual(self.way(), "https")
+        for directory in self.identity, self.sockets()[0].parent:
+            for mode in 0o710, 0o701, 0o755:
+                directory.chmod(mode)
+                self.assertEqual(self.way(), "https")
+            directory.chmod(0o700)
 
     def test_a_link_in_place_of_the_socket(self):
         path, = self.sockets()
-        path.symlink_to(path.rename(self.program.home / "moved"))
+        path.symlink_to(path.rename(path.with_name("moved")))
         self.assertEqual(self.way(), "https")
 
     def test_a_socket_without_a_listener(self):
@@ -197,13 +215,6 @@ class Https(Case):
             stale.bind(str(path))
         self.assertEqual(self.way(), "https")
 
-    def test_a_path_that_is_too_long(self):
-        room = 107 - len(str(self.sockets()[0])) + len("data")
-        self.start("d" * room)
-        self.assertEqual(self.way(), "socket")
-        self.start("d" * (room + 1))
-        self.assertEqual((self.way(), self.sockets()), ("https", []))
-
     def test_a_broker_for_production(self):
         self.start("production", ProductionBroker)
         self.assertEqual((self.way(), self.sockets()), ("https", []))
@@ -212,6 +223,10 @@ class Https(Case):
 class OtherUser(Case):
     def test_the_directory(self):
         os.chown(self.identity, NOBODY, NOBODY)
+        self.assertEqual(self.way(), "https")
+
+    def test_the_directory_of_the_socket(self):
+        os.chown(self.sockets()[0].parent, NOBODY, NOBODY)
         self.assertEqual(self.way(), "https")
 
     def test_the_socket(self):

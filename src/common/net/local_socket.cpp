@@ -13,7 +13,11 @@
 namespace cmq::net {
 namespace {
 
-constexpr std::string_view socket_extension = ".sock";
+/// Returns whether `path` is a directory that only this user can enter, and not a link to one.
+bool is_private_directory(const std::filesystem::path& path, struct stat& about) {
+    return ::lstat(path.c_str(), &about) == 0 && S_ISDIR(about.st_mode) &&
+           about.st_uid == ::geteuid() && (about.st_mode & ACCESSPERMS) == S_IRWXU;
+}
 
 /// Calls bind or connect, and returns whether that succeeded.
 bool call_at(int (*call)(int, const sockaddr*, socklen_t), const Descriptor& socket,
@@ -35,39 +39,37 @@ bool has_own_peer(const Descriptor& socket) {
 
 std::optional<std::filesystem::path> local_socket_path(const std::string& url,
                                                        const std::filesystem::path& ca_file) {
-    constexpr std::size_t name_digits = 16;
-    const auto directory = ca_file.parent_path();
+    constexpr std::size_t name_digits = 24;
+    const auto identity = ca_file.parent_path() / ".";
     struct stat about {};
-    if (ca_file.filename() != "ca.pem" || ::stat((directory / ".").c_str(), &about) != 0 ||
-        about.st_uid != ::geteuid() || (about.st_mode & ACCESSPERMS) != S_IRWXU)
-        return {};
+    if (ca_file.filename() != "ca.pem" || !is_private_directory(identity, about)) return {};
     std::ostringstream served;
     std::error_code failed;
-    served << url << std::filesystem::read_symlink("/proc/self/ns/net", failed);
+    served << url << ' ' << about.st_dev << ' ' << about.st_ino
+           << std::filesystem::read_symlink("/proc/self/ns/net", failed);
     if (failed) return {};
-    for (const auto& file : {ca_file, directory / "certificate.pem"}) {
+    for (const auto& file : {ca_file, identity / "certificate.pem"}) {
         // A pipe can be read only once, and TLS may need it.
         if (::stat(file.c_str(), &about) != 0 || !S_ISREG(about.st_mode)) return {};
         if (!(served << '\0' << std::ifstream(file).rdbuf())) return {};
     }
-    auto path = directory / hex_sha256(served.view()).substr(0, name_digits);
-    path += socket_extension;
-    if (path.native().size() >= sizeof sockaddr_un::sun_path) return {};
-    return path;
+    // Not TMPDIR, which may differ between a broker and its clients, or be too long.
+    return "/tmp/cmq-" + hex_sha256(served.view()).substr(0, name_digits) + "/socket";
 }
 
 bool is_own_socket(const std::filesystem::path& path) {
     struct stat about {};
-    return ::lstat(path.c_str(), &about) == 0 && S_ISSOCK(about.st_mode) &&
-           about.st_uid == ::geteuid();
+    return is_private_directory(path.parent_path(), about) && ::lstat(path.c_str(), &about) == 0 &&
+           S_ISSOCK(about.st_mode) && about.st_uid == ::geteuid();
 }
 
 Result<Descriptor> listen_locally(const std::filesystem::path& path) {
-    std::error_code failed;  // A socket that stays refuses connections, and so misleads nobody.
-    for (std::filesystem::directory_iterator at(path.parent_path(), failed), end;
-         !failed && at != end; at.increment(failed))
-        if (at->path().extension() == socket_extension && is_own_socket(*at))
-            ::unlink(at->path().c_str());
+    const auto directory = path.parent_path();
+    struct stat about {};
+    ::mkdir(directory.c_str(), S_IRWXU);  // A broker that was killed may have left it.
+    if (!is_private_directory(directory, about))
+        return fail(Code::io, directory.string() + " is not a private directory");
+    ::unlink(path.c_str());
     Descriptor socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
     // The file gets the mode that the socket has when it is bound.
     if (!socket.is_open() || ::fchmod(socket.get(), S_IRUSR | S_IWUSR) != 0 ||

@@ -1,9 +1,10 @@
 // net/local_socket.h: the Unix socket by which commands reach a development broker without TLS.
 //
-// The socket lies beside the broker's ca.pem and certificate.pem, in a directory that only their
-// owner can enter. Its name is a digest of the broker's endpoint, its network namespace and those
-// two files. So a client finds no socket if it wants another endpoint, if the same address means
-// another listener in its container, or if one of the files has changed since the broker started.
+// The socket has a private directory in /tmp, as many programs cannot copy a data directory with a
+// socket in it. The name is a digest of the broker's endpoint, its network namespace, its identity
+// directory, and the ca.pem and certificate.pem there. So a client finds no socket if it wants
+// another endpoint, if the same address means another listener in its container, or if one of the
+// files has changed since the broker started.
 //
 // The broker writes one byte to each new connection, and HTTP follows. As with a TLS handshake, a
 // client thus sends no request to a broker that hangs, and may still turn to another node.
@@ -21,14 +22,14 @@
 namespace cmq::net {
 
 /// Returns where the broker of `url` and `ca_file` has its socket, if it has one. Returns nothing
-/// if the directory is not this user's with mode 0700, a file is missing, or the path is too long.
+/// if the directory of that file is not this user's with mode 0700, or a file is missing.
 std::optional<std::filesystem::path> local_socket_path(const std::string& url,
                                                        const std::filesystem::path& ca_file);
 
-/// Returns whether `path` is a socket of this user, and not a link to one.
+/// Returns whether `path` is a socket of this user in a private directory, and not a link to one.
 bool is_own_socket(const std::filesystem::path& path);
 
-/// Listens at a local_socket_path, and removes the sockets that killed brokers have left there.
+/// Listens at a local_socket_path, in place of a killed broker's socket.
 /// errors  io.
 Result<Descriptor> listen_locally(const std::filesystem::path& path);
 

@@ -59,7 +59,7 @@ public:
     explicit Script(Rules rules, client::QueueDetails queue = plain_queue())
         : machine_{std::move(rules), std::move(queue), now_} {}
 
-    std::string pass(Duration time = {}) {
+    std::string pass(std::chrono::milliseconds time = {}) {
         now_ = {now_.steady + time, now_.wall + time};
         return step(TimePassed{});
     }
@@ -308,7 +308,7 @@ TEST_SUITE("unit/flow") {
     SCENARIO("each end waits for a broker that is away for its own time") {
         struct Row {
             End end;
-            Duration patience;
+            std::chrono::milliseconds patience;
         };
         for (const auto& row : {Row{End::when_drained(1), 5s}, Row{End::after(1, {}), 30s},
                                 Row{End::after(1, 7s), 7s}, Row{End::when_empty(0s), 30s}}) {

@@ -183,7 +183,8 @@ void Server::dismiss() {
 
 void Server::stop() {
     if (std::exchange(parts_->stopped, true)) return;
-    if (!parts_->socket.empty()) ::unlink(parts_->socket.c_str());
+    if (!parts_->socket.empty() && ::unlink(parts_->socket.c_str()) == 0)
+        ::rmdir(parts_->socket.parent_path().c_str());
     parts_->listener->close();
     for (const auto& acceptor : parts_->acceptors) acceptor->stop();
     for (const auto& share : parts_->shares) asio::post(share->io, [share] { share->stop(); });

@@ -388,7 +388,7 @@ Status Outbox::settle_oldest() {
              << std::endl;
     const bool is_chain_broken = batch.follows && !stored && is_about_one(stored.error());
     // Otherwise its messages would be sent one by one, and leave a gap in their group.
-    if (is_chain_broken && is_hopeless_)
+    if (is_hopeless_ && (is_chain_broken || (batch.follows && !may_be_stored && stopped_at_ != 0)))
         stored = fail(Code::unavailable, "an earlier message failed");
     // The client reads a refused key again.
     if (!stored && !is_hopeless_ &&
