@@ -56,6 +56,7 @@ void constrain(broker::Receive& receive) {
     if (receive.sqs_rules || receive.worker.id == broker::WorkerId{}) {
         receive.worker = {};
         receive.peers.clear();
+        receive.just_failed.reset();
     }
     receive.holder = 0;  // stays at the leader
 }
