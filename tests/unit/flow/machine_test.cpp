@@ -53,6 +53,14 @@ client::QueueDetails plain_queue() {
     return queue;
 }
 
+/// Returns the default attributes with one of them changed.
+template <class Field, class Value>
+broker::Attributes attributes_with(Field broker::Attributes::*field, Value value) {
+    broker::Attributes attributes;
+    attributes.*field = static_cast<Field>(value);
+    return attributes;
+}
+
 /// Answers a machine's tasks. Each function returns the tasks that follow, and any exit.
 class Script {
 public:
@@ -176,9 +184,10 @@ TEST_SUITE("unit/flow") {
         for (const auto& row :
              {Row{"full", {}, 16, 1, "start 1..16, receive 16"},
               Row{"short", {}, 15, 1, "start 1..15"}, Row{"large", {}, 16, 600'000, "start 1..16"},
-              Row{"FIFO", {.fifo = true}, 16, 1, "start 1..16"},
-              Row{"rate", {.rate = 1}, 16, 1, "start 1..16"},
-              Row{"limit", {.max_in_flight = 99}, 16, 1, "start 1..16"}}) {
+              Row{"FIFO", attributes_with(&broker::Attributes::fifo, true), 16, 1, "start 1..16"},
+              Row{"rate", attributes_with(&broker::Attributes::rate, 1), 16, 1, "start 1..16"},
+              Row{"limit", attributes_with(&broker::Attributes::max_in_flight, 99), 16, 1,
+                  "start 1..16"}}) {
             CAPTURE(row.name);
             auto queue = plain_queue();
             queue.attributes = row.attributes;
@@ -190,14 +199,13 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("the window stays narrow where a lost lease costs an attempt, or leases are short") {
         struct Row {
-            broker::Attributes attributes;
+            int visibility_timeout, max_receives;
             std::size_t batches;
         };
-        for (const auto& row :
-             {Row{{.visibility_timeout = 30}, 128}, Row{{.visibility_timeout = 2}, 16},
-              Row{{.visibility_timeout = 30, .max_receives = 5}, 8}}) {
+        for (const auto& row : {Row{30, 0, 128}, Row{2, 0, 16}, Row{30, 5, 8}}) {
             auto queue = plain_queue();
-            queue.attributes = row.attributes;
+            queue.attributes.visibility_timeout = row.visibility_timeout;
+            queue.attributes.max_receives = row.max_receives;
             Script it({.end = End::never()}, queue);
             it.pass();
             std::size_t batches = 0;
