@@ -22,6 +22,7 @@ STRINGS = r'((?:"[^"]*"\s*)+)'
 # The labels of the metrics that may have no sample on a new broker.
 UNSAMPLED = {
     "cmq_findings": ["finding", "severity"],
+    "cmq_link_seconds": ["from", "to", "state"],
     "cmq_namespace_(quota|throttled_total)": ["namespace", "name", "resource"],
     "cmq_queue_dropped_total": ["namespace", "queue", "reason"],
     "cmq_shard_.*|cmq_outbox_messages": ["shard"],
@@ -94,6 +95,8 @@ def metrics(program):
     broker.stop()
     types = dict(re.findall(r"^# TYPE (\w+) (\w+)", page, re.M))
     for name, meaning in sorted(re.findall(r"^# HELP (\w+) (.*)", page, re.M)):
+        if re.match("cmq_(https|tcps?)_", name):  # The page says that all listeners have the same metrics.
+            continue
         yield code(name), types[name], ", ".join(map(code, labels_of(name, page))), escaped(meaning)
 
 
