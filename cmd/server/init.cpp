@@ -13,6 +13,7 @@
 #include "net/addresses.h"
 #include "net/tls/certificates.h"
 #include "node/config/server.h"
+#include "node/identity/cluster_record.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
 #include "node/place.h"
@@ -149,6 +150,9 @@ struct Init final : Command {
                                           "\n    secret_key_file: identity/secret_key\n"));
         const bool is_implied =
             plan.endpoint.empty() || !(net::is_wildcard(listen) || has_given_address());
+        // A record belongs to the configuration that was here before.
+        if (const node::ClusterRecord old(file); CMQ_TRY(files->exists(old.file())))
+            CMQ_TRY(files->remove(old.file()));
         // Written last: every file that it names exists by then.
         CMQ_TRY(config::write_private(file, first_file(plan, port, zone, is_implied)));
         CMQ_TRY(config::read_server_file(file));

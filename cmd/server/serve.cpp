@@ -645,6 +645,8 @@ struct Serve final : Command {
         if (!data.empty()) options.data = data;
         options.cluster_record = std::make_shared<node::ClusterRecord>(file);
         CMQ_TRY(take_over(options.data));
+        if (options.seeds.empty())
+            CMQ_TRY(options.cluster_record->check_may_found(*files, options.data));
         return options;
     }
 

@@ -21,7 +21,9 @@ class ProductionSite {
 public:
     using Words = std::vector<std::string>;
 
-    ProductionSite() {
+    ProductionSite() { set_up(); }
+
+    void set_up() {
         good(cmq({"init", "broker", "--name", "mq.example.org"}));
         // Otherwise `doctor` reports the limit of open files on many machines.
         good(shell("sed -i 's/ connections:.*/ connections: 100/' broker/cmq.yaml"));
@@ -122,6 +124,15 @@ TEST_SUITE("cli") {
         await("the acceptance", [&] { return site.cmq({"doctor", "--strict"}).status == 0; });
         CHECK(site.text("broker/cmq.yaml.cluster").size() == 33);
         CHECK(site.text("broker/cmq.yaml.cluster") != first);
+    }
+
+    TEST_CASE("init begins a new record") {
+        ProductionSite site;
+        site.stop();
+        good(site.shell("cd broker; rm -r cmq.yaml keys.yaml data identity"));
+        site.set_up();
+        CHECK_FALSE(has(site.text("log"), "cluster_changed"));
+        good(site.cmq({"doctor", "--strict"}));
     }
 
     TEST_CASE("a broker starts if its record cannot be written, and a repair is no change") {

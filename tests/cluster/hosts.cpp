@@ -1,4 +1,5 @@
-// Clusters whose nodes have a network namespace each. The cases are in hosts.py.
+// Clusters whose nodes have a network namespace each. The cases are in hosts.py, and in the
+// scripts that reuse its hosts.
 
 #include <doctest/doctest.h>
 
@@ -12,7 +13,7 @@
 
 namespace {
 
-void run_on_hosts(const std::string& name) {
+void run_on_hosts(const std::string& name, const std::string& file = "hosts.py") {
     using namespace cmq::support;
     const std::string script =
         "mount -t tmpfs none /run; ip netns add one; ip netns exec one true; "
@@ -21,7 +22,7 @@ void run_on_hosts(const std::string& name) {
     need(probe.status == 0, "mount namespaces, bridges and veth devices");
     const TemporaryDirectory folder;
     const auto done =
-        run(in_private_network({"unshare", "--mount", python(), "tests/cluster/hosts.py",
+        run(in_private_network({"unshare", "--mount", python(), "tests/cluster/" + file,
                                 std::filesystem::absolute(cmq_binary()), folder.path(), name}));
     CHECK_MESSAGE(done.status == 0, done.out << done.err);
 }
@@ -43,6 +44,30 @@ TEST_SUITE("cluster") {
     }
     SCENARIO("a shard that is restored on a new host finds its address") {
         run_on_hosts("lost_shard");
+    }
+    SCENARIO("an emptied first node founds no second cluster, even if it starts first") {
+        run_on_hosts("lost_disk", "empty_start.py");
+    }
+    SCENARIO("only a cluster that had a second node keeps an emptied node from starting") {
+        run_on_hosts("records", "empty_start.py");
+    }
+    SCENARIO("a leader whose files were deleted hands over before it stops") {
+        run_on_hosts("hand_over", "local_faults.py");
+    }
+    SCENARIO("a lone broker exports the messages of all its deleted body files") {
+        cmq::support::need_tools({"prlimit"});
+        run_on_hosts("export", "local_faults.py");
+    }
+    SCENARIO("a following backup is no replica, in the status and for cluster.replicas") {
+        run_on_hosts("backup", "local_faults.py");
+    }
+    SCENARIO("doctor names a broken link between two followers, and fails only with --strict") {
+        cmq::support::need_tools({"curl"});
+        run_on_hosts("followers", "cut_links.py");
+    }
+    SCENARIO("doctor says that its own node is cut off, and advises no repair") {
+        cmq::support::need_tools({"curl"});
+        run_on_hosts("own_node", "cut_links.py");
     }
     SCENARIO("drill: the manual's backup outlives its site, and a worker from before goes on") {
         cmq::support::need_tools({"nft"});

@@ -5,11 +5,30 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "base/text_input.h"
+#include "cluster/join/identity.h"
 #include "node/identity/setup.h"
 
 namespace cmq::node {
+namespace {
 
 constexpr auto former_clusters_name = "former_clusters";
+constexpr auto second_node_note = "several nodes";
+
+struct RecordedCluster {
+    std::string id;  // empty: there is no record
+    bool had_second_node = false;
+};
+
+Result<RecordedCluster> read_cluster_record(store::Files& files,
+                                            const std::filesystem::path& file) {
+    constexpr std::size_t id_bytes = 32;
+    const auto bytes = CMQ_TRY(read_if_there(files, file));
+    const auto text = decode_text(bytes.value_or(""));
+    return RecordedCluster{std::string(bare_value(text).substr(0, id_bytes)),
+                           text.find(second_node_note) != std::string::npos};
+}
+
+}  // namespace
 
 Result<std::vector<std::string>> former_clusters(store::Files& files,
                                                  const std::filesystem::path& data) {
@@ -26,18 +45,32 @@ Status add_former_cluster(store::Files& files, const std::filesystem::path& data
 ClusterRecord::ClusterRecord(const std::filesystem::path& configuration)
     : file_(std::filesystem::absolute(configuration).lexically_normal().string() + ".cluster") {}
 
+Status ClusterRecord::check_may_found(store::Files& files,
+                                      const std::filesystem::path& data) const {
+    // The start reports a record or an identity that cannot be read.
+    const auto recorded = read_cluster_record(files, file_).value_or(RecordedCluster{});
+    if (!recorded.had_second_node || cluster::has_identity(files, data).value_or(true)) return {};
+    return fail(Code::unavailable,
+                std::filesystem::absolute(data).lexically_normal().string() +
+                    " has no data, but this node was one of several in cluster " +
+                    printable(recorded.id) +
+                    "; starting it would create a new, empty cluster. If a volume is not mounted, "
+                    "mount it. If the data is lost, replace this node: cmq cluster replace --help. "
+                    "To start afresh, without the other nodes: rm " +
+                    shell_word(file_.string()));
+}
+
 void ClusterRecord::compare(store::Files& files, const std::filesystem::path& data,
                             const std::string& cluster) {
     cluster_ = cluster;
-    const auto text = read_if_there(files, file_);
-    if (!text) return log::warn("cluster_not_recorded", {{"detail", text.error().message}});
-    const auto decoded = decode_text(text->value_or(""));
-    constexpr std::size_t id_bytes = 32;
-    const std::string recorded(bare_value(decoded).substr(0, id_bytes));
+    const std::lock_guard file_lock(file_mutex_);
+    const auto record = read_cluster_record(files, file_);
+    if (!record) return log::warn("cluster_not_recorded", {{"detail", record.error().message}});
+    const auto& recorded = record->id;
     if (recorded == cluster) return;
     const auto former = former_clusters(files, data);
     if (recorded.empty() || (former && std::ranges::count(*former, recorded) > 0))
-        return write(files);
+        return write(files, cluster);
     const auto found = std::filesystem::absolute(data).lexically_normal().string() +
                        " holds cluster " + cluster + ", but this configuration ran cluster " +
                        printable(recorded) + " before";
@@ -50,9 +83,18 @@ void ClusterRecord::compare(store::Files& files, const std::filesystem::path& da
     mismatch_ = found;
 }
 
+void ClusterRecord::note_second_node(store::Files& files) {
+    const std::lock_guard file_lock(file_mutex_);
+    has_second_node_ = true;
+    // Without a record, `compare` or `refresh` writes the note together with the id.
+    const auto recorded = read_cluster_record(files, file_).value_or(RecordedCluster{});
+    if (!recorded.id.empty() && !recorded.had_second_node) write(files, recorded.id);
+}
+
 void ClusterRecord::refresh(store::Files& files) {
     if (mismatch().empty() || files.exists(file_).value_or(true)) return;
-    write(files);
+    const std::lock_guard file_lock(file_mutex_);
+    write(files, cluster_);
     log::info("cluster_accepted", {{"cluster", cluster_}});
     const std::lock_guard lock(mutex_);
     mismatch_.clear();
@@ -63,8 +105,10 @@ std::string ClusterRecord::mismatch() const {
     return mismatch_;
 }
 
-void ClusterRecord::write(store::Files& files) {
-    auto written = write_whole(files, file_, cluster_ + '\n');
+void ClusterRecord::write(store::Files& files, const std::string& cluster) {
+    auto text = cluster + '\n';  // Release 0.5.0 reads only the id, so the id comes first.
+    if (has_second_node_) text += std::string(second_node_note) + '\n';
+    auto written = write_whole(files, file_, text);
     if (written) written = files.sync_directory(file_.parent_path());
     if (!written) log::info("cluster_not_recorded", {{"detail", written.error().message}});
 }

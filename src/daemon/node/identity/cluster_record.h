@@ -1,7 +1,8 @@
 // node/identity/cluster_record.h: notices that a broker has started on other data than before, as
 // when its volume is not mounted.
 //
-//     cmq.yaml.cluster       beside the configuration: the id of the cluster that it last ran
+//     cmq.yaml.cluster       beside the configuration: the id of the cluster that it last ran, and
+//                            the line "several nodes" if that cluster ever had a second node
 //     DATA/former_clusters   the ids that this data had before a restore or repair, oldest first
 #pragma once
 
@@ -25,9 +26,14 @@ class ClusterRecord {
 public:
     explicit ClusterRecord(const std::filesystem::path& configuration);
 
+    /// Refuses a start that would found a cluster in `data` while other nodes may still run the
+    /// recorded one. errors  unavailable: `data` has no node, and the record notes a second node.
+    Status check_may_found(store::Files& files, const std::filesystem::path& data) const;
     /// Records `cluster`, unless the record names one from which `data` does not descend.
     void compare(store::Files& files, const std::filesystem::path& data,
                  const std::string& cluster);
+    /// Notes that the cluster has a second node that is no backup. Any thread.
+    void note_second_node(store::Files& files);
     /// Accepts the present cluster if the operator has deleted the record. Call it regularly.
     void refresh(store::Files& files);
 
@@ -36,10 +42,12 @@ public:
     const std::filesystem::path& file() const { return file_; }
 
 private:
-    void write(store::Files& files);
+    void write(store::Files& files, const std::string& cluster);  // needs file_mutex_
 
     const std::filesystem::path file_;
     std::string cluster_;
+    std::mutex file_mutex_;  // apart from mutex_, so that mismatch() never waits for the disk
+    bool has_second_node_ = false;
     mutable std::mutex mutex_;
     std::string mismatch_;
 };

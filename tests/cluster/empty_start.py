@@ -1,0 +1,133 @@
+"""empty_start.py CMQ FOLDER CASE: starts a node on an emptied data directory, on the hosts of hosts.py."""
+
+import inspect
+import sys
+import types
+from pathlib import Path
+
+from waiting import wait_until
+
+# An import would also run a case of hosts.py, so only the part before that is executed.
+hosts = types.ModuleType("hosts")
+exec(Path(__file__).with_name("hosts.py").read_text().partition("\ntry:\n")[0], vars(hosts))
+check_has = hosts.check_has
+RECORD = "broker/cmq.yaml.cluster"
+
+
+def found(host):
+    host.set_up(host.example("init"))
+    host.start()
+    host.await_voters(1)
+
+
+def check_refuses(host):
+    """Returns the command that the error gives for starting afresh."""
+    host.run(f"timeout 100 {host.start_line}", 12)
+    error = host.err
+    check_has(error, "mount", "cmq cluster replace", f"rm {host.home / RECORD}")
+    assert not host.run("ls -A broker/data")
+    return error[error.rindex("rm "):]
+
+
+def check_founds(host):
+    host.run("rm log")
+    host.start()
+    wait_until("a new cluster", lambda: "cluster_founded" in host.run("cat log", None))
+    host.await_voters(1)
+
+
+def lost_disk(first, second, third):
+    found(first)
+    for host in second, third:
+        host.set_up(host.join_line(first))
+        host.start()
+    first.await_voters(3)
+    old = next(node["id"] for node in first.nodes() if node["address"].startswith("cmq.example.org:"))
+    first.run("cmq queue create orders; cmq send orders one --dedup-id 1")
+
+    first.kill()
+    first.run("mv broker/data volume; mkdir broker/data")
+    check_refuses(first)
+    first.await_voters(2)
+    first.run("cmq send orders two --dedup-id 2")
+
+    # After a power cut, the empty node starts first, and its volume is mounted late.
+    second.kill()
+    third.kill()
+    check_refuses(first)
+    first.process = first.spawn(f"mount --bind volume broker/data; exec {first.start_line} >> log 2>&1")
+    second.start()
+    third.start()
+    first.await_voters(3)
+
+    # The volume is lost. The replacement runs with the same configuration.
+    first.kill()
+    check_refuses(first)
+    first.await_voters(2)
+    token = first.run("cmq cluster token").strip()
+    first.run(f"cmq cluster replace {old} https://{second.address}:7800 --token {token} --data broker/data")
+    first.start()
+    first.await_voters(3)
+    assert first.run("cmq receive orders --count 2 --wait 100s") == "one\ntwo\n"
+    assert "cluster_changed" not in first.run("cat log")
+
+
+def records(first, second, follower):
+    def empty():
+        first.kill()
+        first.run("rm -r broker/data; mkdir broker/data")
+
+    def grow():
+        second.run("rm -rf data")
+        second.set_up(second.join_line(first))
+        second.start()
+        wait_until("two replicas", lambda: sum(node["in_sync"] for node in first.nodes()) == 2)
+        second.kill()
+
+    # Backups are no second node.
+    found(first)
+    follower.environment["CMQ_INVITE"] = first.run("cmq key create follower --role operator --invite").strip()
+    follower.run("cmq backup backups")
+    follower.follow("cmq backup --follow copy")
+    follower.await_current_copy()
+    follower.kill()
+    empty()
+    check_founds(first)
+
+    # The second node is noted although the new cluster was not accepted.
+    grow()
+    empty()
+    first.run(check_refuses(first))
+    check_founds(first)
+
+    # A record as release 0.5.0 wrote it gets the note at the next start, and keeps it when the node is alone again.
+    grow()
+    first.kill()
+    first.run(f"sed -i 2d {RECORD}")
+    first.start()
+    wait_until("the note", lambda: "several nodes" in first.run(f"cat {RECORD}"))
+    first.await_voters(1)
+    first.run("cmq cluster remove 2")
+    wait_until("the removal", lambda: len(first.nodes()) == 1)
+    first.process.terminate()
+    assert first.process.wait(120) == 0
+    first.run("mv broker/data volume; mkdir broker/data")
+    check_refuses(first)
+
+    # A repair makes a new cluster of one node.
+    first.run("rmdir broker/data; mv volume broker/data; cmq repair broker/data --alone --apply")
+    first.start()
+    first.await_voters(1)
+    empty()
+    check_founds(first)
+
+
+try:
+    case = {one.__name__: one for one in (lost_disk, records)}[sys.argv[3]]
+    case(*(hosts.Host(number) for number, _ in enumerate(inspect.signature(case).parameters, 1)))
+finally:
+    for child in hosts.processes:
+        child.kill()
+        child.wait()
+    for log in sorted(hosts.FOLDER.glob("*/log")):
+        print(log, *log.read_text().splitlines()[-15:], sep="\n")
