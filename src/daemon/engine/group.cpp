@@ -322,11 +322,11 @@ void Group::serve(Submit&& event) {
 }
 
 /// A node that stops ignores messages, as if it were gone already, unless it leads: others wait for
-/// that. One whose disk is low ignores offers of leadership (engine/members/succession.h).
+/// that. One that cannot store messages ignores offers of leadership (engine/members/succession.h).
 void Group::receive(FromPeer event) {
     if (context_.stops && !leading_) return;
     const bool is_offer = holds<raft::TimeoutNow>(event.message.body);
-    if (is_offer && context_.disk.is_low()) return;
+    if (is_offer && context_.disk.level() != DiskLevel::ample) return;
     consensus_.take(std::move(event));
 }
 

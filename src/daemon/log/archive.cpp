@@ -11,8 +11,7 @@
 namespace cmq::log {
 namespace {
 
-/// Limits for open body files, and for file indexes in memory.
-constexpr std::size_t open_files_max = 16;
+/// So many files keep their index and their cache in memory.
 constexpr std::size_t indexes_max = 8;
 
 bool before(const Located& entry, raft::Index index) { return entry.index < index; }
@@ -62,6 +61,8 @@ struct ArchiveFile {
     bool lacks_index = false;        // the index cannot be read, so the file is not settled
 
     bool is_sealed() const { return kind == Kind::sealed; }
+    bool may_be_closed() const { return !is_sealed() && (rows || kept); }
+    bool has_index() const { return index.has_value(); }
     /// Never with replaced entries: they would count again once the file that replaced them is
     /// dropped.
     bool is_worth_keeping(std::uint64_t alive) const {
@@ -73,6 +74,19 @@ struct ArchiveFile {
                wanted <= range->second.last;
     }
 };
+
+/// Returns the least recently used of the files that `counts` selects, if they exceed `most`.
+ArchiveFile* surplus_file(std::map<std::uint64_t, ArchiveFile>& all, std::uint64_t most,
+                          bool (ArchiveFile::*counts)() const) {
+    ArchiveFile* oldest = nullptr;
+    std::uint64_t count = 0;
+    for (auto& [number, file] : all) {
+        if (!(file.*counts)()) continue;
+        ++count;
+        if (!oldest || file.used_at < oldest->used_at) oldest = &file;
+    }
+    return count > most ? oldest : nullptr;
+}
 
 /// A file that is being copied into a body file, over several calls.
 struct Settling {
@@ -113,7 +127,7 @@ struct Archive::Parts {
     Result<raft::Entry> entry_in(std::uint64_t number, ArchiveFile& file, raft::Group group,
                                  const Located& located);
     Result<const FileIndex*> index_of(std::uint64_t number, ArchiveFile& file);
-    void close_least_used(std::uint64_t but);
+    void close_least_used();
 
     struct Wanted {
         Settled settled;
@@ -177,10 +191,11 @@ Status Archive::Parts::open_body(std::uint64_t number) {
     file.kind = ArchiveFile::Kind::body;
     file.ranges = std::move(sealing->ranges);
     file.bytes = entry_bytes(file.ranges);
+    rows.drop_cache();
     file.rows = std::move(rows);
     file.used_at = ++uses;
     insert(number, std::move(file));
-    close_least_used(number);
+    close_least_used();
     return {};
 }
 
@@ -280,7 +295,7 @@ Status Archive::Parts::open_file(std::uint64_t number, ArchiveFile& file) {
         file.kept = CMQ_TRY(KeptSegment::open(files, directory, number));
         if (!file.kept) file.rows = CMQ_TRY(Rows::open_segment(files, directory.segment(number)));
     }
-    close_least_used(number);
+    close_least_used();
     return {};
 }
 
@@ -294,27 +309,23 @@ Result<const FileIndex*> Archive::Parts::index_of(std::uint64_t number, ArchiveF
     CMQ_TRY(open_file(number, file));
     if (!file.index) {
         file.index = CMQ_TRY(file.kept ? file.kept->index() : load_index(*file.rows, number));
-        close_least_used(number);
+        close_least_used();
     }
     return &*file.index;
 }
 
-/// A sealed segment keeps its connection until it is dropped; its index may go.
-void Archive::Parts::close_least_used(std::uint64_t but) {
-    std::vector<std::pair<std::uint64_t, ArchiveFile*>> open, indexed;
-    for (auto& [number, file] : all) {
-        if (number == but) continue;
-        if (!file.is_sealed() && (file.rows || file.kept)) open.emplace_back(file.used_at, &file);
-        if (file.index) indexed.emplace_back(file.used_at, &file);
+/// Call it after each file that is opened, and each index that is loaded. A sealed segment keeps
+/// its connection until it is dropped.
+void Archive::Parts::close_least_used() {
+    if (auto* file = surplus_file(all, options.open_files_max, &ArchiveFile::may_be_closed)) {
+        file->rows.reset();
+        file->kept.reset();
     }
-    std::sort(open.begin(), open.end());
-    std::sort(indexed.begin(), indexed.end());
-    for (std::size_t at = 0; at + open_files_max <= open.size(); ++at) {
-        open[at].second->rows.reset();
-        open[at].second->kept.reset();
+    if (auto* file = surplus_file(all, indexes_max, &ArchiveFile::has_index)) {
+        file->index.reset();
+        if (file->rows) file->rows->drop_cache();
+        if (file->kept) file->kept->drop_cache();
     }
-    for (std::size_t at = 0; at + indexes_max <= indexed.size(); ++at)
-        indexed[at].second->index.reset();
 }
 
 Result<bool> Archive::tidy_up(Settled settled, const Live& live, Thinned* thinned) {
@@ -361,11 +372,11 @@ raft::Index Archive::behind(std::uint64_t bytes) const {
 }
 
 void Archive::hold_open() {
-    std::size_t open = 0;
+    std::uint64_t open = 0;
     for (const auto& [number, file] : parts_->all)
-        if (!file.is_sealed() && (file.rows || file.kept)) ++open;
+        if (file.may_be_closed()) ++open;
     for (auto& [number, file] : parts_->all) {
-        if (open >= open_files_max) return;
+        if (open >= parts_->options.open_files_max) return;
         if (file.rows || file.kept) continue;
         (void)parts_->open_file(number, file);  // Whoever reads the file reports a failure.
         ++open;
@@ -498,6 +509,9 @@ Result<bool> Archive::Parts::keep(std::uint64_t number, ArchiveFile& file, std::
     file.bytes = kept.file_bytes();
     file.rows.reset();
     file.layout = {};
+    kept.drop_cache();
+    file.kept = std::move(kept);
+    close_least_used();
     return true;
 }
 
@@ -605,6 +619,7 @@ Status Archive::Parts::finish_settling() {
     file.ranges = std::move(ranges);
     file.bytes = entry_bytes(file.ranges);
     insert(number, std::move(file));
+    (void)open_file(number, all.at(number));  // Whoever reads the file reports a failure.
     if (was_body) return {};
     return remove_files_of_segment(number);
 }

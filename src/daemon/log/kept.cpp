@@ -111,6 +111,11 @@ Result<FileIndex> KeptSegment::index() {
     return index;
 }
 
+void KeptSegment::drop_cache() {
+    loaded_row_.reset();
+    std::string().swap(loaded_body_);
+}
+
 Result<std::string_view> KeptSegment::body_of(std::uint64_t row) {
     if (loaded_row_ != row) CMQ_TRY(load(row));
     return std::string_view(loaded_body_);

@@ -46,6 +46,8 @@ public:
     Result<raft::Entry> entry(raft::Group group, const Located& located);
     /// errors  as entry.
     Result<FileIndex> index();
+    /// Frees the row that was read last.
+    void drop_cache();
 
     const Ranges& ranges() const { return ranges_; }
     std::uint64_t file_bytes() const { return file_bytes_; }  // of the WAL, with its unused end

@@ -51,6 +51,8 @@ struct Options {
     std::uint64_t incarnation = 1;              // of the node; journal numbers never repeat in it
     Planted planted = Planted::none;
     std::uint64_t headroom_bytes = 0;  // see log/pool.h; 0: the pool never gives up its space
+    /// Body files stay open up to this number, so that they can be read even if they are deleted.
+    std::uint64_t open_files_max = 16;
 };
 
 /// The group as it was found on disk.

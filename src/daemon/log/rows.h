@@ -61,6 +61,9 @@ public:
     /// The same without a check, for Planted::body_crc_ignored.
     Result<raft::Entry> unchecked(const Located& located);
 
+    /// Frees the cached pages. A failure only leaves them in memory.
+    void drop_cache() { (void)database_.run("PRAGMA shrink_memory"); }
+
     std::uint64_t wal_frames() const { return database_.wal_frames(); }
     const std::string& name() const { return name_; }  // of the file, for messages
 

@@ -193,7 +193,8 @@ Result<std::unique_ptr<Node>> Node::open(Options options) {
     CMQ_TRY(parts->start_neighbours());
     CMQ_TRY(parts->prepare_listeners());
     parts->open_keys();
-    CMQ_TRY(parts->start_engine());
+    const auto spare_descriptors = parts->limit_connections();
+    CMQ_TRY(parts->start_engine(spare_descriptors));
     const auto& cluster_id = parts->identity.cluster;
     const auto& data = parts->options.data;
     if (parts->identity.is_new && parts->identity.node == cluster::founder) {
@@ -304,12 +305,13 @@ void Node::Parts::end_revoked() {
             listener.server->end_sessions(is_revoked);
 }
 
-Status Node::Parts::start_engine() {
+Status Node::Parts::start_engine(std::uint64_t spare_descriptors) {
     engine::Options engine_options;
     engine_options.directory = options.data;
     engine_options.self = identity.node;
     engine_options.log.grow_first = options.dev;
     engine_options.log.incarnation = identity.incarnation;
+    engine_options.log.open_files_max = spare_descriptors / 2;
     engine_options.group.in_flight_bytes_max = options.in_flight_bytes_max;
     engine_options.group.raft = raft::options_for(options.election_timeout, options.timer_speedup);
     engine_options.group.raft.copies = options.copies;
@@ -414,7 +416,6 @@ Status Node::Parts::start_listeners() {
     const auto is_ready = std::bind_front(&Parts::ready, this);
     const auto endpoints = [this] { return endpoints_in(neighbours.get(), {}); };
     pages = {is_ready, options.dev, options.version, options.console, identity.cluster, endpoints};
-    limit_connections();
     CMQ_TRY(open_listeners());
     if (neighbours) tell_where_we_are();
     phase = Phase::serving;
@@ -483,13 +484,13 @@ cluster::Router::Options Node::Parts::router_options() {
             }};
 }
 
-/// Clients must not use up the file descriptors that the store needs.
-void Node::Parts::limit_connections() {
+/// Clients must not use up the file descriptors that the store needs. Returns how many they leave.
+std::uint64_t Node::Parts::limit_connections() {
     const auto count = static_cast<std::uint64_t>(std::ranges::count_if(
         listeners,
         [this](const Listener& listener) { return (options.*listener.port).has_value(); }));
-    if (count == 0) return;
     const auto files_max = net::descriptor_limit();
+    if (count == 0) return std::min(net::reserved_descriptors, files_max / 2);
     const auto fitting = net::fit_into(files_max, count, options.limits);
     constexpr std::uint64_t enough_for_development = 1'000;
     const auto wanted =
@@ -505,6 +506,7 @@ void Node::Parts::limit_connections() {
                    {"detail", "for all of them: LimitNOFILE= or ulimit -n " +
                                   std::to_string(net::descriptors_for(count, options.limits))}});
     options.limits = fitting;
+    return files_max - count * fitting.connections;
 }
 
 CertificateEnds Node::Parts::certificate_ends() const {

@@ -91,7 +91,7 @@ void connect_back(net::Loops& loops, cluster::JoinRequest request,
 /// The other replicas of a node's shard that are in sync, and found all their files in a check that
 /// began less than `age` ago.
 struct SoundPeers {
-    std::size_t replicas = 0, votes = 0;
+    std::size_t votes = 0;
     std::size_t votes_in_shard = 0;  // of all nodes
     bool is_spare = false;           // the node itself
 };
@@ -108,7 +108,6 @@ SoundPeers sound_peers(const broker::ClusterView& cluster, NodeId self, Steady::
         if (node.id == self || !node.in_sync || !node.health) continue;
         const auto checked = node.health->files_checked_ago;
         if (!checked || *checked >= age || !node.health->missing_files.empty()) continue;
-        ++peers.replicas;
         if (votes) ++peers.votes;
     }
     return peers;
@@ -149,12 +148,8 @@ Status Node::check_may_serve() {
         if (!answer.outcome) return;  // The next call asks again.
         const auto peers =
             sound_peers(std::get<broker::ClusterView>(*answer.outcome), parts.identity.node, age);
-        if (peers.is_spare || 2 * peers.votes > peers.votes_in_shard)
-            parts.has_sound_peers = true;
-        else if (peers.votes_in_shard == 1 && peers.replicas > 0)
-            parts.wants_successor = true;
+        if (peers.is_spare || 2 * peers.votes > peers.votes_in_shard) parts.has_sound_peers = true;
     });
-    if (parts.wants_successor.exchange(false)) parts.engine->leave({});
     return {};
 }
 

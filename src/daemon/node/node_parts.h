@@ -78,7 +78,7 @@ struct Node::Parts {
         return {*keys, *router, neighbours.get(), chores.sharding.get(), clock};
     }
     Status prepare_listeners();
-    Status start_engine();
+    Status start_engine(std::uint64_t spare_descriptors);
     void connect_sharding();
     void on_removed(raft::NodeId by);
     Status renew_node_certificate();
@@ -96,7 +96,7 @@ struct Node::Parts {
     void serve_seeds();
     Result<cluster::ClusterSecrets> household();
     Status start_listeners();
-    void limit_connections();
+    std::uint64_t limit_connections();
     Status open_listeners();
     void offer_tcp();
     void on_request(net::Request&& request, net::Responder&& answer);
@@ -156,7 +156,6 @@ struct Node::Parts {
     std::atomic<bool> is_removed = false;  // from its cluster
     std::optional<Steady> lacks_files_since;
     std::atomic<bool> has_sound_peers = false;  // which can do without this node
-    std::atomic<bool> wants_successor = false;  // It has the only vote, and a sound peer.
 };
 
 }  // namespace cmq::node

@@ -104,6 +104,18 @@ TEST_SUITE("unit/log") {
                 CHECK(log.reads(segment * entries_per_segment + at));
     }
 
+    SCENARIO("deleted kept segments can be read, as far as they may stay open") {
+        DenseLog log(3);
+        log.node.options.open_files_max = 2;
+        REQUIRE(log.node.open());
+        REQUIRE(log.tidy(all_live));
+        REQUIRE(log.count(".kept") == 3);
+        for (const auto& path : log.disk.paths()) REQUIRE(log.disk.remove(path));
+        CHECK_FALSE(log.reads(2));
+        CHECK(log.reads(entries_per_segment + 2));
+        CHECK(log.reads(2 * entries_per_segment + 2));
+    }
+
     SCENARIO("a segment that was appended to across a restart is kept, and verified") {
         DenseLog log(0);
         log.append();

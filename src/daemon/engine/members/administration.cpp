@@ -189,7 +189,8 @@ void Administration::give_up_lead() {
     const auto now = group_.now();
     succession_.outpaced(raft::is_outpaced(consensus_.raft()), now);
     const bool is_slow = succession_.is_disk_slow(now);
-    if (!(group_.disk.is_low() || is_slow) || group_.stops || !consensus_.leads()) return;
+    const bool can_store = group_.disk.level() == DiskLevel::ample;
+    if ((can_store && !is_slow) || group_.stops || !consensus_.leads()) return;
     auto nodes = raft::successors(consensus_.raft(), now);
     if (nodes.empty()) nodes = stand_ins();
     const auto to = succession_.next(nodes, now);

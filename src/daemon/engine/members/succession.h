@@ -6,7 +6,8 @@
 // accept it, either. The old leader still gets what the new one sends: it writes what it can, falls
 // behind, leaves the in-sync set, and returns when its disk is well. A node without room ignores an
 // offer of leadership, as if it were lost, and the next node is asked. If all disks are full, one
-// node keeps leading and refuses sends; if all are slow, nobody is outpaced.
+// node keeps leading and refuses sends; if all are slow, nobody is outpaced. A disk that has lost
+// files counts as full (D14d).
 #pragma once
 
 #include <chrono>
