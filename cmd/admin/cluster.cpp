@@ -139,15 +139,17 @@ const std::vector<Column> cluster_columns{{"id", "ID", 0, true},
 Table table_of(const client::ClusterDetails& cluster, Format format) {
     Table table{"nodes", cluster_columns, {}};
     for (auto node : cluster.nodes) {
-        if (format == Format::table && broker::is_backup_node(node)) node.role = "backup";
+        const bool shows_backup = format == Format::table && broker::is_backup_node(node);
+        if (shows_backup) node.role = "backup";
         if (format == Format::table && broker::is_following_node(node)) {
             node.state = backup_state_of(node);
             if (node.state != "copying") node.progress.clear();
         }
-        table.rows.push_back({node.id, node.number, node.role, node.state, node.lag, node.in_sync,
-                              or_none(node.progress), or_none(node.zone), or_none(node.endpoint),
-                              or_none(node.address), node.newest_format,
-                              node.shard == 0 ? Value{} : Value{node.shard}, node.duty});
+        table.rows.push_back({node.id, node.number, node.role, node.state, node.lag,
+                              shows_backup ? Value{} : Value{node.in_sync}, or_none(node.progress),
+                              or_none(node.zone), or_none(node.endpoint), or_none(node.address),
+                              node.newest_format, node.shard == 0 ? Value{} : Value{node.shard},
+                              node.duty});
     }
     if (cluster.settings.replicas == 0 && format != Format::pattern) {
         table.columns.resize(table.columns.size() - 2);
@@ -159,10 +161,12 @@ Table table_of(const client::ClusterDetails& cluster, Format format) {
 
 /// Explains why a node that is in sync does not vote.
 void print_standbys(std::ostream& out, const client::ClusterDetails& cluster) {
+    const auto members = std::ranges::count_if(
+        cluster.nodes, [](const auto& node) { return !broker::is_backup_node(node); });
     for (const auto& node : cluster.nodes) {
         if (node.progress != "stands by" || cluster.shards.size() > 1) continue;
         out << "node " << node.number << " stands by: it has a copy of every message, but no vote; "
-            << (cluster.nodes.size() == 2
+            << (members == 2
                     ? "with two votes neither node could fail, with a third node all three vote\n"
                     : "it gets the vote of a node that stays down\n");
     }

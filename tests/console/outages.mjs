@@ -74,6 +74,15 @@ export const always = {
 };
 
 export const fullRunOnly = {
+  async "a continuous backup is shown, but not counted as a node or a replica"(test) {
+    const broker = await test.broker();
+    await broker.shell("read -r line < <(exec cmq backup --follow copy); kill $!");
+    const tab = await test.console(broker);
+    await tab.go("/cluster");
+    await tab.shows(tab.card("Nodes"), /Backups Node 2 backup/i);
+    await tab.shows(tab.main, /Nodes up 1 of 1 Replicas in sync 1 of 1/i, "has one node");
+  },
+
   async "a lost connection is shown, and recovers by itself"(test) {
     const broker = await test.broker();
     await broker.apply({ queues: { orders: { messages: ["before"] } } });

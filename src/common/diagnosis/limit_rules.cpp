@@ -111,12 +111,15 @@ RefusalAdvice advice_on_limit(const Report& report, const RecentRefusal& refusal
     const auto wanted = queue.messages + refusal.size + (undecided ? undecided->messages : 0);
     const auto consume = report.consume(queue);
     const auto is_missing = [](const broker::NodeView& node) {
-        return node.duty == broker::Duty::replica && !node.in_sync;
+        return node.duty == broker::Duty::replica && !node.in_sync && !broker::is_backup_node(node);
     };
     if (reason == Reason::queue_full && queue.messages < queue.messages_max &&
-        wanted > queue.messages_max)
+        wanted > queue.messages_max && !is_consumed(queue))
         return {"it has no room for a batch or a transaction", report.enlarge(queue), true};
-    if (reason == Reason::queue_full) return {"it was full", report.enlarge(queue)};
+    if (reason == Reason::queue_full)
+        return {"it was full",
+                report.enlarge(queue) +
+                    "   # or, if its senders wait for room, give it --accept requests-refused"};
     if (reason == Reason::body_too_large)
         return {"a message is too large", report.set(queue, "--max-message-size 1MiB"),
                 refusal.size > queue.message_bytes_max};

@@ -314,7 +314,8 @@ void Node::Parts::on_join(const cluster::JoinRequest& request, const server::Joi
     if (!request.probe.empty())
         return connect_back(*loops, request, done, std::bind_front(&Parts::on_join, this));
     // A node that joined a new cluster before that would hold a replica, and might be one too many.
-    const auto members = std::ssize(neighbours->nodes());
+    const auto members = std::ranges::count_if(
+        neighbours->nodes(), [](const auto& row) { return !broker::is_backup_node(row); });
     const bool can_set_replicas = engine->format() >= broker::shard_format ||
                                   (members <= 1 && broker::newest_format() >= broker::shard_format);
     const bool will_set_replicas = options.replicas != 0 && members <= options.replicas;

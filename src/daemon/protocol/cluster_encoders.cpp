@@ -27,7 +27,8 @@ std::string progress_of(const broker::NodeView& node) {
 broker::ClusterGroup group_of(const broker::ShardSummary& shard, const broker::ClusterView& view) {
     broker::ClusterGroup group{shard.id.value, text_of(shard.leader), shard.term, shard.commit, {}};
     for (const auto& node : view.nodes)
-        if (node.shard == shard.id && node.duty != broker::Duty::released)
+        if (node.shard == shard.id && node.duty != broker::Duty::released &&
+            !broker::is_backup_node(node))
             group.replicas.push_back(
                 {text_of(node.id), std::string(name_of(node.role)), node.lag, node.in_sync});
     return group;

@@ -163,13 +163,14 @@ function nodeGrid({ nodes, shards }, now) {
   const ids = [...new Set(nodes.map(shardOf))].sort((a, b) => (a || Infinity) - (b || Infinity));
   const cell = (/** @type {number} */ id, /** @type {string} */ zone) => {
     const here = nodes.filter((node) => shardOf(node) === id && node.zone === zone);
+    const title = here.every(isBackup) ? "Backups" : zone ? `Zone ${zone}` : "No zone";
     return h(
       "div.zone",
       { class: here.length > 0 ? undefined : "wide" },
-      here.length > 0 && (zone || zones.length > 1) && h("h4", zone ? `Zone ${zone}` : "No zone"),
+      here.length > 0 && (zone || zones.length > 1) && h("h4", title),
       h(
         "ul",
-        here.map((node) => nodeTile(node, now)),
+        here.map((node) => nodeTile(node, now, diagnosis)),
       ),
     );
   };
@@ -231,7 +232,8 @@ function shardTable({ nodes, settings }, shards) {
 }
 
 /** @param {Cluster} cluster */
-function summary({ nodes, groups, shards, format_version: format }) {
+function summary({ nodes: all, groups, shards, format_version: format }) {
+  const nodes = all.filter((node) => !isBackup(node));
   const replicas = nodes.filter((node) => (node.duty ?? "replica") === "replica");
   const leader = nodes.find((node) => node.role === "leader");
   const zones = new Set(nodes.map((node) => node.zone).filter(Boolean));
@@ -322,9 +324,13 @@ export function clusterView(context) {
         diagnosis && attentionCard(context, diagnosis),
         summary(cluster),
         workCard(workInProgress(cluster)),
-        card("Nodes", { note: count(cluster.nodes.length) }, nodeGrid(cluster, api.now())),
+        card(
+          "Nodes",
+          { note: count(cluster.nodes.length) },
+          nodeGrid(cluster, api.now(), diagnosis),
+        ),
         cluster.shards && shardTable(cluster, cluster.shards),
-        cluster.nodes.length === 1 &&
+        cluster.nodes.filter((node) => !isBackup(node)).length === 1 &&
           h("div.card", empty("This broker has one node", advice, "cmq cluster token")),
       ];
     },

@@ -297,12 +297,14 @@ void Sharding::set_replicas() {
         if (!answer.outcome) return;
         const auto& view = std::get<broker::ClusterView>(*answer.outcome);
         if (view.settings.replicas != 0) return;
-        if (std::ssize(view.nodes) <= options_.replicas) return propose_replicas();
+        const auto nodes = std::ranges::count_if(
+            view.nodes, [](const auto& node) { return !broker::is_backup_node(node); });
+        if (nodes <= options_.replicas) return propose_replicas();
         next_proposal_ = now() + surplus_check_interval;
         if (std::exchange(has_warned_of_surplus_, true)) return;
         log::warn("replicas_not_set",
                   {{"replicas", options_.replicas},
-                   {"nodes", view.nodes.size()},
+                   {"nodes", nodes},
                    {"detail",
                     "more nodes hold a copy; to make the others spares, run: cmq cluster "
                     "set --replicas " +
