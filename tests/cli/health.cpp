@@ -370,6 +370,34 @@ TEST_SUITE("cli") {
         CHECK(broker.process->finish().status == 0);
     }
 
+    SCENARIO("a late reader gets 5,000 audit lines, and learns where dropped ones are") {
+        UnreadBroker broker;
+        good(broker.cmq({"queue", "create", "q"}));
+        // Each change has an audit line that names the keys of its tags.
+        const auto tag = [&](int changes, const std::string& key, int tags) {
+            auto url = broker.url() + "/?Action=TagQueue&QueueUrl=q";
+            for (int at = 1; at <= tags; ++at) {
+                const auto name = "&Tag." + std::to_string(at);
+                url.append(name).append(".Key=").append(key).append(std::to_string(at));
+                url.append(name).append(".Value=");
+            }
+            url += "[1-" + std::to_string(changes) + ']';
+            good(run({tool("curl"), "-sfZ", "--noproxy", "*", "--max-time", "60", url}));
+        };
+        const std::string first(120, 'a');
+        tag(5'000, first, 1);
+        broker.overflow();
+        tag(2'500, std::string(120, 'b'), 9);
+        std::istringstream lines(broker.read("; see cmq audit"));
+        int audited = 0, refused = 0;
+        for (std::string line; std::getline(lines, line);) {
+            audited += mentions(line, first) ? 1 : 0;
+            refused += mentions(line, " warning refused ") ? 1 : 0;
+        }
+        CHECK(audited == 5'000);
+        CHECK(refused == 0);
+    }
+
     SCENARIO("a late reader gets the fatal error, and a renamed directory has lost no files") {
         UnreadBroker broker;
         broker.overflow();

@@ -108,7 +108,7 @@ void info(std::string_view event, std::initializer_list<Field> fields) {
 }
 
 void record(std::string_view event, std::initializer_list<Field> fields) {
-    if (Level::info <= most) write_event(Level::info, event, fields);
+    if (Level::info <= most) write_event(Level::info, event, fields, Urgency::audit);
 }
 
 void fatal(std::string_view event, std::initializer_list<Field> fields) {

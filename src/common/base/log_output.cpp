@@ -56,10 +56,12 @@ public:
 
     void add(std::string text, Urgency urgency) {
         const std::lock_guard lock(mutex_);
-        if (urgency == Urgency::ordinary && bytes_ + text.size() > buffer_bytes_max) {
+        const auto room = urgency == Urgency::audit ? audit_buffer_bytes_max : buffer_bytes_max;
+        if (urgency != Urgency::essential && bytes_ + text.size() > room) {
             ++dropped_;
             if (pieces_.empty() || pieces_.back().gap == 0) pieces_.emplace_back();
             ++pieces_.back().gap;
+            pieces_.back().urgency = std::max(pieces_.back().urgency, urgency);
         } else {
             bytes_ += text.size();
             pieces_.push_back({std::move(text), urgency});
@@ -77,11 +79,7 @@ public:
             bytes_ -= piece.text.size();
             writing_ = piece.urgency;
             lock.unlock();
-            if (piece.gap > 0)
-                write_error_stream(to_rfc3339(SystemClock().wall()) +
-                                   " warning log_lines_dropped lines=" + std::to_string(piece.gap) +
-                                   '\n');
-            write_error_stream(piece.text);
+            write_error_stream(piece.gap > 0 ? note_of_gap(piece) : piece.text);
             lock.lock();
             writing_.reset();
             if (pieces_.empty()) changed_.notify_all();
@@ -93,7 +91,7 @@ public:
         changed_.wait_for(lock, timeout, [this] { return pieces_.empty() && !writing_; });
     }
 
-    /// Drops the ordinary lines if something essential waits, and returns whether it does.
+    /// Drops all other lines if something essential waits, and returns whether it does.
     bool clear_way() {
         const std::lock_guard lock(mutex_);
         if (std::ranges::count(pieces_, Urgency::essential, &Piece::urgency) == 0)
@@ -103,6 +101,7 @@ public:
             if (piece.urgency == Urgency::essential) return false;
             bytes_ -= piece.text.size();
             omitted.gap += std::max<std::uint64_t>(piece.gap, 1);
+            omitted.urgency = std::max(omitted.urgency, piece.urgency);
             return true;
         });
         if (omitted.gap > 0) pieces_.push_front(std::move(omitted));
@@ -112,9 +111,17 @@ public:
 private:
     struct Piece {
         std::string text{};
-        Urgency urgency = Urgency::ordinary;
-        std::uint64_t gap = 0;  // so many dropped lines, in place of a text
+        Urgency urgency = Urgency::ordinary;  // of a gap: the highest of its lines
+        std::uint64_t gap = 0;                // so many dropped lines, in place of a text
     };
+
+    static std::string note_of_gap(const Piece& piece) {
+        return to_rfc3339(SystemClock().wall()) +
+               " warning log_lines_dropped lines=" + std::to_string(piece.gap) +
+               (piece.urgency == Urgency::audit
+                    ? " detail=\"some were audit lines; see cmq audit\"\n"
+                    : "\n");
+    }
 
     // For std::cerr. Whole lines are passed on, so that those of the log do not cut them.
     std::streamsize xsputn(const char* text, std::streamsize count) override {

@@ -2,8 +2,8 @@
 //
 // A broker must not wait for whoever reads its log. So after `buffer_output`, lines for a pipe, a
 // socket or a terminal go through a bounded buffer, which a thread empties. A line that does not
-// fit is dropped, and a line in place of the gap says how many were. A regular file has no reader
-// to wait for, and is written at once.
+// fit is dropped, and a line in place of the gap says how many were. Audit lines have more room, so
+// they are dropped last. A regular file has no reader to wait for, and is written at once.
 #pragma once
 
 #include <cstddef>
@@ -17,13 +17,14 @@
 namespace cmq::log {
 
 inline constexpr std::size_t buffer_bytes_max = 1U << 20;
+inline constexpr std::size_t audit_buffer_bytes_max = 4 * buffer_bytes_max;
 
 /// Starts the buffer for the rest of this process; a child of a later fork writes directly. What
 /// goes to std::cerr keeps its order with the log, and is essential. An exit calls `finish_output`.
 void buffer_output();
 
 /// An essential text is never dropped to make room.
-enum class Urgency : std::uint8_t { ordinary, essential };
+enum class Urgency : std::uint8_t { ordinary, audit, essential };
 void write_output(std::string text, Urgency urgency);
 
 /// Waits until all is written, for two seconds at most.
