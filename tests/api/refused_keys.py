@@ -26,7 +26,10 @@ def new_team(name, **quotas):
 
 
 def findings(asker=operator):
-    return [one for one in asker.must("Diagnose")["findingList"] if one["subjectType"] == "key"]
+    for _ in attempts("a complete diagnosis"):
+        diagnosis = asker.must("Diagnose")
+        if not diagnosis["unchecked"]:
+            return [one for one in diagnosis["findingList"] if one["subjectType"] == "key"]
 
 
 def check(key, kind, count, words):
@@ -37,7 +40,8 @@ def check(key, kind, count, words):
 
 
 def introduce(key):
-    key.renew_connections()
+    key = Key(host, key.id, key.secret)
+    key.keeps_connections = True  # A renewal would authenticate once more.
     key.socket = socket.create_connection((tcp_host, int(tcp_port)))
     key.packets = key.socket.makefile("rb")
     return key.tcp(1020, 199, (1, key.id), (2, key.sha1("test" + key.id)), (3, "test"))
@@ -56,8 +60,6 @@ def fail_everywhere(key, name="orders"):
 
 team, rival = new_team("team"), new_team("rival", maxQueues=1)
 team.must("CreateQueue", queueName="orders")
-made = team.must("CreateKey", ttlSeconds=1)
-expiring = Key(host, made["key"]["keyId"], made["secretKey"])
 
 # Sound clients ask what exists.
 for call in team.cmq, team.cmq_over_tcp:
@@ -101,13 +103,19 @@ check(deleted, "requests-refused", 5, "the key was deleted")
 fail_everywhere(Key(host, forged.id, "wrong"))
 check(forged, "wrong-signatures", 5, "signature")
 
+made = team.must("CreateKey", ttlSeconds=1)
+expiring = Key(host, made["key"]["keyId"], made["secretKey"])
 for _ in attempts("the key to expire"):
     if expiring.cmq("ListQueue").error:
         break
 fail_everywhere(expiring)
 check(expiring, "requests-refused", 6, "expired")
 
+# The broker removes expired temporary keys when it creates a key.
 careless = new_key("team", role="admin")
+fail_everywhere(expiring)
+check(expiring, "requests-refused", 11, "expired")
+
 assert careless.cmq("SetQueueAttributes", queueName="orders", visibilityTimeout="x").error
 assert careless.sqs("CreateQueue", QueueName="new", Attributes={"VisibilityTimeout": "x"}).error
 check(careless, "requests-refused", 2, "isibilityTimeout")

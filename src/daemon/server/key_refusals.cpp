@@ -45,13 +45,12 @@ void KeyRefusals::add(const RefusedRequest& request, Steady now) {
     // An open console learns from a refusal that its session is over, and tells its user.
     if (request.access == locked_out && request.key->for_console) return;
     broker::RecentRefusal entry{.space = request.key->space.value, .name = request.key->id};
-    const bool was_deleted =
-        request.access == locked_out && !request.key->enabled && request.key->is_outdated;
+    if (request.access == locked_out) entry.reason = broker::Reason::key_refused;
     entry.detail.append(request.action.empty() ? "a request" : request.action)
         .append(" from ")
         .append(request.remote)
         .append(": ")
-        .append(was_deleted ? "the key was deleted" : request.text);
+        .append(request.text);
     if (request.access == unproven) return unproven_.count(std::move(entry), now);
     entry.code = request.code;
     proven_.count(std::move(entry), now);

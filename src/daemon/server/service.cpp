@@ -787,6 +787,14 @@ void Service::note_refusal(RefusedRequest request) {
     if (request.key && request.access == admitted && request.kind != Code::empty &&
         router.objection_to(request.key, broker::Demand{broker::any_key}))
         request.access = locked_out;
+    if (request.key && request.access == locked_out) {
+        // An expired temporary key leaves the table, too, when the next key is created.
+        if (request.key->expires.value_or(Stamp::max()) <= clock.wall()) {
+            request.text = "the key has expired";
+        } else if (!request.key->enabled && request.key->is_outdated) {
+            request.text = "the key was deleted";
+        }
+    }
     key_refusals.add(request, clock.steady());
 }
 
