@@ -1,5 +1,6 @@
 // `cmq doctor` reports a message that gets old wherever it waits, unless it is meant to wait.
 #include <doctest/doctest.h>
+#include <signal.h>
 
 #include <string>
 #include <vector>
@@ -7,6 +8,7 @@
 #include "api/diagnosis.h"
 #include "broker/queue_role.h"
 #include "diagnosis/diagnosis.h"
+#include "tests/chaos/faked_clock.h"
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/raw_server.h"
@@ -287,13 +289,79 @@ TEST_SUITE("cli") {
     SCENARIO("progress: a dead-letter queue is not reported while a worker empties it") {
         const WatchedShop shop;
         shop.must(
-            "cmq queue create d; cmq queue create q --dead-letter d --max-receives 1; seq 5 | cmq "
-            "send q --lines; cmq receive q --count 5 --exec false || :; cmq receive d");
+            "cmq queue create d --visibility-timeout 1h; cmq queue create q --dead-letter d "
+            "--max-receives 1; seq 10 | cmq "
+            "send q --lines; cmq receive q --count 10 --exec false || :; cmq receive d; cmq "
+            "receive d");
         CHECK(shop.kinds() == "dead-letters");
-        shop.must("cmq receive d --exec cat");
-        CHECK(shop.kinds().empty());
+        CHECK(shop.own.cmq({"doctor"}).status == 1);
+        shop.must("cmq receive d -- \"$0\" doctor --strict");  // The job is the check.
+        CHECK(shop.kinds() == "dead-letters");
+        shop.must("cmq receive d --no-ack; cmq clock advance 6m");  // as if a worker hung
+        CHECK(shop.kinds() == "dead-letters");
+    }
+
+    SCENARIO("progress: a full queue is not critical while its consumers make room") {
+        const WatchedShop shop;
+        shop.must("cmq queue create q --max-messages 2");
+        Process sender(
+            {"/bin/sh", "-c", "seq 5 | \"$0\" send q --lines --retry-for forever", cmq_binary()},
+            shop.own.options());
+        const auto await_full = [&] {
+            await("a full queue",
+                  [&] { return shop.must("cmq queue show q -o 'template={ready}'") == "2\n"; });
+        };
+        shop.person.await_finding("queue-full");
+        CHECK(shop.must("cmq receive q") == "1\n");
+        await_full();
+        // The broker cannot tell whether a sender that it has refused will try again.
+        CHECK(has(shop.person.await_finding("requests-refused"), "--accept requests-refused"));
+        CHECK(shop.kinds() == "requests-refused");
+        shop.must("cmq doctor; cmq queue set q --accept requests-refused; cmq doctor --strict");
         shop.must("cmq clock advance 6m");
-        CHECK(shop.kinds() == "dead-letters");
+        CHECK(has(shop.kinds(), "queue-full"));
+        CHECK(shop.must("cmq receive q --count 4 --wait 150s") == "2\n3\n4\n5\n");
+        CHECK(sender.finish().status == 0);
+    }
+
+    SCENARIO("progress: a watcher that was killed leaves no finding") {
+        const TemporaryDirectory directory;
+        const chaos::FakedClock clock(directory.path() / "clock");
+        Broker own({}, clock.place().environment);
+        const auto must = [&](const std::string& script) {
+            return good(OnCall{own.options()}.shell(script)).out;
+        };
+        must("cmq topic create t");
+        const auto count = [&] { return must("cmq subscription list t -o plain | wc -l"); };
+        const auto watcher = own.start_cmq({"subscribe", "t"});
+        await("the watcher", [&] { return count() == "1\n"; });
+        watcher->signal(SIGKILL);
+        watcher->finish();
+        must("seq 40 | cmq publish t --lines");
+        // Only the wall clock ends a lifetime, and its jump counts once it has held for ten
+        // minutes.
+        own.stop();
+        clock.move(std::chrono::hours{1});
+        own.restart();
+        await("the end of its subscription", [&] {
+            must("cmq clock advance 11m");
+            return count() == "0\n";
+        });
+        await("the drop", [&] { return has(own.log(), "subscription_expired"); });
+        must("cmq doctor --strict");
+    }
+
+    SCENARIO("progress: a finding that a long job or a rare consumer causes names --accept") {
+        const WatchedShop shop;
+        shop.must(
+            "cmq queue create cron; cmq send cron 1; cmq queue create batch --visibility-timeout "
+            "1h; "
+            "seq 2 | cmq send batch --lines; cmq receive batch --no-ack; cmq clock advance 20m");
+        for (const std::string kind : {"no-consumer", "no-progress", "consumers-behind"})
+            CHECK(has(shop.person.finding(kind), "--accept " + kind));
+        shop.must(
+            "cmq queue set cron --accept no-consumer; cmq queue set batch --accept "
+            "no-progress,consumers-behind; cmq doctor --strict");
     }
 
     SCENARIO("progress: a nightly backlog is not reported while it shrinks") {

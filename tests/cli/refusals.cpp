@@ -136,6 +136,22 @@ cmq queue show absent || cmq queue create absent)sh"));
         person.follow("wrong-signatures");
     }
 
+    SCENARIO("refusals: one request with a disabled key raises nothing, and a second one does") {
+        const support::Broker own;
+        const OnCall person{own.options()};
+        good(person.shell(R"sh(
+cmq queue create q
+for words in 'queue list' 'send q 1' 'receive q'; do
+  key=$(cmq key create --allow send:q --name "${words%% *}")
+  cmq key disable "${words%% *}"
+  refused() { (export $key; unset CMQ_SECRET_KEY_FILE; cmq $words || [ $? = 6 ]); }
+  refused; cmq doctor --strict
+done
+refused)sh"));
+        CHECK(has(person.finding("requests-refused", "what"), "refused 2 times in the last hour"));
+        CHECK(person.shell("cmq doctor --strict").status == 1);
+    }
+
     SCENARIO("refusals: a remedy looks in the right namespace, and a deleted one has no findings") {
         const support::Broker own;
         const OnCall person{own.options()};

@@ -238,12 +238,26 @@ void check_refusal(Report& report, const RecentRefusal& refusal) {
     }
 }
 
+/// Returns whether `refusal` is the only one of a key that is locked out. Whoever revokes a key may
+/// try it once, to see that it is refused.
+bool is_only_attempt(const broker::ClusterView& cluster, const RecentRefusal& refusal) {
+    if (refusal.reason != Reason::key_refused) return false;
+    std::uint64_t attempts = 0;
+    for (const auto& node : cluster.nodes) {
+        if (!node.health) continue;
+        for (const auto& one : node.health->refused_keys)
+            if (one.name == refusal.name && one.reason == refusal.reason) attempts += one.total;
+    }
+    return attempts == 1;
+}
+
 /// Reports the refusals of one key to those who may list its namespace's keys.
 void check_key(Report& report, const RecentRefusal& refusal) {
     const broker::Namespace space{refusal.space};
     const auto& asked = report.facts.asked;
     const bool is_admin = space == asked.space && asked.rights.role >= broker::Role::admin;
     if (refusal.count == 0 || (!is_admin && !asked.is_for_operator())) return;
+    if (is_only_attempt(report.facts.cluster, refusal)) return;
     const auto key = "key " + refusal.name;
     const auto list = report.command("key list", {.space = space});
     Finding finding{"requests-refused",

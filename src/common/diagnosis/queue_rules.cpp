@@ -39,7 +39,7 @@ std::uint64_t extrapolated(const QueueFacts& queue, std::uint64_t count,
 
 /// Messages of `age` gain nothing if only newer ones are taken, by priority or in other groups.
 bool takes_messages_of(const QueueFacts& queue, std::chrono::seconds age) {
-    return !queue.is_paused && queue.throughput.taken > 0 && 2 * queue.throughput.age >= age;
+    return is_consumed(queue) && 2 * queue.throughput.age >= age;
 }
 
 /// Whether the backlog shrinks so fast that it will be gone in less time than it has waited.
@@ -157,8 +157,9 @@ Advice failure_of(const Report& report, const QueueFacts& link) {
     if (link.push == QueueFacts::Push::none) return {};
     if (link.push == QueueFacts::Push::unconfirmed)
         return {"the endpoint has not confirmed the subscription, or has unsubscribed",
-                report.command("subscription delete", link) +
-                    "   # gives up its messages; or let the endpoint visit its SubscribeURL"};
+                report.command("subscription show", link) +
+                    "   # then let the endpoint visit its SubscribeURL; or give up its messages: " +
+                    report.command("subscription delete", link)};
     if (has_succeeded_lately(link) && link.failing_for && *link.failing_for < passing_failure)
         return {};
     return {link.failure, report.set(link, "--to URL") + "   # or repair the endpoint; see: " +
@@ -262,9 +263,10 @@ Advice advice_on_backlog(const Report& report, const QueueFacts& queue) {
     if (queue.push != QueueFacts::Push::none)
         return {"the endpoint does not keep up",
                 report.set(queue, "--parallel 64") + "   # gives up their order"};
-    return {
-        "its consumers are too slow or keep failing, or one holds up a group",
-        report.consume(queue) + "   # one more; see: " + report.command("queue consumers", queue)};
+    return {"its consumers are too slow or keep failing, or one holds up a group",
+            report.consume(queue) +
+                "   # one more; see: " + report.command("queue consumers", queue) +
+                "; if such a backlog is normal, give it --accept consumers-behind"};
 }
 
 void check_consumers(Report& report, const QueueFacts& queue) {
@@ -276,8 +278,8 @@ void check_consumers(Report& report, const QueueFacts& queue) {
         queue.in_flight + queue.parked > 0 || queue.consumer_seen.value_or(idle) < idle;
     const auto ready = amount(queue.ready, "message");
     const auto backlog = ready + ", the oldest ready for " + rounded_time(queue.waited);
-    // One dead letter may have been taken by a person.
-    const bool has_worker = queue.throughput.taken > (queue.in_flight > 0 ? 0 : 1);
+    // A person who has taken some dead letters neither holds one nor waits for the next.
+    const bool has_worker = queue.throughput.taken > 0 && queue.in_flight + queue.parked > 0;
     if (report.takes_dead_letters(queue) && !has_worker) {
         report.add(queue, {"dead-letters", "dead-letter " + title_of(queue) + " holds " + ready,
                            "nobody processes them there", redrive_of(report, queue)});
@@ -289,9 +291,11 @@ void check_consumers(Report& report, const QueueFacts& queue) {
                                "they expire unless the retention is forever",
                                report.command("queue resume", queue)});
     } else if (is_received && !has_consumer && queue.waited >= idle) {
-        report.add(queue, {"no-consumer", "nobody receives from \"" + queue.name + "\": " + backlog,
-                           "they take up space, and expire unless the retention is forever",
-                           report.consume(queue) + "   # or start its usual consumer"});
+        report.add(queue,
+                   {"no-consumer", "nobody receives from \"" + queue.name + "\": " + backlog,
+                    "they take up space, and expire unless the retention is forever",
+                    report.consume(queue) + "   # or start its usual consumer; if that runs only "
+                                            "now and then, give the queue --accept no-consumer"});
     } else if (queue.waited >= std::max(idle, backlog_age) && !is_catching_up(queue)) {
         const auto [why, remedy] = advice_on_backlog(report, queue);
         report.add(queue, {"consumers-behind", title_of(queue) + " holds " + backlog, why, remedy});
@@ -327,7 +331,9 @@ void check_progress(Report& report, const QueueFacts& queue) {
     } else if (attempt.state == State::in_flight) {
         add(attempt.age, message + " and is in flight",
             "its consumer may be dead, hanging or failing",
-            peek + "   # names the holder; to deliver it again: " +
+            peek +
+                "   # names the holder; if jobs take this long, give the queue --accept "
+                "no-progress; to deliver it again: " +
                 report.command("release", queue, "--id " + id));
     } else if (attempt.state == State::retrying || queue.waits_by_design) {
         add(attempt.age, message + " and waits for a retry", "every attempt has failed",
@@ -392,7 +398,7 @@ void check_room(Report& report, const QueueFacts& queue) {
         report.add(queue, {"dead-letter-queue-full", "dead-letter " + what,
                            "messages that keep failing stay in their queues, and may block others",
                            report.enlarge(queue)});
-    } else {
+    } else if (!is_consumed(queue)) {
         report.add(queue, {"queue-full", what, "it refuses messages", report.enlarge(queue)});
     }
 }

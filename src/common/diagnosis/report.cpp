@@ -123,6 +123,8 @@ void Report::add(broker::Namespace space, Finding finding) {
         add(about("namespace", namespace_name(space), std::move(finding)));
 }
 
+bool is_consumed(const QueueFacts& queue) { return !queue.is_paused && queue.throughput.taken > 0; }
+
 std::string title_of(const QueueFacts& queue) {
     return (queue.type == Type::outbox ? "the outbox of" : type_name(queue)) + " \"" + queue.name +
            '"';

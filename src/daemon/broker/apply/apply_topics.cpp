@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "api/activity.h"
 #include "api/limits.h"
 #include "api/webhook.h"
 #include "base/text.h"
@@ -554,8 +555,11 @@ void Core::feed(const Queue& queue) {
 std::int64_t Core::attend(Queue& waiting, Stamp now, std::int64_t budget) {
     auto& subscription = *topics.subscription(waiting.id());
     if (end_of(*this, subscription) <= now) {
-        // The subscription's ledger ends with it, so its topic tells of the drop.
-        if (auto* topic = find(subscription.topic()); topic && topic->ledger) {
+        // The subscription's ledger ends with it, so its topic tells of the drop. Nobody misses the
+        // messages of a watcher, which discards them at a normal exit, too.
+        const auto name = subscription_in(waiting.name);
+        const bool is_watcher = format >= format_19 && name && is_watcher_name(name->name);
+        if (auto* topic = find(subscription.topic()); topic && topic->ledger && !is_watcher) {
             store.flush.touch(*topic);
             topic->ledger->add_to_run(Ending::subscription_expired, waiting.tally.undeleted, now);
         }
