@@ -48,7 +48,10 @@ Status add_backups(client::Client& client, const broker::KeyDefinition& key, boo
 class AccessSearch {
 public:
     AccessSearch(client::Client& client, broker::KeyView revoked, RemainingAccess& found)
-        : client_(client), revoked_(std::move(revoked)), items_(found.items) {}
+        : client_(client),
+          revoked_(std::move(revoked)),
+          items_(found.items),
+          editors_(found.key_editors) {}
 
     /// `is_pending`: the key still works, but is about to be disabled or deleted.
     Status run(bool is_pending) {
@@ -143,6 +146,7 @@ private:
             for (const auto& record : page.records) {
                 const auto& detail = record.detail;
                 if (record.action == "CreateKey") created_.insert(record.target);
+                if (record.action == "SetKey" && !ids_.contains(record.target)) editors_.insert(id);
                 if (record.action == "CreateJoinToken") token_ = std::max(token_, record.at);
                 if (record.action == "CreateKey" && detail.starts_with("role=") &&
                     detail.find(" parentKeyId=") == std::string::npos)
@@ -202,6 +206,7 @@ private:
     client::Client& client_;
     const broker::KeyView revoked_;
     std::vector<RemainingAccess::Item>& items_;
+    std::set<std::string>& editors_;
     std::vector<broker::KeyView> keys_;
     std::set<std::string> ids_{revoked_.key.id};  // of all keys of its rotations
     std::set<std::string> created_;               // ids of the keys that those created
@@ -267,6 +272,10 @@ void report_remaining_access(const client::Options& connection, const broker::Ke
         err << "cmq: warning: this access of " << key << " remains; each command ends one item:\n";
     for (const auto& item : found->items)
         err << "  " << printable(item.what) << "\n    " << printable(item.command) << '\n';
+    for (const auto& id : found->key_editors)
+        err << "cmq: warning: keys that the holder of " << key
+            << " has widened or enabled again are not listed; see: cmq audit --action SetKey --key "
+            << printable(shell_word(id)) << '\n';
     for (const auto shard : changed.unlisted_shards)
         err << "cmq: warning: shard " << shard.value << " did not list what was set up there with "
             << key << '\n';

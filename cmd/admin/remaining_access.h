@@ -3,6 +3,7 @@
 
 #include <optional>
 #include <ostream>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,8 @@ struct RemainingAccess {
         bool expires_with_key = false;
     };
     std::vector<Item> items{};
+    /// The ids under which the holder changed other keys, and so may have widened or enabled them.
+    std::set<std::string> key_editors{};
     Status search{};  // an error: the list may be incomplete
 };
 
