@@ -353,7 +353,7 @@ const repairCases = [
       printf 'one\r\ntwo\nthree\rfour\r\n' | cmq send mixed --exact --delay 1h`,
     at: "/queues/mixed",
     before: open(/^one/),
-    press: "Edit body",
+    press: "Edit message",
     fill: { Body: "1\nnew\ntwo\nthree\nfour\n" },
     confirm: "Save",
     effect: [
@@ -366,8 +366,8 @@ const repairCases = [
     name: "edit and resend",
     at: "/queues/inbox",
     before: open("typo"),
-    press: "Edit and resend",
-    fill: { Body: awkward },
+    press: "Edit message",
+    fill: { Body: awkward, Action: "Send as a new message" },
     confirm: "Send",
     effect: [
       peek("inbox", "{group} {tags} {body}") + "; cmq export inbox | grep -c Number",

@@ -102,19 +102,41 @@ export const always = {
     await showsLines(tab, ["in", "failed", "dropped"]);
   },
 
+  async "the overview lists a drop once, and a row does not repeat itself"(test) {
+    const broker = await test.broker();
+    const port = await test.server((request, response) => response.writeHead(503).end());
+    await broker.shell(`
+      cmq queue create orders --retention 1h; cmq send orders stale; cmq clock advance 61m
+      cmq topic create events; cmq subscribe events hook --to http://127.0.0.1:${port}/
+      cmq publish events invoice`);
+    const tab = await test.console(broker);
+    const recent = tab.card("Drops in the last 24 hours");
+    await tab.shows(tab.card("Needs attention"), "messages-dropped", "subscription-fails");
+    await tab.showsRow("Queues", { Queue: /^orders last drop [^-]*$/ });
+    await tab.showsRow("Subscriptions", { Subscription: "events.hook", "Last error": /503/ });
+    assert.equal(await recent.count(), 0);
+
+    test.step("once the finding has ended, the card of drops takes its place");
+    await broker.cmq("clock", "advance", "2h");
+    await tab.shows(recent, "orders 1 message");
+    assert.doesNotMatch(await tab.main.innerText(), /messages-dropped/);
+  },
+
   async "one subscriber's dead letter does not go to the others"(test) {
     const { broker, tab } = await withDeadLetter(test);
-    await tab.button("Edit and resend").click();
-    await tab.shows(tab.dialog, "To reach only the subscription events.mail, use Edit and redrive");
+    assert.equal(await tab.main.locator(".message-tools").getByText(/Edit/).count(), 1);
+    await tab.button("Edit message").click();
+    await tab.shows(tab.dialog, "The message returns only to events.mail", "cmq queue redrive");
+    await tab.fill({ Body: "mended", Action: "Send as a new message" });
+    await tab.shows(tab.dialog, "To reach only the subscription events.mail, redrive the message");
     assert.equal(await tab.field("Send to", tab.dialog).inputValue(), "send");
     assert.equal(await tab.field("Name", tab.dialog).inputValue(), "");
     await tab.fill({ "Send to": "A topic", Name: "events" });
     await tab.button("Send", tab.dialog).click();
     await tab.shows(tab.dialog, "Every matching subscription of events will get it");
-    await tab.button("Cancel", tab.dialog).click();
 
-    await tab.button("Edit and redrive").click();
-    await tab.fill({ Body: "mended" });
+    test.step("another action keeps the typed body, and has no warning");
+    await tab.fill({ Action: "Save and redrive" });
     await tab.button("Save and redrive", tab.dialog).click();
     assert.match(await tab.notice(), /^Edited message \d+\. Moved 1 message back\.$/);
     assert.match(await broker.cmq("export", "events.mail"), /^(?=.*"mended").*"kind":"invoice".*$/);
@@ -126,7 +148,7 @@ export const fullRunOnly = {
   async "a redrive after an edit is repeated when the subscription has room, also as a command"(test) {
     const { broker, tab } = await withDeadLetter(test);
     await broker.shell("seq 2 | cmq publish events --lines; cmq receive events.log --count 2");
-    await tab.button("Edit and redrive").click();
+    await tab.button("Edit message").click();
     await tab.checkAccessibility();
     await tab.fill({ Body: "first" });
     await tab.button("Save and redrive", tab.dialog).click();
@@ -141,8 +163,8 @@ export const fullRunOnly = {
 
   async "publishing a subscriber's dead letter to its topic is possible after a warning"(test) {
     const { broker, tab } = await withDeadLetter(test);
-    await tab.button("Edit and resend").click();
-    await tab.fill({ "Send to": "A topic", Name: "events" });
+    await tab.button("Edit message").click();
+    await tab.fill({ Action: "Send as a new message", "Send to": "A topic", Name: "events" });
     await tab.button("Send", tab.dialog).click();
     await tab.button("Send anyway", tab.dialog).click();
     assert.match(await tab.notice(), /The original is deleted/);

@@ -143,7 +143,8 @@ export const fullRunOnly = {
     assert.deepEqual([...readFileSync(await (await download).path())], [255, 0]);
 
     test.step("the command of a resend is visible up to its deletion");
-    await tab.button("Edit and resend").click();
+    await tab.button("Edit message").click();
+    await tab.fill({ Action: "Send as a new message" });
     const box = tab.field("Command", tab.dialog);
     await tab.shows(box, "cmq delete");
     assert.ok(await box.evaluate((element) => element.scrollHeight <= element.clientHeight));
@@ -184,7 +185,7 @@ export const fullRunOnly = {
 
     await broker.shell(`cmq release orders --id ${id}`);
     await tab.button("Refresh").click();
-    await tab.button("Edit body").click();
+    await tab.button("Edit message").click();
     await tab.fill({ Body: "//8=" });
     await broker.cmq("edit", "orders", id, "other");
     await tab.button("Save", tab.dialog).click();
@@ -201,6 +202,7 @@ export const fullRunOnly = {
       seq 2 | cmq send orders --lines --group ann
       cmq receive orders --no-ack --name packer`);
     const tab = await test.console(broker, await broker.createKey("--allow", "peek:orders"));
+    await tab.showsRow("Queues", { Queue: "orders", Consumers: "1" });
     await tab.go("/queues/orders");
     await tab.showsRow("Consumers", { Name: "packer", Address: /127\.0\.0\.1/, Holds: "1" });
     await tab.showsRow("Messages", { Body: "1", State: "in flight", "Held by": "packer" });

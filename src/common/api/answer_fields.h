@@ -106,6 +106,7 @@ void fields(auto& visit, Extends<QueueCounts> auto& queue) {
     visit({16, Since{15}}, "storedBytes", queue.bytes);
     visit({14, Since{15}}, "dropList", queue.drops, Shown::if_set);
     visit({17, Since{17}}, "failureSummary", queue.failures);
+    visit({18, Since{18}}, "consumerNum", queue.consumers);
 }
 
 /// The client keeps what it needs of `queue` in the topic itself.

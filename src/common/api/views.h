@@ -60,6 +60,7 @@ struct QueueCounts {
     bool is_paused = false;
     std::optional<std::uint64_t> bytes{};      // as in Usage; nothing: the leader is older
     std::optional<FailureSummary> failures{};  // as in QueueView
+    std::optional<std::uint64_t> consumers{};  // seen recently; nothing: the leader is older
 };
 
 struct ScheduleView {

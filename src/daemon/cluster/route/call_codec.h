@@ -32,6 +32,7 @@
 //         failed attempts and the latest drop of a queue; the last error of a message
 //     18  messages that are withheld from workers; tickets that were read
 //         dead letters that timed out; the purged messages and blocked groups of a queue
+//         the number of a queue's consumers in lists
 //
 // An older leader must be able to read a call. So a member that only shards use ends the call, and
 // is left out unless it is set.

@@ -1,7 +1,6 @@
-// The editor of a message's body, and the dialogs that replace the body in place.
+// The editor of a message's body, and the actions that replace the body in place.
 
 import { command, quote } from "./command.js";
-import { openAction } from "./dialog.js";
 import { explain } from "./errors.js";
 import { bodyField, isBase64, redriveNotice } from "./message_actions.js";
 import { copyId } from "./names.js";
@@ -73,11 +72,12 @@ async function sha256Of(message) {
  * @param {Message} message
  * @returns {Promise<Action>}
  */
-async function bodyEdit(context, queueName, message) {
+export async function bodyEdit(context, queueName, message) {
   const { msgId, sequence } = message;
   let oldBodySha256 = await sha256Of(message);
   return {
-    title: `Edit the body of ${msgId}`,
+    title: `Edit message ${msgId}`,
+    choice: "Save in place",
     confirm: "Save",
     text:
       `Only this copy in ${queueName} changes. It keeps its id, attributes, position, delay ` +
@@ -100,27 +100,26 @@ async function bodyEdit(context, queueName, message) {
   };
 }
 
-/** @param {Context} context @param {string} queueName @param {Message} message */
-export async function editBody(context, queueName, message) {
-  openAction(context, await bodyEdit(context, queueName, message));
-}
-
-/** @param {Context} context @param {string} queueName @param {Message} message A dead letter. */
-export async function editAndRedrive(context, queueName, message) {
-  const { msgId, originalQueueName: origin } = message;
-  const edit = await bodyEdit(context, queueName, message);
+/**
+ * @param {Context} context
+ * @param {string} queueName
+ * @param {Message} message A dead letter.
+ * @param {Action} edit Its `bodyEdit`.
+ * @returns {Action}
+ */
+export function withRedrive(context, queueName, message, edit) {
   const redrive = async () => {
     const params = selectionParams(queueName, [message]);
     const moved = await context.api.change("RedriveMessagesById", params);
     if (moved.movedMsgNum > 0) return redriveNotice(moved);
     throw new Error(redriveNotice(moved) + (moved.skippedMsgNum ? "" : " It had already left."));
   };
-  openAction(context, {
+  return {
     ...edit,
-    title: `Edit and redrive ${msgId}`,
+    choice: "Save and redrive",
     confirm: "Save and redrive",
     text:
-      `The message returns only to ${origin}, with its id and attributes. ` +
+      `The message returns only to ${message.originalQueueName}, with its id and attributes. ` +
       "The old body is not kept.",
     command: (values) =>
       `${edit.command(values)} &&\n` +
@@ -132,5 +131,5 @@ export async function editAndRedrive(context, queueName, message) {
       });
       return [edited, " ", moved];
     },
-  });
+  };
 }

@@ -10,7 +10,7 @@ import { messageHref } from "./router.js";
 import { mayDelete, selectionOptions, selectionParams } from "./selection_actions.js";
 import { link } from "./widgets.js";
 
-/** @import { Field, Values } from "./dialog.js" */
+/** @import { Action, Field, Values } from "./dialog.js" */
 /** @import { Context, Message } from "./types.js" */
 
 /** @param {Message} message */
@@ -54,23 +54,25 @@ function paramsOf(message) {
  * @param {string} queue Where the message is.
  * @param {Message} message
  * @param {{title: string, fields: (Field | false)[], deletes: "on" | "off"}} form
+ * @returns {Action}
  */
 function resend(context, queue, message, { title, fields, deletes }) {
   const origin = message.originalQueueName ?? queue;
   const isOfSubscription = Boolean(splitSubscription(origin));
-  const alternative = message.originalQueueName ? "Edit and redrive" : "Edit body";
+  const alternative = message.originalQueueName ? "redrive the message" : "edit the message in place";
   const { api, rights } = context;
   /** Once it is set, another attempt only deletes. */
   let sentId = "";
-  openAction(context, {
+  return {
     title,
+    choice: "Send as a new message",
     confirm: "Send",
     text:
       "The new message has a new id, and the same group, priority, tags and routing key. It goes " +
-      "to the end of the queue, without the original's delay or ticket. " +
+      "to the end of the queue, without the original's delay or ticket." +
       (isOfSubscription
-        ? `To reach only the subscription ${origin}, use ${alternative}, which needs the right manage.`
-        : "To correct a message in place, use Edit body."),
+        ? ` To reach only the subscription ${origin}, ${alternative}, which needs the right manage.`
+        : ""),
     fields: [
       ...fields,
       mayDelete(rights, queue, message) && {
@@ -110,18 +112,18 @@ function resend(context, queue, message, { title, fields, deletes }) {
         });
       return [sent, ` The original ${deletedMsgNum ? "is deleted" : "had already left"}.`];
     },
-  });
+  };
 }
 
 /** @param {Context} context @param {string} queue @param {Message} message */
-export function editAndResend(context, queue, message) {
+export function editedResend(context, queue, message) {
   const origin = message.originalQueueName ?? queue;
   const lines = attributeLines(message);
-  resend(context, queue, message, {
-    title: `Edit and resend ${message.msgId}`,
+  return resend(context, queue, message, {
+    title: `Edit message ${message.msgId}`,
     deletes: "on",
     fields: [
-      editorOf(message),
+      { ...editorOf(message), rows: 4 }, // The last field must fit above the command.
       // A value of several lines would not survive this field.
       !/[\r\n]/.test(lines.join()) && { ...attributesField, value: lines.join("\n") },
       {
@@ -129,7 +131,7 @@ export function editAndResend(context, queue, message) {
         label: "Send to",
         choices: { send: "A queue", publish: "A topic" },
         value: "send",
-        hint: "A topic delivers it to every matching subscription",
+        hint: "A topic delivers to every match",
         isHalf: true,
       },
       {
@@ -145,9 +147,10 @@ export function editAndResend(context, queue, message) {
 
 /** @param {Context} context @param {string} queue @param {Message} message */
 export function sendElsewhere(context, queue, message) {
-  resend(context, queue, message, {
+  const action = resend(context, queue, message, {
     title: `Send ${message.msgId} to another queue`,
     deletes: "off",
     fields: [{ name: "to", label: "Queue", required: true }],
   });
+  openAction(context, action);
 }

@@ -109,11 +109,15 @@ function worstOf(findings) {
   return problems.filter((each) => chosen.includes(each));
 }
 
+/** @param {Diagnosis} diagnosis */
+const shownOf = ({ findingList }) =>
+  param("attention") === "all" ? findingList : worstOf(findingList);
+
 /** @param {Context} context @param {Diagnosis} diagnosis */
 export function attentionCard(context, diagnosis) {
   const { findingList, unchecked } = diagnosis;
   const isExpanded = param("attention") === "all";
-  const shown = isExpanded ? findingList : worstOf(findingList);
+  const shown = shownOf(diagnosis);
   if (shown.length + unchecked.length === 0) return false;
   const total = findingList.reduce((sum, { more }) => sum + 1 + more, 0);
   const note = shown.length < total ? `${count(shown.length)} of ${count(total)}` : count(total);
@@ -139,17 +143,28 @@ const isAbout = (context, type, name) => (/** @type {Finding} */ finding) =>
   finding.subject.toLowerCase() === name.toLowerCase();
 
 /**
- * Returns a badge for each kind of problem of a row. Rows show a pause by themselves.
+ * Returns the names of the queues and subscriptions whose drops `attentionCard` shows.
+ * @param {Context} context
+ * @param {Diagnosis} diagnosis
+ */
+export const namesWithShownDrops = (context, diagnosis) =>
+  shownOf(diagnosis)
+    .filter((each) => each.finding === "messages-dropped" && each.namespace === context.namespace)
+    .map((each) => each.subject);
+
+/**
+ * Returns a badge for each kind of problem of a row.
  * @param {Context} context
  * @param {Diagnosis} diagnosis
  * @param {string} type
  * @param {string} name
+ * @param {(string | false)[]} except The kinds that the row shows by itself.
  */
-export const findingBadges = (context, { findingList }, type, name) =>
+export const findingBadges = (context, { findingList }, type, name, except) =>
   findingList
     .filter(isAbout(context, type, name))
     .filter((each, at, all) => isProblem(each) && each.finding !== all[at - 1]?.finding)
-    .map((each) => each.finding !== "paused" && [" ", kindBadge(each)]);
+    .map((each) => !except.includes(each.finding) && [" ", kindBadge(each)]);
 
 /**
  * Returns the buttons for those commands of a remedy that act on the finding's subject. Options

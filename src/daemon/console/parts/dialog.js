@@ -28,6 +28,7 @@ import { button, commandLine } from "./widgets.js";
  * @typedef {object} Action
  * @property {string} title
  * @property {string} confirm The label of the button that runs it.
+ * @property {string} [choice] Its label in a dialog that offers several actions.
  * @property {Child} [text] What will happen.
  * @property {boolean} [isDestructive]
  * @property {boolean} [staysOpen] Whether the dialog shows the result, in place of a notice.
@@ -71,17 +72,30 @@ class ActionDialog {
   #isRunning = false;
   #copyLabel = "Copy";
   #context;
-  #action;
-  #fields;
+  #actions;
 
-  /** @param {Context} context @param {Action} action */
-  constructor(context, action) {
+  /** @param {Context} context @param {Action[]} actions */
+  constructor(context, actions) {
     this.#context = context;
-    this.#action = action;
-    this.#status = action.preview && "…";
-    this.#fields = (action.fields ?? []).filter((field) => field !== false);
-    for (const { name, value, type } of this.#fields)
+    this.#actions = actions;
+    this.#status = this.#action.preview && "…";
+    for (const { name, value, type } of actions.flatMap((action) => this.#fieldsOf(action)))
       this.#typed[name] = value ?? (type === "checkbox" ? "off" : "");
+  }
+
+  get #action() {
+    return this.#actions[Number(this.#typed.choice ?? 0)];
+  }
+
+  get #fields() {
+    return this.#fieldsOf(this.#action);
+  }
+
+  /** @param {Action} action @returns {Field[]} */
+  #fieldsOf({ fields = [] }) {
+    const choices = Object.fromEntries(this.#actions.map(({ choice = "" }, at) => [at, choice]));
+    const list = this.#actions.length > 1 && { name: "choice", label: "Action", choices, value: "0" };
+    return [list, ...fields].filter((field) => field !== false);
   }
 
   open() {
@@ -132,12 +146,12 @@ class ActionDialog {
       this.#draw();
     };
     try {
-      const values = this.#values();
+      const [action, values] = [this.#action, this.#values()];
       const { signal } = this.#closed;
-      const warning = !this.#warning && (await this.#action.warning?.(values, signal));
+      const warning = !this.#warning && (await action.warning?.(values, signal));
       if (warning) return this.#ask(warning, values);
       this.#warning = "";
-      const notice = await this.#action.run(values, { signal, report });
+      const notice = await action.run(values, { signal, report });
       if (this.#action.staysOpen) {
         this.#status = notice;
       } else {
@@ -276,7 +290,10 @@ class ActionDialog {
   }
 }
 
-/** @param {Context} context @param {Action} action */
-export function openAction(context, action) {
-  new ActionDialog(context, action).open();
+/**
+ * With several actions the user chooses one. Their fields of the same name share what was typed.
+ * @param {Context} context @param {Action[]} actions
+ */
+export function openAction(context, ...actions) {
+  new ActionDialog(context, actions).open();
 }

@@ -7,7 +7,7 @@ import { badge, card, facts, link, moment, none } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Inventory } from "./inventory.js" */
-/** @import { Failures } from "./types.js" */
+/** @import { Failures, Queue, Subscription } from "./types.js" */
 
 const recentMs = 24 * 3_600_000; // The finding messages-dropped ends after an hour.
 const listedDropsMax = 4;
@@ -88,14 +88,17 @@ export function failureCard(source, now) {
 /**
  * Returns the overview's card of recent drops, the latest first, or false if there are none.
  * @param {Inventory} inventory
+ * @param {string[]} except The names whose drops the page already shows as findings.
  * @param {number} now
  */
-export function recentDropsCard({ queues, subscriptions }, now) {
+export function recentDropsCard({ queues, subscriptions }, except, now) {
+  const nameOf = (/** @type {Queue | Subscription} */ source) =>
+    "subscriptionName" in source ? source.subscriptionName : source.queueName;
   const found = [...queues, ...subscriptions]
-    .filter((source) => recentDrop(source, now) > 0)
+    .filter((source) => recentDrop(source, now) > 0 && !except.includes(nameOf(source)))
     .sort((one, other) => recentDrop(other, now) - recentDrop(one, now));
   const items = found.slice(0, listedDropsMax).map((source) => {
-    const name = "subscriptionName" in source ? source.subscriptionName : source.queueName;
+    const name = nameOf(source);
     const reasons = source.dropList?.map(({ reason }) => reason).join(", ");
     const total = `${counted(droppedBy(source), "message")} in total (${reasons})`;
     return h(

@@ -1,11 +1,11 @@
 // A message with the buttons that act on it, in a list and on its own page.
 
 import { messageDetails } from "./body.js";
-import { notify } from "./dialog.js";
+import { notify, openAction } from "./dialog.js";
 import { h } from "./dom.js";
-import { bodyBytes, editAndRedrive, editBody } from "./edit_body.js";
+import { bodyBytes, bodyEdit, withRedrive } from "./edit_body.js";
 import { explain } from "./errors.js";
-import { editAndResend, sendElsewhere } from "./resend.js";
+import { editedResend, sendElsewhere } from "./resend.js";
 import { selectionButtons } from "./selection_actions.js";
 import { button } from "./widgets.js";
 
@@ -40,12 +40,17 @@ export function messagePanel(context, queue, message) {
   const mayEdit =
     context.rights.may("manage", queue) && ["ready", "delayed"].includes(message.phase);
   const mayRedrive = Boolean(message.originalQueueName) && context.rights.mayRedrive(queue);
+  const edit = async () => {
+    const inPlace = mayEdit && (await bodyEdit(context, queue, message));
+    const actions = [
+      inPlace && mayRedrive && withRedrive(context, queue, message, inPlace),
+      inPlace,
+      mayResend && editedResend(context, queue, message),
+    ];
+    openAction(context, ...actions.filter((action) => action !== false));
+  };
   const onBody = message.phase !== "damaged" && [
-    mayEdit &&
-      mayRedrive &&
-      button("Edit and redrive", () => void editAndRedrive(context, queue, message)),
-    mayEdit && button("Edit body", () => void editBody(context, queue, message)),
-    mayResend && button("Edit and resend", () => editAndResend(context, queue, message)),
+    (mayEdit || mayResend) && button("Edit message", () => void edit()),
     mayResend && button("Send to another queue", () => sendElsewhere(context, queue, message)),
     button("Copy", () => copyBody(message)),
     button("Download", () => download(message)),

@@ -1,9 +1,15 @@
 // The overview: what needs attention, then all queues, topics and subscriptions.
 
-import { attentionCard, calmBadge, diagnose, findingBadges } from "./attention.js";
+import {
+  attentionCard,
+  calmBadge,
+  diagnose,
+  findingBadges,
+  namesWithShownDrops,
+} from "./attention.js";
 import { sparkline, trafficCharts } from "./charts.js";
 import { h } from "./dom.js";
-import { dropBadge, droppedBy, recentDropsCard } from "./failures.js";
+import { dropBadge, droppedBy, recentDrop, recentDropsCard } from "./failures.js";
 import { count, span } from "./format.js";
 import { listedMax, loadInventory } from "./inventory.js";
 import { contains, topicOf } from "./names.js";
@@ -31,8 +37,8 @@ import {
 /** @import { Child } from "./dom.js" */
 /** @import { Inventory } from "./inventory.js" */
 /** @import { Column } from "./table.js" */
-/** @import { Context, Queue, Topic, View } from "./types.js" */
-/** @typedef {(type: string, name: string) => Child} BadgesOf */
+/** @import { Context, Failures, Queue, Topic, View } from "./types.js" */
+/** @typedef {(type: string, name: string, row: Failures & {failure?: string}) => Child} BadgesOf */
 
 /**
  * @template Row
@@ -76,6 +82,10 @@ function queueColumns({ api, rates }) {
     counter("In flight", (queue) => queue.inactiveMsgNum),
     counter("Delayed", (queue) => queue.delayMsgNum, "wide"),
     counter("Dropped", droppedBy, "wide"),
+    {
+      ...counter("Consumers", (queue) => queue.consumerNum ?? -1, "wide"),
+      cell: ({ consumerNum }) => (consumerNum === undefined ? none : number(consumerNum)),
+    },
     {
       title: "Oldest",
       class: "number",
@@ -122,7 +132,7 @@ function topicColumns({ rates }, { subscriptions }) {
 }
 
 /**
- * @template Row
+ * @template {object} Row
  * @param {string} title
  * @param {(Column<Row> | false)[]} columns
  * @param {Row[]} rows
@@ -132,7 +142,7 @@ function topicColumns({ rates }, { subscriptions }) {
 function listCard(title, columns, rows, nameOf, badgesOf) {
   const [first, ...others] = columns.filter((column) => column !== false);
   const type = first.title.toLowerCase();
-  const cell = (/** @type {Row} */ row) => [first.cell(row), badgesOf(type, nameOf(row))];
+  const cell = (/** @type {Row} */ row) => [first.cell(row), badgesOf(type, nameOf(row), row)];
   const marked = [{ ...first, cell }, ...others];
   const found = rows.filter((row) => contains(nameOf(row), param("search").trim()));
   const note =
@@ -189,9 +199,14 @@ export function overviewView(context) {
   /** @type {string[]} */
   let shownNames = [];
   /** @type {BadgesOf} */
-  const badgesOf = (type, name) => {
+  const badgesOf = (type, name, row) => {
     shownNames.push(name);
-    return diagnosis && findingBadges(context, diagnosis, type, name);
+    const shownByRow = [
+      "paused",
+      recentDrop(row, context.api.now()) > 0 && "messages-dropped",
+      Boolean(row.failure) && "subscription-fails",
+    ];
+    return diagnosis && findingBadges(context, diagnosis, type, name, shownByRow);
   };
   const resets = ["queues-page", "topics-page", "subscriptions-page"];
   return {
@@ -222,7 +237,8 @@ export function overviewView(context) {
           button("Create topic", () => createTopic(context)),
         ],
       ];
-      const drops = inventory && recentDropsCard(inventory, context.api.now());
+      const named = diagnosis ? namesWithShownDrops(context, diagnosis) : [];
+      const drops = inventory && recentDropsCard(inventory, named, context.api.now());
       const badges = diagnosis && inventory && calmBadge(diagnosis, Boolean(drops));
       return [
         heading({ title: "Overview", badges, actions }),

@@ -102,8 +102,13 @@ Continuation Receives::counting(Continuation done) const {
     return [this, done = std::move(done)](broker::Answer answer) {
         auto* counted =
             answer.outcome ? std::get_if<broker::QueuesCounted>(&*answer.outcome) : nullptr;
-        if (counted)
-            for (auto& queue : counted->queues) queue.parked = waiting_.size(queue.id);
+        if (!counted) return done(std::move(answer));
+        for (auto& queue : counted->queues) {
+            queue.parked = waiting_.size(queue.id);
+            broker::ConsumerList list;
+            table_.complete(queue.id, list, waiting_, group_.clock.wall());
+            queue.consumers = list.consumers.size();
+        }
         done(std::move(answer));
     };
 }
