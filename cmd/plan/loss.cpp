@@ -158,22 +158,25 @@ Result<LossForecast> forecast_of(const Result<broker::LossPeeked>& verdict, clie
 }  // namespace
 
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
-                                   const broker::AttributeChanges& changes) {
-    return forecast_of(client.admin().peek_change(name, changes), client, name, broker::queue_table,
-                       changes);
+                                   const broker::AttributeChanges& changes,
+                                   client::DeclaredQueues declared) {
+    return forecast_of(client.admin().peek_change(name, changes, declared), client, name,
+                       broker::queue_table, changes);
 }
 
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
-                                   const client::SubscribeOptions& changes) {
+                                   const client::SubscribeOptions& changes,
+                                   client::DeclaredQueues declared) {
     const auto parts = broker::subscription_in(name);
     if (!parts) return LossForecast{};  // The change fails, too.
-    return forecast_of(client.admin().peek_change(parts->topic, parts->name, changes), client, name,
-                       broker::subscription_table, changes.attributes);
+    return forecast_of(client.admin().peek_change(parts->topic, parts->name, changes, declared),
+                       client, name, broker::subscription_table, changes.attributes);
 }
 
 LossForecast forecast_topic_loss(client::Client& client, const std::string& topic,
-                                 const broker::AttributeChanges& changes) {
-    const auto verdict = client.admin().peek_topic_change(topic, changes);
+                                 const broker::AttributeChanges& changes,
+                                 client::DeclaredQueues declared) {
+    const auto verdict = client.admin().peek_topic_change(topic, changes, declared);
     return verdict ? forecast_of(*verdict) : LossForecast{};
 }
 

@@ -19,12 +19,15 @@ struct LossForecast {
 
 /// `name` is a queue, or TOPIC.SUBSCRIPTION.
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
-                                   const broker::AttributeChanges& changes);
+                                   const broker::AttributeChanges& changes,
+                                   client::DeclaredQueues declared = {});
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
-                                   const client::SubscribeOptions& changes);
+                                   const client::SubscribeOptions& changes,
+                                   client::DeclaredQueues declared = {});
 /// It is empty if the broker cannot tell: only later messages are at stake.
 LossForecast forecast_topic_loss(client::Client& client, const std::string& topic,
-                                 const broker::AttributeChanges& changes);
+                                 const broker::AttributeChanges& changes,
+                                 client::DeclaredQueues declared = {});
 
 struct LossCheck {
     bool refuses = false;

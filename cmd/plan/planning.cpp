@@ -176,6 +176,12 @@ bool changes_link(const client::SubscribeOptions& given) {
            !(given.to + given.secret + given.policy + given.scope).empty();
 }
 
+/// Returns "http", "function", "cmq+http", "queue", or "" for a subscription without a target.
+std::string_view kind_of_target(std::string_view to) {
+    const auto scheme = to.substr(0, to.find(':'));
+    return scheme.ends_with("https") ? scheme.substr(0, scheme.size() - 1) : scheme;
+}
+
 constexpr auto needs_to_unschedule =
     broker::Needs(broker::Verb::send).or_else(broker::Verb::manage);
 
@@ -244,6 +250,7 @@ public:
         CMQ_TRY(check_names());
         for (const auto& queue : wanted_.queues)
             CMQ_TRY(add_sparing(queue, queue_steps_[queue.name]));
+        CMQ_TRY(judge_sources_again());
         CMQ_TRY(order_queues());
         for (const auto& topic : wanted_.topics) CMQ_TRY(add(topic));
         for (const auto& subscription : wanted_.subscriptions)
@@ -377,7 +384,7 @@ private:
         };
         steps.push_back({action, "queue", queue.name, std::move(all), run});
         steps.back().adds.queues = is_new ? 1 : 0;
-        CMQ_TRY(add_loss(steps.back(), *given));
+        CMQ_TRY(declare_and_judge(steps.back(), *given));
         require(steps.back(), broker::needs_of(*given), queue.name);
         if (action == Action::keep) steps.back().run = {};
         if (!is_new) steps.back().omitted = queue_defaults(*given, *after, policy).keys;
@@ -415,9 +422,56 @@ private:
         return {};
     }
 
-    Status add_loss(Step& step, const auto& changes) const {
-        if (step.action == Action::change)
-            step.loss = CMQ_TRY(forecast_loss(client_, step.name, changes));
+    /// Notes what a queue's step changes, so that later steps are judged as if it had run.
+    Status declare_and_judge(Step& step, broker::AttributeChanges changes) {
+        if (step.action == Action::create && leaves_sizes_open(changes)) changes.sqs_sizes = true;
+        declarations_[step.name] = client::declaration_of(step.name, changes);
+        if (step.action != Action::change) return {};
+        const auto others = declared({queues_.at(step.name).dead_letters});
+        step.loss = CMQ_TRY(forecast_loss(client_, step.name, changes, others));
+        return {};
+    }
+
+    /// Returns the declarations of what the file creates or changes, among the queues `names` and
+    /// their dead-letter queues.
+    Words declared(const Words& names) const {
+        std::set<std::string> all(names.begin(), names.end());
+        for (const auto& name : names)
+            if (queues_.contains(name)) all.insert(queues_.at(name).dead_letters);
+        Words found;
+        for (const auto& name : all)
+            if (action_on(name) != Action::keep) found.push_back(declarations_.at(name));
+        return found;
+    }
+
+    Action action_on(const std::string& queue) const {
+        return declarations_.contains(queue) ? queue_steps_.at(queue).front().action : Action::keep;
+    }
+
+    /// The file may declare a dead-letter queue after the queue that uses it.
+    Status judge_sources_again() {
+        for (const auto& queue : wanted_.queues) {
+            if (action_on(queue.name) != Action::change ||
+                declared({queues_.at(queue.name).dead_letters}).empty())
+                continue;
+            queue_steps_.at(queue.name).clear();
+            CMQ_TRY(add_sparing(queue, queue_steps_.at(queue.name)));
+        }
+        return {};
+    }
+
+    /// Even an unchanged subscription can lose its backlog, to a queue that the file brings back.
+    Status judge(Step& step, const client::SubscribeOptions& changes,
+                 const client::SubscriptionDetails& after) const {
+        const auto to =
+            after.to.starts_with("queue:") ? after.to.substr(after.to.find(':') + 1) : "";
+        const bool is_kept = step.action == Action::keep;
+        if (step.action == Action::create || (is_kept && action_on(to) != Action::create))
+            return {};
+        const auto others =
+            declared({to, after.attributes.dead_letters, after.attributes.redrive_queue});
+        step.loss = CMQ_TRY(forecast_loss(client_, step.name,
+                                          is_kept ? client::SubscribeOptions{} : changes, others));
         return {};
     }
 
@@ -546,18 +600,18 @@ private:
         for (const auto& queue : wanted_.queues)
             by_length.emplace(CMQ_TRY(chain_length(queue)), queue.name);
         for (const auto& [length, name] : by_length)
-            std::ranges::move(queue_steps_.at(name), std::back_inserter(first_));
+            std::ranges::copy(queue_steps_.at(name), std::back_inserter(first_));
         return {};
     }
 
-    /// If so, the broker would compare a topic with sizes that the file is about to replace.
-    bool resizes_queue() const {
+    Words resized_queues() const {
+        Words names;
         for (const auto& step : first_)
             for (const auto& difference : step.differences)
                 if (step.action == Action::change &&
                     (difference.key == "max_message_size" || difference.key == "sqs_sizes"))
-                    return true;
-        return false;
+                    names.push_back(step.name);
+        return names;
     }
 
     Status add(const TopicWish& topic) {
@@ -587,8 +641,9 @@ private:
                 is_new ? create_with_sizes(given, create) : client.topics().set(topic.name, given));
         };
         then_.push_back({action, "topic", topic.name, std::move(all), run});
-        if (action == Action::change && !resizes_queue())
-            then_.back().loss = forecast_topic_loss(client_, topic.name, given);
+        if (action == Action::change)
+            then_.back().loss =
+                forecast_topic_loss(client_, topic.name, given, declared(resized_queues()));
         then_.back().adds.topics = is_new ? 1 : 0;
         require(then_.back(), broker::Verb::manage, topic.name);
         if (!is_new) then_.back().omitted = topic_defaults(given, after.attributes).keys;
@@ -596,25 +651,40 @@ private:
         return {};
     }
 
-    /// Skips the whole entry if its secret was replaced: its URL and headers go with that secret.
-    Result<bool> skip_outdated(const SubscriptionWish& wish,
-                               const client::SubscriptionDetails& before,
-                               const std::string& secret) {
-        if (secret.empty() || secret == before.secret ||
-            context_.options.occasion == Occasion::reset ||
-            std::ranges::count(before.old_secret_digests, client::digest_for(before, secret)) == 0)
-            return false;
-        const auto& dead_letters = before.attributes.dead_letters;
-        if (!dead_letters.empty() && CMQ_TRY(if_there(client_.queue(dead_letters))))
-            CMQ_TRY(target(wish.place, dead_letters));  // --prune must not delete it
-        then_.push_back(skipped_step(
-            "secret", wish.full_name(),
-            "it was rotated, so the subscription keeps all its settings; put the new one in "
-            "secret_file, or go back: cmq subscription set " +
-                wish.full_name() + " --to URL --secret-file " +
-                printable(shell_word(wish.given.secret_file->string()))));
-        then_.push_back({Action::keep, "subscription", wish.full_name()});
-        return true;
+    /// Whether a command has replaced the secret that the file gives.
+    bool is_outdated(const client::SubscriptionDetails& before, const std::string& secret) const {
+        return !secret.empty() && secret != before.secret &&
+               context_.options.occasion != Occasion::reset &&
+               std::ranges::count(before.old_secret_digests, client::digest_for(before, secret)) >
+                   0;
+    }
+
+    /// Plans an entry without its outdated secret, and without the URL that goes with that secret.
+    /// If the subscription now has another kind of target, none of the entry's settings may fit.
+    Status add_outdated(const SubscriptionWish& wish, const client::SubscriptionDetails& before,
+                        client::SubscribeOptions options, bool clears_tags) {
+        const bool fits =
+            options.to.empty() || kind_of_target(options.to) == kind_of_target(before.to);
+        if (fits) {
+            options.to = before.to;
+            options.removes_target = false;
+            options.secret.clear();
+            options.keep_old_secret.reset();
+            CMQ_TRY(add(wish, before, std::move(options), clears_tags));
+        } else {
+            const auto& dead_letters = before.attributes.dead_letters;
+            if (!dead_letters.empty() && CMQ_TRY(if_there(client_.queue(dead_letters))))
+                CMQ_TRY(target(wish.place, dead_letters));  // --prune must not delete it
+            then_.push_back({Action::keep, "subscription", wish.full_name()});
+        }
+        then_.push_back(
+            skipped_step("secret", wish.full_name(),
+                         std::string("it was rotated, so the subscription keeps ") +
+                             (fits ? "its URL and secret" : "all its settings") +
+                             "; put the new one in secret_file, or go back: cmq subscription set " +
+                             wish.full_name() + " --to URL --secret-file " +
+                             printable(shell_word(wish.given.secret_file->string()))));
+        return {};
     }
 
     /// Makes a new secret a rotation if the file asks for that.
@@ -659,16 +729,25 @@ private:
             options = suited(topics_.at(wish.topic), wish.topic, *std::move(options));
         if (!options) return wanted_.wrong(wish.place, options.error());
         CMQ_TRY(plan_secret(wish, before, *options));
-        if (CMQ_TRY(skip_outdated(wish, before, options->secret))) return {};
-        auto after = changed(before, *options);
+        if (is_outdated(before, options->secret))
+            return add_outdated(wish, before, *std::move(options), clears_tags);
+        return add(wish, present, *std::move(options), clears_tags);
+    }
+
+    Status add(const SubscriptionWish& wish,
+               const std::optional<client::SubscriptionDetails>& present,
+               client::SubscribeOptions options, bool clears_tags) {
+        const bool is_new = !present;
+        const auto before = present.value_or(new_subscription());
+        auto after = changed(before, options);
         if (clears_tags) after.tags.clear();
-        CMQ_TRY(at(wish.place, check_subscription(after, *options)));
-        CMQ_TRY(at(wish.place, check_webhook(before, *options)));
+        CMQ_TRY(at(wish.place, check_subscription(after, options)));
+        CMQ_TRY(at(wish.place, check_webhook(before, options)));
         if (resets_ && after.to.starts_with("http") && !before.secret.empty() &&
             !wish.given.secret_file)
             err_ << "cmq: warning: subscription " << in_quotes(wish.full_name())
                  << " keeps its secret; to remove the secret, delete the subscription first\n";
-        const auto hidden = hidden_settings(before, *options);
+        const auto hidden = hidden_settings(before, options);
         const auto is_hidden = [&](const std::string& key) {
             return std::ranges::count(hidden, key) > 0;
         };
@@ -681,26 +760,26 @@ private:
             CMQ_TRY(target(wish.place, after.attributes.dead_letters));
 
         auto all = differences(settings_of(before), settings_of(after));
-        std::ranges::move(secret_differences(before, *options), std::back_inserter(all));
+        std::ranges::move(secret_differences(before, options), std::back_inserter(all));
         // The broker does not show the key of another cluster: it is set each time.
-        const bool is_unknown = !options->secret.empty() && before.secret.empty();
-        if (!is_new && !is_unknown && !options->secret.empty() && options->secret != before.secret)
+        const bool is_unknown = !options.secret.empty() && before.secret.empty();
+        if (!is_new && !is_unknown && !options.secret.empty() && options.secret != before.secret)
             all.push_back(
                 {"secret_file", "another secret", printable(wish.given.secret_file->string())});
         std::erase_if(all, [&](const Difference& one) { return is_hidden(one.key); });
-        const auto omitted = subscription_defaults(*options, after).keys;
-        if (before.to == after.to && before.secret == options->secret) options->secret.clear();
-        if (before.to == options->to) options->to.clear();  // or waiting messages would begin anew
-        if (before.retry == options->retry) options->retry.clear();  // or a DeliveryPolicy ends
+        const auto omitted = subscription_defaults(options, after).keys;
+        if (before.to == after.to && before.secret == options.secret) options.secret.clear();
+        if (before.to == options.to) options.to.clear();  // or waiting messages would begin anew
+        if (before.retry == options.retry) options.retry.clear();  // or a DeliveryPolicy ends
         const auto action = action_for(is_new, all);
-        const auto run = subscribing(wish, *options, is_new, clears_tags);
+        const auto run = subscribing(wish, options, is_new, clears_tags);
         then_.push_back({action, "subscription", wish.full_name(), std::move(all), run});
         then_.back().omitted = omitted;
         then_.back().hidden = hidden;
-        CMQ_TRY(add_loss(then_.back(), *options));
+        CMQ_TRY(judge(then_.back(), options, after));
         then_.back().adds.subscriptions = is_new ? 1 : 0;
         if (!is_new) require_to_alter(then_.back(), wish.topic, before);
-        if (is_new || clears_tags || changes_link(*options))
+        if (is_new || clears_tags || changes_link(options))
             require(then_.back(), needs_to_make(after), wish.topic);
         if (action == Action::keep && !is_unknown && hidden.empty()) then_.back().run = {};
         return {};
@@ -833,7 +912,8 @@ private:
     std::ostream& err_;
     std::map<std::string, broker::Attributes> queues_;  // that the file names, as they will be
     std::map<std::string, bool> topics_;                // the same; whether by routing key
-    std::map<std::string, Steps> queue_steps_;   // of each queue, until they are put in order
+    std::map<std::string, std::string> declarations_;   // the same; what the file sets
+    std::map<std::string, Steps> queue_steps_;   // of each queue; the first creates or changes it
     std::map<std::string, std::uint64_t> sent_;  // messages that each queue ever had
     std::map<std::string, client::Schedule> unnamed_schedules_;
     Steps first_, then_, last_;

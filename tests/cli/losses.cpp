@@ -38,6 +38,12 @@ void check_no_loss(const Broker& own, std::vector<std::string> words) {
     CHECK(good(own.cmq(words)).err == "");
 }
 
+std::string repeated_lines(int count, const std::string& line) {
+    std::string lines;
+    for (; count > 0; --count) lines += line + '\n';
+    return lines;
+}
+
 }  // namespace
 
 TEST_SUITE("cli") {
@@ -57,6 +63,9 @@ TEST_SUITE("cli") {
         const auto* both =
             "{queues: {q: {max_message_size: 16KiB}}, topics: {t: {max_message_size: 16KiB}}}";
         CHECK(good(own.cmq({"apply", "-"}, both)).err == "");
+        const auto* apart =
+            "{queues: {q: {max_message_size: 20KiB}}, topics: {t: {max_message_size: 32KiB}}}";
+        check_told(own.cmq({"apply", "-"}, apart), 0, loss);
     }
 
     SCENARIO("a shorter retention or rewind period says what it drops") {
@@ -194,6 +203,70 @@ TEST_SUITE("cli") {
                                "f: {to: 'queue:r', sns_rules: on}}}}";
         check_no_loss(own, {"apply", file});
         CHECK(good(own.cmq({"receive", "dead", "--wait", "30s"})).out == "x\n");
+    }
+
+    SCENARIO("a lower rate is judged without the burst that was used up") {
+        const Broker own;
+        good(own.cmq({"clock", "freeze"}));
+        good(own.cmq({"queue", "create", "q", "--retention", "1h", "--rewind", "0", "--rate",
+                      "600/h", "--burst", "60"}));
+        good(own.cmq({"send", "q", "--lines"}, repeated_lines(120, "x")));
+        good(own.cmq({"receive", "q", "--count", "60"}));
+        check_loss(own, {"queue", "set", "q", "--rate", "19/h"},
+                   "41 of 60 messages that cannot be delivered in time");
+    }
+
+    SCENARIO("a pause of a full queue counts what expires in its subscriptions") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q", "--max-messages", "5"}));
+        good(own.cmq({"topic", "create", "t"}));
+        good(own.cmq({"subscribe", "t", "s", "--to", "queue:q", "--retention", "1h"}));
+        good(own.cmq({"publish", "t", "--lines"}, repeated_lines(20, "x")));
+        good(own.cmq({"queue", "pause", "q", "--for", "30m", "--refuse-loss"}));
+        check_told(own.cmq({"subscription", "set", "t.s", "--retention", "20m", "--refuse-loss"}),
+                   7, "15 of 15 messages that cannot be delivered in time");
+        check_loss(own, {"queue", "pause", "q", "--for", "2h"},
+                   "15 waiting messages of its subscriptions, for which it has no room in time");
+        good(own.cmq({"clock", "advance", "121m"}));
+        CHECK(good(own.cmq({"receive", "q", "--drain"})).out == repeated_lines(5, "x"));
+    }
+
+    SCENARIO("a file is judged as if its queues existed as declared") {
+        const Broker own;
+        const auto large = repeated_lines(5, std::string(2'000, 'x'));
+        good(own.cmq({"apply", "-"}, "topics: {t: {subscriptions: {s: {}}}}"));
+        good(own.cmq({"publish", "t", "--lines"}, large));
+        const auto apply = [&own](const std::string& queue) {
+            return own.cmq(
+                {"apply", "-", "--refuse-loss"},
+                "{topics: {t: {subscriptions: {s: {to: 'queue:q'}}}}, queues: {q: " + queue + "}}");
+        };
+        check_told(apply("{max_message_size: 1KiB}"), 7,
+                   "5 of 5 messages, too large for the subscribed queue");
+        CHECK(good(own.cmq({"queue", "list"})).out == "");
+        good(own.cmq({"queue", "create", "q", "--max-message-size", "1KiB"}));
+        check_told(apply("{}"), 7, "5 of 5 messages");
+        CHECK_FALSE(has(good(apply("{max_message_size: 4KiB}")).err, "drop"));
+        CHECK(good(own.cmq({"receive", "q", "--count", "5", "--wait", "30s"})).out == large);
+
+        // The subscription already points at the queue that the file brings back.
+        good(own.cmq({"queue", "delete", "q", "--yes"}));
+        good(own.cmq({"publish", "t", "--lines"}, large));
+        check_told(apply("{max_message_size: 1KiB}"), 7, "5 of 5 messages");
+        CHECK_FALSE(has(good(apply("{}")).err, "drop"));
+        CHECK(good(own.cmq({"receive", "q", "--count", "5", "--wait", "30s"})).out == large);
+    }
+
+    SCENARIO("a dead-letter queue counts as declared, wherever the file has it") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q"}));
+        good(own.cmq({"send", "q", "--lines"}, repeated_lines(5, "x")));
+        const auto diff = [&own](const std::string& dead) {
+            const std::string start = "queues: {q: {dead_letter: z, max_receives: 3}, z: ";
+            return own.cmq({"apply", "-", "--diff"}, start + dead + '}').out;
+        };
+        CHECK(has(diff("{retention: 1h, rewind: 0s, rate: 1/h}"), "! may drop up to 5 messages"));
+        CHECK_FALSE(has(diff("{}"), "!"));
     }
 
     SCENARIO("--final-4xx says that it drops the backlog of a webhook that refuses it") {

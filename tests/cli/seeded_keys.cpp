@@ -448,6 +448,17 @@ TEST_SUITE("cli") {
         CHECK_FALSE(has(broker.log(), "forbidden"));
     }
 
+    SCENARIO("revoking: a warning names the command that shows which keys the holder changed") {
+        const SeededBroker site(key_entry("app", "A1"));
+        site.out(
+            "cmq key import B1 --from B1.key --allow send:q --namespace team; cmq key disable B1");
+        site.out(as_key("A1") + "cmq key set B1 --role admin; cmq key enable B1");
+        const auto err = good(site.person.shell("cmq key delete --yes A1")).err;
+        REQUIRE_MESSAGE(has(err, "has widened or enabled again are not listed"), err);
+        const auto records = site.out(err.substr(err.find("cmq audit ")));
+        CHECK((has(records, "B1") && has(records, "role=admin") && has(records, "enabled=true")));
+    }
+
     SCENARIO("revoking: a deleted key does not hide the keys that it created") {
         const SeededBroker site(key_entry("app", "A1"));
         site.out(as_key("A1") + "cmq key import A2 --from A2.key --role admin");
@@ -510,7 +521,8 @@ TEST_SUITE("cli") {
         CHECK(site.apply("--export --strict").status == 2);
     }
 
-    SCENARIO("seeded keys: a webhook's entry changes whole or not at all") {
+    SCENARIO(
+        "seeded keys: a webhook's URL and secret are skipped together, and the rest is applied") {
         SeededBroker site("");
         const auto entry = [](const std::string& id, const std::string& parallel) {
             return "topics: {t: {subscriptions: {s: {to: 'https://cmq.invalid/" + id +
@@ -524,11 +536,25 @@ TEST_SUITE("cli") {
         for (const auto* file : {"seed.yaml", "b.yaml", "seed.yaml --prune --yes"})
             good(site.apply(file));
         CHECK(site.apply("seed.yaml --strict").status == 11);
-        CHECK(shown() == "https://cmq.invalid/B1 made-up-0123456789-B1 3\n");
+        CHECK(shown() == "https://cmq.invalid/B1 made-up-0123456789-B1 2\n");
         site.out("cmq subscription set t.s --to https://cmq.invalid/A2 --secret-file A2.key");
         good(site.restart());
-        CHECK(shown() == "https://cmq.invalid/A2 made-up-0123456789-A2 3\n");
-        CHECK(has(site.conflict(), "keeps all its settings"));
+        CHECK(shown() == "https://cmq.invalid/A2 made-up-0123456789-A2 2\n");
+        CHECK(has(site.conflict(), "keeps its URL and secret"));
+
+        site.home.write("tag.yaml", entry("A1", "2, tag: red"));
+        const auto tagged = good(site.apply("tag.yaml --defaults")).out;
+        CHECK_MESSAGE((has(tagged, "changed t.s: tag") && has(tagged, "skipped secret t.s")),
+                      tagged);
+        CHECK(has(site.out("cmq subscription show t.s"), "red"));
+        CHECK(shown() == "https://cmq.invalid/A2 made-up-0123456789-A2 2\n");
+
+        // The settings of a webhook do not fit another kind of target.
+        site.out(
+            "cmq subscription set t.s --parallel 1; cmq subscription set t.s --to "
+            "function:https://cmq.invalid/f --secret-file B1.key");
+        CHECK(has(good(site.apply("seed.yaml")).err, "keeps all its settings"));
+        CHECK(shown() == "function:https://cmq.invalid/f made-up-0123456789-B1 1\n");
     }
 
     SCENARIO("a start without the CA's key names the peer port, and how to close it") {

@@ -193,6 +193,33 @@ void check_refused(const Outcome& outcome) {
 }  // namespace
 
 TEST_SUITE("cluster") {
+    SCENARIO("a file is judged through a follower, and as declared from format 19") {
+        auto old = chaos::steady_place();
+        old.program = cmq_previous_binary();
+        old.environment["CMQ_PREVIOUS_FORMAT"] = "18";
+        chaos::Nodes nodes(std::vector(3, old));
+        await("format 18 is in force", [&] { return in_force(nodes) == 18; });
+        const auto shell = [&nodes](const std::string& script) {
+            ProcessOptions options;
+            options.environment = nodes.environment();
+            options.environment["CMQ_ENDPOINT"] =
+                nodes.url(nodes.other(nodes.await_leader()), "https");
+            return OnCall{options}.shell(script);
+        };
+        REQUIRE(shell("cmq topic create t && cmq subscribe t s && printf '%2000s\\n' x y | "
+                      "cmq publish t --lines")
+                    .status == 0);
+        const std::string diff =
+            "echo '{queues: {q: {max_message_size: 1KiB}}, topics: {t: {subscriptions: "
+            "{s: {to: \"queue:q\", max_messages: 1}}}}}' | cmq apply - --diff";
+        const auto early = shell(diff).out;
+        CHECK_MESSAGE(early.ends_with("! would drop 1 of 2 messages\n"), early);
+        for (chaos::Number node = 0; node < nodes.count(); ++node) replace_program(nodes, node);
+        await("the declared size counts", [&] {
+            return shell(diff).out.find("2 of 2 messages, too large") != std::string::npos;
+        });
+    }
+
     SCENARIO("three nodes are upgraded one after the other under load; the old program is out") {
         chaos::Nodes nodes(std::vector(3, place_of_old()));
         chaos::Chance chance("upgrade");

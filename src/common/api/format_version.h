@@ -72,6 +72,8 @@
 //     19  format_19: a retry is withheld from a sound worker only briefly, unless it is the last
 //         a job that fails after a halt or a cancel becomes a dead letter
 //         tickets know whether any command has printed their results
+//         the end of a watcher's subscription leaves no drop on its topic
+//         the question PeekDeclared
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

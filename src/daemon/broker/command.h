@@ -851,13 +851,18 @@ struct GetTraffic {
 struct SumTraffic {};
 /// Ours: the running totals of all that the caller may inspect. Since version 18.
 struct DescribeFlow {};
+/// Asks the same as PeekChange, as if some queues were created or changed first. Since version 19.
+struct PeekDeclared {
+    std::string queue{}, command{};
+    std::vector<std::string> declared{};  // an encoded SetQueueAttributes for each queue
+};
 using AnyQuestion =
     std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
                  ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
                  FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
                  ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
                  ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
-                 PeekLoss, DescribeFlow, PeekChange>;
+                 PeekLoss, DescribeFlow, PeekChange, PeekDeclared>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

@@ -46,6 +46,7 @@ Demand demand_for(const MatchSubscriptions& match) { return {Verb::inspect, matc
 Demand demand_for(const PeekRewind& look) { return {Verb::inspect, look.queue}; }
 Demand demand_for(const PeekLoss& look) { return {Verb::inspect, look.queue}; }
 Demand demand_for(const PeekChange& look) { return {Verb::inspect, look.queue}; }
+Demand demand_for(const PeekDeclared& look) { return {Verb::inspect, look.queue}; }
 Demand demand_for(const Peek& look) { return {Verb::browse, look.queue}; }
 Demand demand_for(const FindMessages& find) { return {Verb::browse, find.queue}; }
 Demand demand_for(const GetResults& get) { return {Verb::send, get.queue}; }

@@ -131,7 +131,9 @@ constexpr bool declare_risks(const std::variant<Requests...>*) {
 static_assert(declare_risks(static_cast<AnyAction*>(nullptr)), "declare what the command can lose");
 
 /// Returns the question what `command` would lose; nothing: it is not Judged.
-inline std::optional<Query> peek_change(const Command& command) {
+/// declared  as in PeekDeclared.
+inline std::optional<Query> peek_change(const Command& command,
+                                        const std::vector<std::string>& declared = {}) {
     return std::visit(
         [&]<class Asked>(const Asked& action) -> std::optional<Query> {
             if constexpr (Judged<Asked>) {
@@ -142,7 +144,8 @@ inline std::optional<Query> peek_change(const Command& command) {
                     space = space_of(space, Kind::subscription);
                     question.queue.append(".").append(action.name);
                 }
-                return Query{space, question};
+                if (declared.empty()) return Query{space, question};
+                return Query{space, PeekDeclared{question.queue, question.command, declared}};
             } else {
                 return std::nullopt;
             }

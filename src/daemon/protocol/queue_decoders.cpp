@@ -32,6 +32,17 @@ Decoded<broker::AttributeChanges> attributes_of(const Fields& fields) {
     return changes;
 }
 
+/// Returns the command that PeekChange judges. Unlike SetQueueAttributes, it can also remove the
+/// dead-letter queue.
+Decoded<broker::Command> previewed(Call call, const Fields& fields) {
+    auto* command = std::get_if<broker::Command>(&call.what);
+    if (command == nullptr) return refuse(Row::out_of_range, "change");
+    if (auto* set = std::get_if<broker::SetQueueAttributes>(&command->action))
+        if (CMQ_TRY(truth(fields, "deadLetterQueueNameCleared")).value_or(false))
+            set->attributes.dead_letters = "";
+    return std::move(*command);
+}
+
 /// `withCounts` is ours: it adds the counts of each queue or topic, and allows longer pages.
 Decoded<Call> list_names(const Fields& fields, broker::Namespace space) {
     const bool with_counts = CMQ_TRY(truth(fields, "withCounts")).value_or(false);
@@ -148,12 +159,15 @@ Decoded<Call> peek_change(const Fields& fields, broker::Namespace space) {
     if (action == nullptr || action->decode == peek_change)
         return refuse(Row::out_of_range, "change");
     auto call = CMQ_TRY(action->decode(fields, space));
-    auto* command = std::get_if<broker::Command>(&call.what);
-    if (command == nullptr) return refuse(Row::out_of_range, "change");
-    if (auto* set = std::get_if<broker::SetQueueAttributes>(&command->action))
-        if (CMQ_TRY(truth(fields, "deadLetterQueueNameCleared")).value_or(false))
-            set->attributes.dead_letters = "";
-    auto query = broker::peek_change(*command);
+    const auto command = CMQ_TRY(previewed(std::move(call), fields));
+    std::vector<std::string> declared;
+    for (const auto form : CMQ_TRY(fields.list("declaredQueue"))) {
+        const auto parameters = CMQ_TRY(parse_form(form));
+        const Fields its(parameters);
+        auto set = CMQ_TRY(set_queue_attributes(its, space));
+        broker::encode(CMQ_TRY(previewed(std::move(set), its)), declared.emplace_back());
+    }
+    auto query = broker::peek_change(command, declared);
     if (!query) return refuse(Row::out_of_range, "change");
     return call_of(query->space, std::move(query->question));
 }

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,10 @@ namespace cmq::client {
 
 class Session;
 struct SubscribeOptions;
+
+/// Queues that a preview takes as created or changed. Each item is from `declaration_of`.
+using DeclaredQueues = std::span<const std::string>;
+std::string declaration_of(std::string_view queue, const broker::AttributeChanges& changes);
 
 /// Every call may also return the errors that all calls of Client share.
 class Admin {
@@ -64,13 +69,17 @@ public:
     Result<broker::FlowList> flow();      // errors  invalid, exists: the broker is too old
 
     // These return what the change or deletion of a queue, subscription or topic would lose.
+    // Before format 19, `declared` has no effect.
     // errors  invalid, exists: the broker is too old; ask `peek_loss`.
     Result<broker::LossPeeked> peek_change(std::string_view queue,
-                                           const broker::AttributeChanges& changes);
+                                           const broker::AttributeChanges& changes,
+                                           DeclaredQueues declared);
     Result<broker::LossPeeked> peek_change(std::string_view topic, std::string_view name,
-                                           const SubscribeOptions& options);
+                                           const SubscribeOptions& options,
+                                           DeclaredQueues declared);
     Result<broker::LossPeeked> peek_topic_change(std::string_view topic,
-                                                 const broker::AttributeChanges& changes);
+                                                 const broker::AttributeChanges& changes,
+                                                 DeclaredQueues declared);
     Result<broker::LossPeeked> peek_deletion(std::string_view name);
     Result<broker::LossPeeked> peek_loss(
         std::string_view queue, std::vector<std::pair<std::string, std::string>> parameters);
@@ -105,6 +114,10 @@ public:
     std::string older_release();  // as in Session
 
 private:
+    Result<broker::LossPeeked> preview(const char* action,
+                                       std::vector<std::pair<std::string, std::string>> parameters,
+                                       DeclaredQueues declared);
+
     Session& session_;
 };
 

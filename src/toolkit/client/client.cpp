@@ -4,6 +4,7 @@
 #include "client/answer.h"
 #include "client/attributes.h"
 #include "client/session.h"
+#include "wire/form.h"
 #include "wire/form_content.h"
 
 namespace cmq::client {
@@ -22,6 +23,15 @@ auth::Parameters with_attributes(std::string_view queue, const broker::Attribute
     if (changes.dead_letters || changes.max_age || changes.retention ||
         broker::exceeds_cmq_ranges(changes))
         add_choice(parameters, "anyRange", true);
+    return parameters;
+}
+
+/// Unlike SetQueueAttributes, PeekChange takes the removal of the dead-letter queue, too.
+auth::Parameters with_previewed(std::string_view queue, broker::AttributeChanges changes) {
+    if (changes.dead_letters != "") return with_attributes(queue, changes);
+    changes.dead_letters.reset();
+    auto parameters = with_attributes(queue, changes);
+    add_choice(parameters, "deadLetterQueueNameCleared", true);
     return parameters;
 }
 
@@ -113,14 +123,25 @@ Status Client::set_queue(std::string_view queue, const broker::AttributeChanges&
     return check_queue_attributes_known(*session_, queue, changes);
 }
 
+std::string declaration_of(std::string_view queue, const broker::AttributeChanges& changes) {
+    return protocol::to_form(with_previewed(queue, changes));
+}
+
+Result<broker::LossPeeked> Admin::preview(const char* action, auth::Parameters parameters,
+                                          DeclaredQueues declared) {
+    auto all = parameters;
+    all.emplace_back("change", action);
+    add_list(all, "declaredQueue", declared);
+    auto loss = decode_loss(CMQ_TRY(session_.preview("PeekChange", all)));
+    if (!loss && !declared.empty() && api::is(loss.error(), broker::Reason::format_too_old))
+        return preview(action, std::move(parameters), {});
+    return loss;
+}
+
 Result<broker::LossPeeked> Admin::peek_change(std::string_view queue,
-                                              const broker::AttributeChanges& changes) {
-    auto others = changes;
-    if (changes.dead_letters == "") others.dead_letters.reset();
-    auto parameters = with_attributes(queue, others);
-    if (changes.dead_letters == "") add_choice(parameters, "deadLetterQueueNameCleared", true);
-    parameters.emplace_back("change", "SetQueueAttributes");
-    return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
+                                              const broker::AttributeChanges& changes,
+                                              DeclaredQueues declared) {
+    return preview("SetQueueAttributes", with_previewed(queue, changes), declared);
 }
 
 Status Client::delete_queue(std::string_view queue) {

@@ -146,25 +146,23 @@ Status Topics::set_subscription(std::string_view topic, std::string_view name,
 }
 
 Result<broker::LossPeeked> Admin::peek_change(std::string_view topic, std::string_view name,
-                                              const SubscribeOptions& options) {
-    auto parameters = of_update(topic, name, options);
-    parameters.emplace_back("change", "SetSubscriptionAttributes");
-    return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
+                                              const SubscribeOptions& options,
+                                              DeclaredQueues declared) {
+    return preview("SetSubscriptionAttributes", of_update(topic, name, options), declared);
 }
 
 Result<broker::LossPeeked> Admin::peek_topic_change(std::string_view topic,
-                                                    const broker::AttributeChanges& changes) {
+                                                    const broker::AttributeChanges& changes,
+                                                    DeclaredQueues declared) {
     auto parameters = of_topic(topic);
     add_topic_attributes(parameters, changes);
-    parameters.emplace_back("change", "SetTopicAttributes");
-    return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
+    return preview("SetTopicAttributes", std::move(parameters), declared);
 }
 
 Result<broker::LossPeeked> Admin::peek_deletion(std::string_view name) {
-    const auto named = broker::subscription_in(name);
-    auto parameters = named ? of_subscription(named->topic, named->name) : of_queue(name);
-    parameters.emplace_back("change", named ? "Unsubscribe" : "DeleteQueue");
-    return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
+    if (const auto named = broker::subscription_in(name))
+        return preview("Unsubscribe", of_subscription(named->topic, named->name), {});
+    return preview("DeleteQueue", of_queue(name), {});
 }
 
 Status Topics::clear_tags(std::string_view topic, std::string_view name) {

@@ -4,6 +4,10 @@
 // some of which are full, paused, missing or failing. That state runs forward twice, with and
 // without one random change. Consumers take all that they are offered, but let some first leases
 // lapse.
+//
+// A second kind of seed makes chains of subscriptions and queues with bursts and pauses, and
+// changes several of them at once, as a file does. Its consumers never fail, so it also shows
+// whether a loss is announced as certain.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -559,6 +563,206 @@ std::uint64_t seed_that_needs(const Declared& setting, std::size_t kind, std::ui
     return 0;
 }
 
+/// The subscriptions "t.a" and "t.b" deliver to the queues "q" and "r", whose dead letters may go
+/// to "dead". A file may add the queue "fresh".
+class ChainWorld : Broker {
+public:
+    struct Losses {
+        std::uint64_t all = 0;
+        std::uint64_t in_place = 0;  // in the queue or subscription that had them at the change
+    };
+
+    explicit ChainWorld(std::uint64_t seed) : random_(seed) {
+        CMQ_CHECK(apply(RaiseFormat{latest_format, {}}).has_value());
+        CMQ_CHECK(apply(CreateTopic{"t", {}}).has_value());
+        for (const auto* name : {"dead", "q", "r"})
+            CMQ_CHECK(apply(CreateQueue{name, drawn_queue(name, 2)}).has_value());
+        for (const auto* name : {"a", "b"}) {
+            const Endpoint to{Protocol::queue, *name == 'a' || one_in(4) ? "q" : "r", ""};
+            CMQ_CHECK(
+                apply(Subscribe{"t", name, to, {name}, {}, 0, {.retention = 900}}).has_value());
+            (void)apply(drawn_subscription(name, 3));
+        }
+        if (one_in(3)) (void)apply(SetSubscription{"t", "a", {}, {}, {}, {.pause = 100}});
+        if (one_in(8)) (void)apply(DeleteQueue{"r"});
+        for (int round = 0; round < 3; ++round) {
+            publish();
+            if (one_in(2)) work();  // This uses up bursts.
+            now += seconds{number({1, 7, 23})};
+            settle();
+        }
+    }
+
+    /// Returns steps in the order of `cmq apply`. Unlike a real file, they can also pause.
+    std::vector<Action> draw_file() {
+        std::vector<Action> file;
+        const bool adds_queue = one_in(3);
+        if (adds_queue) file.emplace_back(CreateQueue{"fresh", drawn_queue("fresh", 2)});
+        for (const auto* name : {"dead", "q", "r"}) {
+            if (!state->find(space, name))
+                file.emplace_back(CreateQueue{name, drawn_queue(name, 2)});
+            else if (one_in(2))
+                file.emplace_back(SetQueueAttributes{name, drawn_queue(name, 4)});
+        }
+        for (const auto* name : {"a", "b"}) {
+            auto change = one_in(3) ? drawn_subscription(name, 3) : SetSubscription{"t", name};
+            if (one_in(3))
+                change.to = {Protocol::queue, adds_queue ? "fresh" : one_in(2) ? "q" : "r", ""};
+            file.emplace_back(change);
+        }
+        for (auto& step : file)
+            if (auto* set = std::get_if<SetQueueAttributes>(&step); set && one_in(3))
+                set->attributes.pause = number({0, 100, 500, 1'000, forever});
+        return file;
+    }
+
+    /// Asks about each step before any has run, and declares the queues of the earlier ones.
+    std::vector<PredictedLoss> announced(const std::vector<Action>& file) {
+        std::vector<PredictedLoss> losses;
+        std::vector<std::string> declared;
+        const auto hash = state->hash();
+        for (const auto& step : file) {
+            if (const auto* create = std::get_if<CreateQueue>(&step)) {
+                const SetQueueAttributes same{create->queue, create->attributes};
+                encode(Command{space, same}, declared.emplace_back());
+                continue;
+            }
+            const auto answer = state->ask(peek_change({space, step}, declared).value(), now);
+            const auto* set = std::get_if<SetQueueAttributes>(&step);
+            for (auto loss : std::get<LossPeeked>(answer.value()).losses) {
+                // A later step may still save what a queue's step does to its subscriptions.
+                if (set && changes_feeder(file, set->queue) &&
+                    loss.text.find("its subscriptions") != std::string::npos)
+                    loss.count = 0;
+                losses.push_back(std::move(loss));
+            }
+            if (set) encode(Command{space, step}, declared.emplace_back());
+        }
+        CMQ_CHECK(state->hash() == hash);
+        return losses;
+    }
+
+    /// Returns nothing if a step is refused.
+    std::optional<Losses> run(const std::vector<Action>& file) {
+        const auto all = ids_in({"dead", "q", "r", "t.a", "t.b"}), queued = ids_in({"q", "r"});
+        const auto early = dropped();
+        for (const auto& step : file)
+            if (!apply(step)) return std::nullopt;
+        is_plain = !file.empty() && has_plain_chains();
+        // It is at rest once no consumer has got anything for longer than any timer runs.
+        for (auto end = now + 1'600s; now < end;) {
+            const auto taken = consumed_.size();
+            work();
+            if (consumed_.size() > taken) end = now + 1'600s;
+            const auto counts = state->counts();
+            if (counts.ready + counts.delayed == 0) break;
+            now = std::clamp(state->next_due().value_or(end), now + 1ms, end);
+        }
+        now += 5 * 24h;  // Whatever still waits is held back for good, and its time runs out.
+        settle();
+        consumed_.merge(ids_in({"dead", "q", "r", "fresh", "t.a", "t.b"}));
+        const auto count_lost = [this](const LostIds& some) {
+            return static_cast<std::uint64_t>(
+                std::ranges::count_if(some, [this](auto id) { return !consumed_.contains(id); }));
+        };
+        return Losses{count_lost(all), dropped() - early + count_lost(queued)};
+    }
+
+    /// After the file, each message waits for only one limit, so the broker's count is exact.
+    bool is_plain = false;
+
+private:
+    bool one_in(std::uint64_t count) { return random_() % count == 0; }
+    std::int64_t number(const std::vector<std::int64_t>& choices) {
+        return choices[random_() % choices.size()];
+    }
+
+    void draw_rate(auto& changes) {
+        changes.rate = number({12, 60, 600});
+        if (one_in(2)) changes.burst = number({1, 5, 20});
+    }
+    /// Names each setting with a chance of one in `odds`.
+    AttributeChanges drawn_queue(std::string_view name, std::uint64_t odds) {
+        AttributeChanges changes{.any_range = true};
+        if (one_in(odds)) changes.retention = number({300, 1'500, forever});
+        if (one_in(odds)) changes.max_messages = number({2, 5, 1'000});
+        if (one_in(odds)) changes.max_message_bytes = number({1'024, 65'536, 65'536});
+        if (one_in(odds)) draw_rate(changes);
+        if (name != "q" || !one_in(3 * odds)) return changes;
+        changes.dead_letters = "dead";
+        changes.max_age = 300;
+        return changes;
+    }
+    SetSubscription drawn_subscription(std::string_view name, std::uint64_t odds) {
+        SetSubscription change{"t", name};
+        if (one_in(odds)) change.attributes.retention = number({120, 400, 1'500});
+        if (one_in(odds)) draw_rate(change.attributes);
+        if (one_in(odds)) change.attributes.pause = number({0, 100, 500});
+        return change;
+    }
+
+    void publish() {
+        static const std::string large(2'000, 'x');
+        for (const auto* tag : {"a", "b"}) {
+            const std::string_view body = one_in(5) ? std::string_view(large) : "news";
+            const std::vector<std::string_view> bodies(1 + random_() % 8, body);
+            CMQ_CHECK(apply(Publish{"t", {}, {.tags = {tag}}, bodies}).has_value());
+        }
+    }
+    void work() {
+        for (bool is_busy = true; std::exchange(is_busy, false);) {
+            settle();
+            for (const auto* name : {"dead", "q", "r", "fresh"}) {
+                const auto id = state->find(space, name);
+                if (!id || state->ready(*id) == 0) continue;
+                const auto taken = apply(Receive{name, 16});
+                if (!taken) continue;
+                for (const auto& message : std::get<Received>(*taken).deliveries) {
+                    CMQ_CHECK(apply(DeleteMessages{name, {message.handle.value}}).has_value());
+                    consumed_.insert(message.id.value);
+                    is_busy = true;
+                }
+            }
+        }
+    }
+
+    SubscriptionView subscription(std::string_view name) {
+        return std::get<SubscriptionView>(
+            state->ask({space, GetSubscription{"t", name}}, now).value());
+    }
+    std::uint64_t dropped() { return subscription("a").dropped + subscription("b").dropped; }
+    LostIds ids_in(std::initializer_list<std::string_view> names) {
+        LostIds found;
+        for (const auto name : names) {
+            const auto where = subscription_in(name) ? space_of(space, Kind::subscription) : space;
+            if (const auto page = state->ask({where, Peek{name, {}, 0, 100, false}}, now))
+                for (const auto& item : std::get<Peeked>(*page).items) found.insert(item.id.value);
+        }
+        return found;
+    }
+    bool changes_feeder(const std::vector<Action>& file, std::string_view queue) {
+        return std::ranges::any_of(file, [&](const Action& step) {
+            const auto* set = std::get_if<SetSubscription>(&step);
+            return set && subscription(set->name).address == queue &&
+                   (set->to || names_any(subscription_table, set->attributes));
+        });
+    }
+    bool has_plain_chains() {
+        const auto is_plain_chain = [this](const SubscriptionView& from) {
+            const auto to = state->attributes(state->find(space, from.address).value()).value();
+            const bool is_held = from.attributes.rate > 0 || from.attributes.pause > 0;
+            const bool has_room = to.max_messages >= 1'000;
+            return to.max_age == 0 && (has_room || (!is_held && to.retention >= 1'500));
+        };
+        const auto a = subscription("a"), b = subscription("b");
+        const auto q = view().attributes;
+        return a.address != b.address && q.max_age == 0 && is_plain_chain(a) && is_plain_chain(b);
+    }
+
+    std::mt19937_64 random_;
+    LostIds consumed_;
+};
+
 /// A queue "q", and a webhook "t.s" that has five messages waiting.
 struct Backlogs : Broker {
     Backlogs() {
@@ -633,6 +837,45 @@ TEST_SUITE("unit/broker") {
         CHECK(rate(10) == "would drop 89 of 100 messages that cannot be delivered in time;");
         CHECK(rate(100) == "may drop up to 100 messages that could expire before delivery;");
         CHECK(rate(1'000) == "");
+    }
+
+    SCENARIO("a lower rate does not bring back the burst that was used up") {
+        Backlogs broker;
+        REQUIRE(broker.set({.retention = 3'600, .rate = 600, .burst = 50}));
+        for (int batch = 0; batch < 11; ++batch) REQUIRE(broker.send_many(10));
+        const SetQueueAttributes slower{"q", {.rate = 20}};
+        CHECK(broker.verdict(slower) ==
+              "would drop 40 of 110 messages that cannot be delivered in time;");
+        REQUIRE(broker.consume(50) == 50);
+        CHECK(broker.verdict(slower) ==
+              "would drop 40 of 60 messages that cannot be delivered in time;");
+    }
+
+    SCENARIO("a few old messages count among many young ones, however far off their expiry is") {
+        Backlogs broker;
+        REQUIRE(broker.set({.retention = 30 * 86'400, .any_range = true}));
+        for (int batch = 0; batch < 3; ++batch) REQUIRE(broker.send_many(10));
+        broker.now += 30 * 24h - 10h;
+        for (int batch = 0; batch < 40; ++batch) REQUIRE(broker.send_many(16));
+        CHECK(broker.verdict(SetQueueAttributes{"q", {.rate = 1}}) ==
+              "would drop 19 of 670 messages that cannot be delivered in time;");
+        broker.now += 10h;
+        for (int batch = 0; batch < 10; ++batch) REQUIRE(broker.send_many(10));
+        CHECK(broker.verdict(SetQueueAttributes{"q", {.rate = 1}}) ==
+              "would drop 19 of 740 messages that cannot be delivered in time;");
+    }
+
+    SCENARIO("the subscriptions of a paused queue share its room") {
+        Backlogs broker;
+        REQUIRE(broker.set({.max_messages = 5, .any_range = true}));
+        for (const auto* name : {"a", "b"})
+            REQUIRE(broker.apply(Subscribe{
+                "t", name, endpoint_choices.at(1), {}, {}, 0, {.retention = 3'600, .pause = 60}}));
+        REQUIRE(broker.apply(Publish{"t", {}, {}, std::vector<std::string_view>(4, "news")}));
+        CHECK(broker.verdict(SetQueueAttributes{"q", {.pause = 7'200}}) ==
+              "would drop 3 waiting messages of its subscriptions, for which it has no room in "
+              "time;");
+        CHECK_FALSE(broker.verdict(SetQueueAttributes{"q", {.pause = 3'000}}).starts_with("would"));
     }
 
     SCENARIO("a queue that serves only a redrive policy is judged, too") {
@@ -728,6 +971,33 @@ TEST_SUITE("unit/broker") {
                 if (seed > first + 40) MESSAGE("for first_seeds: ", name, " ", seed);
             }
         }
+    }
+
+    TEST_CASE("a random file is announced to lose what the best consumers cannot save") {
+        std::uint64_t trials = 0, refused = 0, exact = 0;
+        simulation::for_seeds(200, [&](std::uint64_t seed) {
+            CAPTURE(seed);
+            ChainWorld world(seed);
+            const auto file = world.draw_file();
+            const auto announced = world.announced(file);
+            const auto with = world.run(file);
+            if (!with) return;
+            ++trials;
+            for (const auto& loss : announced)
+                if (loss.is_certain) CHECK_MESSAGE(loss.count <= with->all, loss.text);
+            const bool is_refused = std::ranges::any_of(announced, &PredictedLoss::is_certain);
+            if (is_refused) ++refused;
+            if (with->all == 0 || ChainWorld(seed).run({}).value().all > 0) return;
+            CHECK_FALSE(announced.empty());
+            // A permit that falls due just as a message expires counts as in time, in each chain.
+            if (!world.is_plain || with->in_place <= 2) return;
+            CHECK(is_refused);
+            ++exact;
+        });
+        if (trials < 150) return;
+        CHECK(refused > trials / 10);
+        CHECK(refused < trials * 2 / 3);
+        CHECK(exact > trials / 100);
     }
 }
 

@@ -245,9 +245,10 @@ private:
                 count_expiring(queue, from, to, retention, sum);
                 const auto born = born_from(store, queue, to - 1).value_or(now_);
                 const auto time = std::clamp(store.time.aged(born, retention), now_, now_ + ahead);
-                facts.expiry.push_back(
-                    {std::chrono::ceil<std::chrono::seconds>(time - now_), sum.messages,
-                     std::min(sum.messages - sum.overdue, permits_until(queue, time)), is_near});
+                const auto permits = queue.throttle.permits_until(queue.attributes, now_, time);
+                facts.expiry.push_back({std::chrono::ceil<std::chrono::seconds>(time - now_),
+                                        sum.messages, std::min(sum.messages - sum.overdue, permits),
+                                        is_near});
             }
         };
         add_up_to(std::min(retention / 4, day), true);
@@ -272,17 +273,6 @@ private:
                 --sum.messages;
         }
         steps_ += static_cast<std::int64_t>(tally.undeleted / block_messages);
-    }
-
-    /// Returns how many messages the rate and a timed pause let out before `time`.
-    std::uint64_t permits_until(const Queue& queue, Stamp time) const {
-        auto throttle = queue.throttle;
-        if (throttle.paused_until == never) throttle.paused_until = {};
-        const auto start = std::max(throttle.paused_until, now_);
-        if (time <= start) return 0;
-        const auto open = std::chrono::floor<std::chrono::seconds>(time - start).count();
-        return static_cast<std::uint64_t>(throttle.permits(queue.attributes, start) +
-                                          queue.attributes.rate * open / 3'600);
     }
 
     void add_attempt(const Queue& queue, const Held& held, OldestAttempt& oldest) const {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <bit>
 #include <chrono>
+#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +14,7 @@
 #include "broker/apply/apply_results.h"
 #include "broker/apply/steering.h"
 #include "broker/catalog/confirmation.h"
+#include "broker/permission.h"
 #include "broker/risks.h"
 #include "broker/shards/owners.h"
 
@@ -21,7 +24,7 @@ namespace {
 using std::chrono::seconds;
 
 constexpr int sized_blocks_max = 1'024;  // searched for oversized messages, in each backlog
-constexpr std::int64_t rate_samples = 64;
+constexpr int expiry_steps = 64;         // of a backlog, by position and again by age
 
 std::string how_many(std::uint64_t count, const std::string& noun) {
     return std::to_string(count) + ' ' + noun + (count == 1 ? "" : "s");
@@ -30,6 +33,49 @@ std::string how_many(std::uint64_t count, const std::string& noun) {
 std::uint64_t excess_of(std::uint64_t count, std::uint64_t over) {
     return count - std::min(count, over);
 }
+
+/// Returns `present` with `changes`. A change that would be refused is taken as it is written,
+/// because a client may make it in several requests.
+template <class Table>
+typename Table::Values overlaid(const Table& table, typename Table::Values present,
+                                const typename Table::Changes& changes) {
+    if (auto valid = changed(present, changes)) return *std::move(valid);
+    for_each_set(table, changes, [&](const auto& row, const auto& value) {
+        if constexpr (requires { row.range; })
+            present.*row.value = std::clamp<std::int64_t>(value, 0, row.range.most);
+        else
+            present.*row.value = value;
+    });
+    return present;
+}
+
+/// The number of messages that expire after the previous time, and by each time.
+using ExpiryCurve = std::multimap<Stamp, std::uint64_t>;
+
+/// Counts the messages that must expire if only `leaving_by(time)` of them can leave by each time.
+std::uint64_t count_left_behind(const ExpiryCurve& curve, const auto& leaving_by) {
+    std::uint64_t sum = 0, most = 0;
+    for (const auto& [time, count] : curve) {
+        sum += count;
+        most = std::max(most, excess_of(sum, leaving_by(time)));
+    }
+    return most;
+}
+
+/// The state in which a change is judged: the present one, with the queues that a file declares.
+struct Draft {
+    Draft(Core& its_core, Stamp time) : core(its_core), now(time) {
+        blank.attributes = usual_attributes();
+    }
+
+    Core& core;
+    Stamp now;
+    std::map<std::string_view, AttributeChanges> declared{};
+    /// Queues that a change newly names. It fails without them, so a file creates them first.
+    std::vector<std::string_view> promised{};
+    Totals totals{};
+    Queue blank{Key{}, totals};  // stands in for each declared queue that does not exist yet
+};
 
 /// The settings of a queue or subscription, as they are or as they would be.
 struct Rules {
@@ -49,23 +95,37 @@ struct Rules {
 
 /// The messages of a queue or subscription at one moment, and what given rules do to them.
 struct Stock {
-    Stock(Core& its_core, Queue& its_queue, Stamp time)
-        : core(its_core), queue(its_queue), now(time), view(view_at(core.store, queue, now)) {}
+    Stock(Draft& its_draft, Queue& its_queue) : draft(its_draft), queue(its_queue) {}
 
-    Core& core;
+    Draft& draft;
     Queue& queue;
-    Stamp now;
-    View view;
-    /// Queues that a change newly names. It fails without them, so a file creates them first.
-    std::vector<std::string_view> promised{};
+    Core& core = draft.core;
+    Stamp now = draft.now;
+    View view = view_at(core.store, queue, now);
+    const AttributeChanges* declared = nullptr;
 
     std::uint64_t waiting() const { return view.tally.undeleted; }
     std::uint64_t stored() const { return waiting() + count_under_way(core, queue); }
-    Queue* find(std::string_view name) const {
-        return core.find(space_of(queue.space, Kind::queue), name);
+    /// Returns a queue of this shard, as it is declared.
+    std::optional<Stock> find(std::string_view name) const {
+        auto* present = core.find(space_of(queue.space, Kind::queue), name);
+        const auto its = draft.declared.find(name);
+        const bool is_declared = its != draft.declared.end() && !is_in_other_shard(name);
+        if (!present && !is_declared) return std::nullopt;
+        Stock found(draft, present ? *present : draft.blank);
+        if (is_declared) found.declared = &its->second;
+        return found;
+    }
+    /// Returns the queue of this shard into which a subscription with `rules` delivers.
+    std::optional<Stock> target(const Rules& rules) const {
+        return rules.protocol == Protocol::queue ? find(rules.address) : std::nullopt;
+    }
+    bool awaits_target(const Rules& rules) const {
+        const auto its = target(rules);
+        return its && &its->queue == &draft.blank;
     }
     bool exists(std::string_view name) const {
-        return !name.empty() && (std::ranges::count(promised, name) > 0 ||
+        return !name.empty() && (std::ranges::count(draft.promised, name) > 0 ||
                                  may_exist(core, space_of(queue.space, Kind::queue), name));
     }
     bool is_in_other_shard(std::string_view name) const {
@@ -74,12 +134,15 @@ struct Stock {
     }
     /// A queue in another shard has room until its outbox reports a failure.
     bool has_room_in(std::string_view name) const {
-        const auto* target = find(name);
-        return target ? has_room(*target, std::max<std::uint64_t>(waiting(), 1)) : exists(name);
+        const auto there = find(name);
+        if (!there) return exists(name);
+        return std::cmp_less_equal(there->waiting() + std::max<std::uint64_t>(waiting(), 1),
+                                   there->rules().queue.max_messages);
     }
 
     Rules rules() const {
         Rules its{attributes_at(queue, now)};
+        if (declared) its.queue = overlaid(queue_table, its.queue, *declared);
         if (const auto* undecided = core.undecided(queue))
             its.transactions = {undecided->attributes.visibility_timeout,
                                 undecided->attributes.max_receives};
@@ -101,7 +164,7 @@ struct Stock {
         for (const auto* subscription : core.topics.delivering_to(queue.name))
             if (auto& its = core.waiting_for(*subscription);
                 !its.is_foreign && space_of(its.space, Kind::queue) == queue.space)
-                found.emplace_back(core, its, now);
+                found.emplace_back(draft, its);
         return found;
     }
     /// Returns those that deliver elsewhere, and have the queue in their redrive policy.
@@ -111,7 +174,7 @@ struct Stock {
             if (one->attributes.redrive_queue == queue.name && one->address != queue.name)
                 if (auto& its = core.waiting_for(*one);
                     !its.is_foreign && space_of(its.space, Kind::queue) == queue.space)
-                    found.emplace_back(core, its, now);
+                    found.emplace_back(draft, its);
         return found;
     }
     /// Returns both, and all whose dead letters go there.
@@ -119,7 +182,7 @@ struct Stock {
         auto found = feeders();
         for (const auto& one : redriven()) found.push_back(one);
         for (const auto id : core.dead_letter_sources.of(queue))
-            found.emplace_back(core, core.queues.at(id.value), now);
+            found.emplace_back(draft, core.queues.at(id.value));
         return found;
     }
     std::uint64_t undecided() const {
@@ -163,21 +226,68 @@ struct Stock {
         return queue.next;
     }
 
-    /// Counts the messages that expire even if each is deleted as soon as the rate and a timed
-    /// pause allow.
-    std::uint64_t count_beyond_rate(const Rules& rules) const {
-        const auto& its = rules.queue;
-        const auto pause = its.pause == forever ? 0 : its.pause;
-        auto most = expiring_in(pause, rules);
-        if (its.rate == 0 || !can_expire(rules) || pause >= its.retention) return most;
-        const auto burst = its.burst > 0 ? its.burst : its.rate / 3'600 + 1;
-        for (std::int64_t sample = 1; sample <= rate_samples; ++sample) {
-            const auto time = (its.retention - pause) * sample / rate_samples;
-            const auto permits = static_cast<std::uint64_t>(burst + its.rate * time / 3'600);
-            most = std::max(
-                most, excess_of(expiring_in(pause + time, rules), permits + view.tally.leased));
+    /// Returns when the messages expire. Each step takes the time of its last message.
+    ExpiryCurve expiry_curve(const Rules& rules) const {
+        ExpiryCurve curve;
+        if (waiting() == 0 || !can_expire(rules)) return curve;
+        const auto born = [this](std::uint64_t sequence) {
+            return born_from(core.store, queue, sequence).value_or(now);
+        };
+        auto from = std::max(first_undeleted(core.store, queue).value_or(0), view.floors.retention);
+        const auto length = 1 + (queue.next - from) / expiry_steps;
+        const auto span = (now - born(from)) / expiry_steps;
+        while (from < queue.next) {
+            const auto latest = born(from) + span;
+            const auto to =
+                std::clamp(first_born_after(core.store, queue, latest), from + 1, from + length);
+            const auto last = std::min(born(to - 1), latest);
+            curve.emplace(core.store.time.aged(last, seconds{rules.queue.retention}),
+                          count_in(core.store, queue, from, to).undeleted);
+            from = to;
         }
-        return most;
+        return curve;
+    }
+    /// Returns the most messages that consumers can delete by `time`. As in `steer`, the permits
+    /// that are used up stay so under new rules.
+    std::uint64_t taken_by(Stamp time, const Rules& rules) const {
+        auto throttle = queue.throttle;
+        throttle.take(0, queue.attributes, now);
+        if (const auto pause = rules.queue.pause; pause != throttle.pause_left(now))
+            throttle.paused_until = pause == forever ? never : now + seconds{pause};
+        throttle.take(0, rules.queue, now);
+        return throttle.permits_until(rules.queue, now, time) + view.tally.leased;
+    }
+    /// Returns the most messages that the queue can accept by `time`. Messages also make room by
+    /// leaving for their age. A new one that expires there is lost, too, so it does not count.
+    std::uint64_t room_by(Stamp time, const Rules& rules) const {
+        const auto& its = rules.queue;
+        const auto wait = std::chrono::ceil<seconds>(std::max(time, now) - now).count();
+        const auto life = its.max_age > 0 ? its.max_age : its.retention;
+        const auto rounds = 1 + (its.max_age > 0 ? wait / its.max_age : 0);
+        const auto places = static_cast<std::uint64_t>(its.max_messages * rounds);
+        const auto failed = its.max_receives > 0 ? view.tally.retrying + view.tally.returned : 0;
+        const auto aged = count_before(first_younger(wait, life));
+        return excess_of(places + aged + failed + taken_by(time, rules), waiting());
+    }
+    /// Counts the messages that expire even if each leaves as soon as the rate, a timed pause and
+    /// the subscribed queue allow.
+    std::uint64_t count_too_late(const Rules& rules) const {
+        const auto there = target(rules);
+        const auto its = there ? there->rules() : Rules{};
+        return count_left_behind(expiry_curve(rules), [&](Stamp time) {
+            const auto taken = taken_by(time, rules);
+            return there ? std::min(taken, there->room_by(time, its) + view.tally.leased) : taken;
+        });
+    }
+    /// Counts the messages that expire in the queue's subscriptions, because they find no room.
+    std::uint64_t count_shut_out(const Rules& rules) const {
+        ExpiryCurve curve;
+        std::uint64_t leased = 0;
+        for (const auto& feeder : feeders()) {
+            curve.merge(feeder.expiry_curve(feeder.rules()));
+            leased += feeder.view.tally.leased;
+        }
+        return count_left_behind(curve, [&](Stamp time) { return room_by(time, rules) + leased; });
     }
 
     /// Returns in how many seconds `count` ready messages are through if each needs a second
@@ -193,11 +303,11 @@ struct Stock {
         if (its.max_in_flight > 0) wait += attempts * its.visibility_timeout / its.max_in_flight;
         return std::min(wait, forever);
     }
-    /// Counts the messages that expire within that wait, which begins after their lease or delay.
-    std::uint64_t count_at_risk(const Rules& rules, std::uint64_t arrivals) const {
-        if (!can_expire(rules)) return 0;
+    /// Counts the messages that get `kept_for` seconds old within that wait, which begins after
+    /// their lease or delay.
+    std::uint64_t count_ageing(const Rules& rules, std::int64_t kept_for,
+                               std::uint64_t arrivals) const {
         const auto wait = longest_wait(rules, waiting() + arrivals);
-        const auto kept_for = rules.queue.retention;
         const auto safe_from = std::max(view.floors.retention, first_younger(wait, kept_for));
         const auto& held = queue.held.by_sequence();
         const auto late = std::count_if(held.lower_bound(safe_from), held.end(), [&](auto& entry) {
@@ -208,6 +318,18 @@ struct Stock {
         });
         return count_before(safe_from) + static_cast<std::uint64_t>(late) +
                (wait + rules.queue.delay >= kept_for ? arrivals : 0);
+    }
+    /// Counts the messages that could expire here, or in the dead-letter queue to which their age
+    /// would move them.
+    std::uint64_t count_at_risk(const Rules& rules, std::uint64_t arrivals) const {
+        const auto& its = rules.queue;
+        if (can_expire(rules)) return count_ageing(rules, its.retention, arrivals);
+        const auto life = its.max_age > 0 ? its.max_age : its.retention;
+        const auto dead = find(rules.dead_letters());
+        if (life == forever || !dead || !dead->can_expire(dead->rules())) return 0;
+        const auto aged = count_ageing(rules, life, arrivals);
+        return std::min(aged,
+                        dead->count_ageing(dead->rules(), dead->rules().queue.retention, aged));
     }
 
     /// Counts the waiting messages that the subscribed queue refuses and no redrive queue takes.
@@ -260,21 +382,6 @@ std::string duration_in_units(std::int64_t left) {
 bool gets_final_answers(const Stock& stock, const Rules& rules) {
     return rules.subscription.final_4xx && !stock.exists(rules.dead_letters()) &&
            rules.queue.pause != forever && api::says_final_status(rules.failure);
-}
-
-/// Returns `present` with `changes`. A change that would be refused is taken as it is written,
-/// because a client may make it in several requests.
-template <class Table>
-typename Table::Values overlaid(const Table& table, typename Table::Values present,
-                                const typename Table::Changes& changes) {
-    if (auto valid = changed(present, changes)) return *std::move(valid);
-    for_each_set(table, changes, [&](const auto& row, const auto& value) {
-        if constexpr (requires { row.range; })
-            present.*row.value = std::clamp<std::int64_t>(value, 0, row.range.most);
-        else
-            present.*row.value = value;
-    });
-    return present;
 }
 
 /// Collects the losses of one command.
@@ -340,7 +447,8 @@ public:
         const auto& old = before_.subscription;
         const auto wall = stock_.core.store.time.wall(stock_.now);
         const auto grace = std::chrono::ceil<seconds>(present.old_secret.expires - wall).count();
-        const bool moves = after_.protocol != before_.protocol || after_.address != before_.address;
+        const bool moves = after_.protocol != before_.protocol ||
+                           after_.address != before_.address || stock_.awaits_target(after_);
         take(row_named(others, "endpoint"), false, moves);
         // The caller may not know the present secret, and must not learn it from the answer.
         take(row_named(others, "secret"), false, command.secret.has_value());
@@ -411,10 +519,10 @@ private:
         for (auto& [id, one] : stock_.core.topics.find(stock_.queue.id())->subscriptions) {
             if (one.protocol != Protocol::queue || stock_.has_room_in(one.attributes.redrive_queue))
                 continue;
-            const auto* target = stock_.find(one.address);
+            const auto target = stock_.find(one.address);
             const auto may_refuse = [&, &name = one.address](bool from_sns) {
                 return exceeds(before_.queue, from_sns) &&
-                       (target ? exceeds(target->attributes, from_sns)
+                       (target ? exceeds(target->rules().queue, from_sns)
                                : stock_.is_in_other_shard(name));
             };
             if (may_refuse(false) || may_refuse(true)) ++count;
@@ -460,7 +568,7 @@ private:
         expired_ = stock_.count_before(stock_.first_younger(pause, kept_for));
         answer_.dropped = expired_;
         for (auto* outbox : outboxes_of(stock_.core, stock_.queue))
-            if (const Stock stopped(stock_.core, *outbox, stock_.now);
+            if (const Stock stopped(stock_.draft, *outbox);
                 before_.protocol == Protocol::queue && !obstacle_of(*outbox).empty())
                 answer_.dropped += stopped.count_before(stopped.first_younger(0, kept_for));
         add(Loss::expiry, certain, answer_.dropped, share(answer_.dropped));
@@ -520,13 +628,25 @@ private:
             "the results of up to " + how_many(count, "named ticket"));
     }
 
+    /// Counts the messages of the queue's subscriptions that only the change makes expire.
+    std::uint64_t count_shut_out() const {
+        auto rules = after_;  // An open-ended pause counts only for the command that begins it.
+        if (names_pause_ && rules.queue.pause == forever) rules.queue.pause = finite_retention_max;
+        std::uint64_t anyway = 0;
+        for (const auto& feeder : stock_.feeders()) anyway += feeder.count_too_late(feeder.rules());
+        return excess_of(stock_.count_shut_out(rules),
+                         std::max(stock_.count_shut_out(before_), anyway));
+    }
+
     void count_late() {
-        const auto sure = excess_of(stock_.count_beyond_rate(after_),
-                                    std::max(stock_.count_beyond_rate(before_), expired_));
-        if (sure > 0 && after_.queue.rate > 0 && answer_.outlasted == 0)
-            return add(Loss::late, certain, sure,
-                       share(sure) + " that cannot be delivered in time");
-        if (answer_.dropped > 0 || answer_.outlasted > 0) return;
+        const auto own = answer_.outlasted > 0 ? 0 : stock_.count_too_late(after_);
+        const auto sure = excess_of(own, std::max(stock_.count_too_late(before_), expired_));
+        add(Loss::late, certain, sure, share(sure) + " that cannot be delivered in time");
+        const auto shut_out = count_shut_out();
+        add(Loss::late, certain, shut_out,
+            how_many(shut_out, "waiting message") +
+                " of its subscriptions, for which it has no room in time");
+        if (sure + shut_out + answer_.dropped > 0 || answer_.outlasted > 0) return;
         const auto sources = stock_.sources();
         auto arrivals = stock_.undecided();
         for (const auto& source : sources) arrivals += source.waiting();
@@ -534,13 +654,11 @@ private:
         if (std::cmp_greater(stock_.waiting() + arrivals, after_.queue.max_messages))
             for (const auto& source : sources) count += source.expiring_in(forever, source.rules());
         for (const auto& name : {after_.address, after_.dead_letters()}) {
-            auto* next = name == before_.address || name == before_.dead_letters()
-                             ? nullptr
-                             : stock_.find(name);
-            if (!next || stock_.waiting() == 0) continue;
-            const Stock there(stock_.core, *next, stock_.now);
-            count = std::max(count, std::min(stock_.waiting(),
-                                             there.count_at_risk(there.rules(), stock_.waiting())));
+            const auto there = stock_.find(name);
+            const bool is_old = name == before_.address || name == before_.dead_letters();
+            if (!there || (is_old && !there->declared) || stock_.waiting() == 0) continue;
+            const auto at_risk = there->count_at_risk(there->rules(), stock_.waiting());
+            count = std::max(count, std::min(stock_.waiting(), at_risk));
         }
         add(Loss::late, possible, count,
             "up to " + how_many(count, "message") + " that could expire before delivery");
@@ -632,10 +750,12 @@ private:
 
     void count_undeliverable() {
         const auto refused = [this](const Rules& rules) {
-            const auto* target = stock_.find(rules.address);
-            return stock_.count_undeliverable(rules, target ? &target->attributes : nullptr);
+            const auto target = stock_.target(rules);
+            const auto its = target ? target->rules() : Rules{};
+            return stock_.count_undeliverable(rules, target ? &its.queue : nullptr);
         };
-        const bool resumes = before_.queue.pause == forever && after_.queue.pause != forever;
+        const bool resumes = (before_.queue.pause == forever && after_.queue.pause != forever) ||
+                             stock_.awaits_target(before_);
         const auto count = excess_of(refused(after_), resumes ? 0 : refused(before_));
         const auto* why = stock_.exists(after_.address)
                               ? ", too large for the subscribed queue"
@@ -662,15 +782,26 @@ private:
 
 }  // namespace
 
-Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange& question) {
-    Stock stock(core, *CMQ_TRY(core.look_up(space, question.queue)), now);
+Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange& question,
+                       std::span<const std::string> declared, const Rights& rights) {
+    Draft draft(core, now);
+    for (const auto& bytes : declared) {
+        const auto command = decode(bytes);
+        const auto* set = command ? std::get_if<SetQueueAttributes>(&command->action) : nullptr;
+        if (!set) return refuse(Reason::out_of_range, "declaredQueue");
+        if (!permits(rights, Verb::inspect, set->queue)) continue;
+        draft.declared[set->queue] = set->attributes;
+        draft.promised.push_back(set->queue);
+        draft.promised.push_back(set->attributes.dead_letters.value_or(""));
+    }
+    const Stock stock(draft, *CMQ_TRY(core.look_up(space, question.queue)));
     const auto command = decode(question.command);
     if (!command) return refuse(Reason::out_of_range, "change");
     LossJudge judge(stock);
     const auto& action = command->action;
-    const auto promise = [&stock, present = stock.rules()](std::optional<std::string_view> name) {
+    const auto promise = [&draft, present = stock.rules()](std::optional<std::string_view> name) {
         if (name && name != present.queue.dead_letters && name != present.address)
-            stock.promised.push_back(*name);
+            draft.promised.push_back(*name);
     };
     if (const auto* set = std::get_if<SetQueueAttributes>(&action)) {
         promise(set->attributes.dead_letters);
@@ -692,7 +823,8 @@ Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange&
 }
 
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekLoss& question) {
-    const Stock stock(core, *CMQ_TRY(core.look_up(space, question.queue)), now);
+    Draft draft(core, now);
+    const Stock stock(draft, *CMQ_TRY(core.look_up(space, question.queue)));
     return LossJudge(stock).judge(question);
 }
 

@@ -766,6 +766,12 @@ Outcome on(Core& core, Namespace space, Stamp now, const PeekChange& question) {
     return predict_losses(core, space, now, question);
 }
 
+Outcome on(Core& core, Namespace space, Stamp now, const PeekDeclared& question,
+           const Rights& rights) {
+    return predict_losses(core, space, now, {question.queue, question.command}, question.declared,
+                          rights);
+}
+
 Outcome on(Core& core, Namespace, Stamp now, const ListOutboxes&) {
     OutboxList list;
     for (const auto& entry : core.shards.outboxes.all()) {

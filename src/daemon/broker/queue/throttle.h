@@ -31,6 +31,19 @@ struct Throttle {
         return (capacity(queue) - used_by(queue.rate, now)) / permit_parts;
     }
 
+    /// Returns the most messages that can be delivered from `now` until `time`. A pause without an
+    /// end counts as over, because nobody knows how long it will last.
+    std::uint64_t permits_until(const Attributes& queue, Stamp now, Stamp time) const {
+        const auto start = paused_until == Stamp::max() ? now : std::max(paused_until, now);
+        if (time <= start) return 0;
+        if (queue.rate == 0) return endless_permits;
+        // Whole hours are counted apart, as their parts could overflow.
+        const auto hours = (time - start).count() / permit_parts;
+        const auto rest = (time - start).count() % permit_parts;
+        const auto parts = capacity(queue) - used_by(queue.rate, start) + queue.rate * rest;
+        return static_cast<std::uint64_t>(queue.rate * hours + parts / permit_parts);
+    }
+
     /// Takes `count` permits, which may be none, and sets `opens`.
     void take(std::int64_t count, const Attributes& queue, Stamp now) {
         const auto rate = queue.rate, full = capacity(queue);

@@ -55,6 +55,7 @@ auto members(is<broker::PeekLoss> auto& q) {
                     q.has_dead_letters);
 }
 auto members(is<broker::PeekChange> auto& q) { return std::tie(q.queue, q.command); }
+auto members(is<broker::PeekDeclared> auto& q) { return std::tie(q.queue, q.command, q.declared); }
 auto members(is<broker::GetTraffic> auto& q) { return std::tie(q.queue); }
 auto members(is<broker::GetTopic> auto& q) { return std::tie(q.topic); }
 auto members(is<broker::GetSubscription> auto& q) { return std::tie(q.topic, q.name); }

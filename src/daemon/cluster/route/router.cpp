@@ -58,6 +58,7 @@ broker::FormatVersion format_needed_by(const broker::Question& question) {
     if (holds<ListConsumers, CollectFacts, GetTraffic, SumTraffic>(question)) return ledger_format;
     if (holds<ReadTicket, ListTickets, PeekLoss>(question)) return successor_format;
     if (holds<DescribeFlow, PeekChange>(question)) return outcome_format;
+    if (holds<PeekDeclared>(question)) return format_19;
     if (holds<MatchSubscriptions>(question)) return shard_format;
     if (holds<DescribeActivity, ListOutboxes, ListKeyLinks, ProbeTargets, GetResults>(question))
         return ledger_format;
