@@ -109,10 +109,11 @@ Status await_empty(client::Client& client, const std::string& queue, Steady dead
             if (std::exchange(told, cause) != cause)
                 notices << "cmq: waiting: " << printable(work_left(its, cause)) << std::endl;
         }
-        // The look that begins at the deadline gets time to find out what is left.
-        if (deadline - now < last_look) set_deadline(client, deadline + last_look);
         scheduler.pause(
             std::min(pause, std::chrono::ceil<std::chrono::milliseconds>(deadline - now)));
+        // A look that begins near or after the deadline gets time to find out what is left.
+        if (const auto woken = scheduler.steady(); deadline - woken < last_look)
+            set_deadline(client, std::max(deadline, woken) + last_look);
     }
 }
 
