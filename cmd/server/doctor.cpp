@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <future>
 #include <map>
 #include <set>
 #include <utility>
@@ -135,6 +136,7 @@ struct Page {
     std::string metrics;
     seconds ahead{0};       // of its clock, compared with ours
     std::string cluster{};  // the id of its cluster; empty: it does not say
+    std::vector<broker::PeerLink> links{};
 
     std::optional<double> value(const std::string& name) const {
         const auto at = ('\n' + metrics).find('\n' + name + ' ');
@@ -168,6 +170,22 @@ client::Options impatient(client::Options options, milliseconds limit = soon) {
     return options;
 }
 
+/// Reads the lines `cmq_link_seconds{from="1",to="2",state="up"} 60`.
+std::vector<broker::PeerLink> links_in(std::string_view metrics) {
+    const auto id_of = [](std::string_view number) {
+        return broker::node_id(parse_digits(number).value_or(0), 1);
+    };
+    std::vector<broker::PeerLink> links;
+    for (const auto line : split(metrics, '\n')) {
+        if (!line.starts_with("cmq_link_seconds{")) continue;
+        const auto parts = split(line, '"');
+        const auto age = parse_digits(line.substr(line.rfind(' ') + 1));
+        if (parts.size() >= 7 && age)
+            links.push_back({id_of(parts[1]), id_of(parts[3]), parts[5] == "up", seconds(*age)});
+    }
+    return links;
+}
+
 Result<Page> ask_page(const client::Endpoint& endpoint, const fs::path& ca_file,
                       milliseconds limit = soon) {
     auto connection =
@@ -178,6 +196,7 @@ Result<Page> ask_page(const client::Endpoint& endpoint, const fs::path& ca_file,
         CMQ_TRY(client::check_status(answer.status, answer.body, endpoint));
     Page page{endpoint.url(), answer.status == 200 ? answer.body : "", {}};
     if (answer.date) page.ahead = std::chrono::round<seconds>(*answer.date - SystemClock().wall());
+    page.links = links_in(page.metrics);
     page.cluster = page.label("cmq_cluster_info{cluster=\"");
     // Earlier releases lack that metric, but name their cluster when they offer their TCP port.
     if (const auto& offer = connection.offer(); offer && page.cluster.empty())
@@ -324,6 +343,101 @@ std::vector<Page> check_endpoints(const std::vector<client::Endpoint>& endpoints
     return pages;
 }
 
+// ---- the other nodes
+
+/// Asks the nodes of a cluster for their pages, at the endpoints that they advertise.
+class NodeSurvey {
+public:
+    /// `pages` are those of the endpoints in the settings; there is at least one.
+    NodeSurvey(const std::vector<Page>& pages, const client::Options& options)
+        : first_(pages.front()), ca_file_(options.ca_file), deadline_(options.deadline) {
+        for (const auto& page : pages) answers_.emplace(page.url, page);
+    }
+
+    /// Asks the nodes that the first one lists, which it does even without a leader.
+    void ask_listed() {
+        const auto limit = time_for_each(deadline_, 2);
+        const auto endpoint = client::parse_endpoint(first_.url);
+        if (!endpoint) return;
+        auto connection =
+            client::Connection::open(*endpoint, {.ca_file = ca_file_, .connect_time = limit});
+        if (!connection) return;  // The requests that follow report that.
+        if (const auto listed = client::advertised_nodes(*connection, limit))
+            ask(listed->endpoints);
+    }
+
+    /// Asks all that were not asked before at the same time, because each may be silent.
+    void ask(const std::vector<std::string>& urls) {
+        const auto limit = time_for_each(deadline_, 2);
+        const bool has_tls = first_.url.starts_with("https:");  // and so knows the CA
+        std::map<std::string, std::future<Result<Page>>> asked;
+        for (const auto& url : urls)
+            if (const auto endpoint = client::parse_endpoint(url);
+                endpoint && (has_tls || !endpoint->secure) && !answers_.contains(endpoint->url()))
+                asked[endpoint->url()] =
+                    std::async(std::launch::async, ask_page, *endpoint, ca_file_, limit);
+        for (auto& [url, page] : asked) answers_.emplace(url, page.get());
+    }
+
+    /// Returns the node with the most links, which sees the most. Among equals that is the first
+    /// node if it is ready, and otherwise a leader.
+    const Page& best_connected(const Status& ready) const {
+        const auto rank = [&ready](const Page& page) {
+            return std::pair(std::ranges::count(page.links, true, &broker::PeerLink::is_up),
+                             !ready && page.value("cmq_leader") > 0);
+        };
+        const auto* best = &first_;
+        for (const auto& [url, page] : answers_)
+            if (page && page->cluster == first_.cluster && rank(*page) > rank(*best)) best = &*page;
+        return *best;
+    }
+
+    /// Returns whether a node of this cluster has answered at the endpoint of `node`.
+    bool has_heard(const client::ClusterNode& node) const {
+        const auto found = answers_.find(url_of(node));
+        return found != answers_.end() && found->second && found->second->cluster == first_.cluster;
+    }
+
+    /// Asks the remaining nodes of `cluster`. Adds the pages of further nodes, and a finding for
+    /// each silent one that is not known to be down.
+    void complete(const client::ClusterDetails& cluster, std::vector<Page>& pages,
+                  Findings& findings) {
+        std::vector<std::string> urls;
+        std::set<std::string> down;
+        for (const auto& node : cluster.nodes) {
+            if (!broker::is_backup_node(node)) urls.push_back(node.endpoint);
+            if (node.state == "down") down.insert(url_of(node));
+        }
+        ask(urls);
+        for (const auto& [url, answer] : answers_) {
+            const auto is_same = [&page = answer](const Page& known) {
+                return known.url == page->url || (page->start() && known.start() == page->start());
+            };
+            if (answer && std::ranges::none_of(pages, is_same)) pages.push_back(*answer);
+            if (answer || down.contains(url)) continue;
+            const auto& what = answer.error().message;
+            if (std::ranges::count(findings, what, &Finding::what) > 0) continue;  // unreachable
+            findings.push_back(
+                {"node-unreachable", what,
+                 cluster.nodes.empty()
+                     ? "that node is down, or it serves beyond the reach of this machine"
+                     : "commands here cannot use that node when another one fails",
+                 "cmq cluster status   # is ENDPOINT its address?"});
+        }
+    }
+
+private:
+    static std::string url_of(const client::ClusterNode& node) {
+        const auto endpoint = client::parse_endpoint(node.endpoint);
+        return endpoint ? endpoint->url() : "";
+    }
+
+    Page first_;
+    fs::path ca_file_;
+    std::optional<Deadline> deadline_;
+    std::map<std::string, Result<Page>> answers_{};  // by URL
+};
+
 // ---- what a page shows
 
 /// A new CA must reach every client, which takes longer than a renewal.
@@ -447,7 +561,8 @@ Findings diagnose_here(const client::ClusterDetails& cluster, const std::vector<
         node.health = broker::NodeHealth{.disk_free_bytes = number("cmq_disk_free_bytes"),
                                          .disk_reserve_bytes = number("cmq_disk_reserve_bytes"),
                                          .is_clock_stopped = number("cmq_clock_stopped") > 0,
-                                         .lacks_files = number("cmq_connections_lacking") > 0};
+                                         .lacks_files = number("cmq_connections_lacking") > 0,
+                                         .links = page.links};
     }
     return diagnosis::diagnose(facts).findings;
 }
@@ -456,12 +571,67 @@ bool has_finding(const Findings& findings, std::string_view kind) {
     return std::ranges::find(findings, kind, &Finding::kind) != findings.end();
 }
 
-/// Only this machine knows how its own nodes were started.
-void add_restart_advice(const client::ClusterDetails& cluster, Finding& finding) {
-    for (const auto& node : cluster.nodes)
-        if (finding.kind == "node-down" && finding.subject == std::to_string(node.number) &&
-            node.duty == "replica")
+/// Corrects `node-down` by what only this machine knows: whether the node answers here, and how its
+/// own nodes were started.
+void refine_node_down(const client::ClusterDetails& cluster, const NodeSurvey& survey,
+                      Finding& finding) {
+    for (const auto& node : cluster.nodes) {
+        if (finding.kind != "node-down" || finding.subject != std::to_string(node.number)) continue;
+        // A node's replacement, or a load balancer, may answer at the same endpoint.
+        const auto there =
+            std::ranges::count(cluster.nodes, node.endpoint, &client::ClusterNode::endpoint);
+        if (there == 1 && survey.has_heard(node)) {
+            const auto cut_off = diagnosis::cut_off_warning(node_view(node));
+            finding.what = cut_off.what;
+            finding.why = cut_off.why;
+            finding.remedy = cut_off.remedy;
+        } else if (node.duty == "replica") {
             finding.remedy = how_to_restart(node.endpoint, {}).value_or(finding.remedy);
+        }
+    }
+}
+
+/// Adds the broken links that the broker has not found, because it reaches neither end.
+void add_broken_links(const Findings& found_here, Findings& found) {
+    for (const auto& link : found_here)
+        if (link.kind == "link-broken" && std::ranges::count(found, link.what, &Finding::what) == 0)
+            found.insert(std::ranges::find(found, link.kind, &Finding::kind), link);
+}
+
+/// `serving` is the URL of another node that is ready; empty: none is known.
+Finding not_ready(const std::string& reason, const Findings& diagnosis,
+                  const std::string& serving) {
+    Finding finding{"not-ready", reason, "messages are refused meanwhile",
+                    "cmq health --wait 30s   # "};
+    const auto lost = std::ranges::find(diagnosis, "files-missing", &Finding::kind);
+    if (lost != diagnosis.end()) {
+        finding.remedy = lost->remedy;
+    } else if (has_finding(diagnosis, "disk-full")) {
+        finding.remedy += "after making room on the full disk";
+    } else if (!serving.empty()) {
+        finding.why = "the cluster serves without this node, for example at " + serving;
+        finding.remedy += "reconnect this node, or let it catch up; the others need no repair";
+    } else {
+        finding.remedy +=
+            "start or reconnect the other nodes; if all have new addresses: cmq serve --peer; "
+            "see \"There is no leader\" in cmq-runbook(7)";
+    }
+    return finding;
+}
+
+/// Adds what the broker could not check. `remedy` is for the parts that a diagnosis lacks.
+void add_unchecked(const Result<broker::Diagnosis>& told, const std::string& remedy,
+                   Findings& found) {
+    const std::string all = "queues, subscriptions, schedules, quotas and keys: ";
+    if (told) {
+        for (const auto& part : told->unchecked) found.push_back(unchecked(part, remedy));
+    } else if (told.error().code == Code::invalid) {
+        found.push_back(unchecked(all + "the broker is too old",
+                                  "systemctl restart cmq   # there, after an upgrade"));
+    } else {
+        found.push_back(unchecked(all + "the broker gave no diagnosis",
+                                  "cmq doctor   # once the other findings are gone"));
+    }
 }
 
 const std::vector<Column> doctor_columns{
@@ -500,14 +670,14 @@ struct Doctor final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Checks the user's settings and each node's address, certificate, clock and release, "
-            "and asks the broker for whatever refuses, drops or blocks messages. An operator sees "
-            "the cluster and all namespaces; any other key sees what it may inspect. The command "
-            "changes nothing. An HTTP or HTTPS endpoint is required; TCP endpoints in the same "
-            "list are also tested. The exit status is 1 if there is a problem, or if something "
-            "could not be checked; a suggestion is not a problem. Findings that need attention, "
-            "such as recent drops and messages without progress, count only with --strict. To "
-            "accept a kind of finding for a queue, use cmq queue set --accept.");
+            "Checks the user's settings and each node's address, links, certificate, clock and "
+            "release, and asks the broker for whatever refuses, drops or blocks messages. An "
+            "operator sees the cluster and all namespaces; any other key sees what it may inspect. "
+            "The command changes nothing. An HTTP or HTTPS endpoint is required; TCP endpoints in "
+            "the same list are also tested. The exit status is 1 if there is a problem, or if "
+            "something could not be checked; a suggestion is not a problem. Findings that need "
+            "attention, such as recent drops and messages without progress, count only with "
+            "--strict. To accept a kind of finding for a queue, use cmq queue set --accept.");
         arguments.about(
             "If no broker responds, the command reports what it can find out and what to try. "
             "--data checks the data directory, disk and ports of a stopped broker; to check the "
@@ -587,90 +757,57 @@ private:
         return check_endpoints(endpoints, options, findings);
     }
 
-    static Finding not_ready(const std::string& reason, const Findings& diagnosis) {
-        const auto lost = std::ranges::find(diagnosis, "files-missing", &Finding::kind);
-        return {"not-ready", reason, "messages are refused meanwhile",
-                lost != diagnosis.end() ? lost->remedy
-                : has_finding(diagnosis, "disk-full")
-                    ? "cmq health --wait 30s   # after making room on the full disk"
-                    : "cmq health --wait 30s   # start the other nodes; if all have new "
-                      "addresses: cmq serve --peer; if they are lost for good: cmq "
-                      "repair --alone, which gives up what only they held"};
-    }
-
     /// Returns the broker's findings, and adds to `findings` what goes wrong with asking for them.
-    Findings ask(const Context& context, const client::Options& options, std::vector<Page>& pages,
+    Findings ask(const Context& context, client::Options options, std::vector<Page>& pages,
                  Findings& findings) const {
-        auto client = client::Client::open(options);
-        if (!client) {
-            add_refusal(context, client.error(), findings);
+        auto own = client::Client::open(options);
+        if (!own) {
+            add_refusal(context, own.error(), findings);
             return {};
         }
-        auto ready = client->admin().ready();
-        const auto told = client->admin().diagnose(idle);
-        // A discovered node may have answered in place of a dead endpoint.
-        if (!ready && told) ready = client->admin().ready();
+        auto ready = own->admin().ready();
+        NodeSurvey survey(pages, options);
+        if (!ready || !std::ranges::all_of(pages.front().links, &broker::PeerLink::is_up))
+            survey.ask_listed();
+        // A node that is cut off from others gives a partial diagnosis, or none.
+        options.endpoints = survey.best_connected(ready).url;
+        Result<client::Client> other = fail(Code::not_found, "no node is better connected");
+        if (options.endpoints != pages.front().url) other = client::Client::open(options);
+        auto& asked = other ? *other : *own;
+        const auto told = asked.admin().diagnose(idle);
+        // Another node may have answered in place of a dead endpoint.
+        if (!ready && told) ready = (is_silence(ready.error().code) ? asked : *own).admin().ready();
         if (!ready)
-            findings.push_back(
-                not_ready(ready.error().message, told ? told->findings : Findings{}));
+            findings.push_back(not_ready(ready.error().message, told ? told->findings : Findings{},
+                                         other && other->admin().ready() ? options.endpoints : ""));
         const bool is_old = !told && told.error().code == Code::invalid;
         Result<client::ClusterDetails> described = client::ClusterDetails{};
         // Any other request would use up a pending fault.
         if (told ? !has_finding(told->findings, "faults-pending") : is_old)
-            described = client->admin().cluster();
+            described = asked.admin().cluster();
         const bool lacks_nodes = !described && described.error().code != Code::forbidden;
         if (lacks_nodes) add_refusal(context, described.error(), findings);
         if (!told && !is_old) add_refusal(context, told.error(), findings);
-        if (!ready && (!told || lacks_nodes))  // Then `cmq cluster status` fails, too.
-            for (auto& one : findings)
-                if (one.remedy.starts_with("cmq cluster status"))
-                    one.remedy =
-                        "systemctl start cmq   # or cmq serve, on that node; a leader needs a "
-                        "majority of the nodes";
         const auto cluster = described.value_or(client::ClusterDetails{});
-        if (cluster.nodes.size() > 1)
-            ask_others(cluster, options.ca_file, options.deadline, pages, findings);
+        const bool is_stalled = !ready && (!told || lacks_nodes);
+        // While the cluster serves, its other nodes concern only an operator.
+        const bool shows_nodes = cluster.nodes.size() > 1 || is_stalled;
+        if (shows_nodes) survey.complete(cluster, pages, findings);
+        for (auto& one : findings)
+            if (is_stalled && one.remedy.starts_with("cmq cluster status"))  // That fails, too.
+                one.remedy =
+                    "systemctl start cmq   # or cmq serve, on that node; if it runs, run cmq "
+                    "doctor there; a leader needs a majority of the nodes";
 
-        auto found = told ? told->findings : Findings{};
-        if (!told || (lacks_nodes && found.empty())) found = diagnose_here(cluster, pages);
-        for (auto& one : found) add_restart_advice(cluster, one);
-        if (told) {
-            for (const auto& part : told->unchecked)
-                found.push_back(unchecked(
-                    part, lacks_nodes ? "cmq doctor   # once the other findings are gone"
-                                      : "cmq cluster status   # start or upgrade the nodes"));
-        } else {
-            const std::string all = "queues, subscriptions, schedules, quotas and keys: ";
-            found.push_back(is_old ? unchecked(all + "the broker is too old",
-                                               "systemctl restart cmq   # there, after an upgrade")
-                                   : unchecked(all + "the broker gave no diagnosis",
-                                               "cmq doctor   # once the other findings are gone"));
-        }
+        const auto found_here = diagnose_here(cluster, pages);
+        auto found = !told || (lacks_nodes && told->findings.empty()) ? found_here : told->findings;
+        if (shows_nodes) add_broken_links(found_here, found);
+        for (auto& one : found) refine_node_down(cluster, survey, one);
+        add_unchecked(told,
+                      lacks_nodes ? "cmq doctor   # once the other findings are gone"
+                                  : "cmq cluster status   # start or upgrade the nodes",
+                      found);
         return found;
-    }
-
-    /// Asks the nodes that the settings do not name, or name by another address.
-    static void ask_others(const client::ClusterDetails& cluster, const fs::path& ca_file,
-                           const std::optional<Deadline>& deadline, std::vector<Page>& pages,
-                           Findings& findings) {
-        const auto limit = time_for_each(deadline, cluster.nodes.size());
-        const bool has_tls = pages.front().url.starts_with("https:");  // and so knows the CA
-        for (const auto& node : cluster.nodes) {
-            const auto endpoint = client::parse_endpoint(node.endpoint);
-            const auto is_its = [&](const Page& page) { return page.url == endpoint->url(); };
-            if (!endpoint || node.state == "down" || broker::is_backup_node(node) ||
-                (endpoint->secure && !has_tls) || std::ranges::any_of(pages, is_its))
-                continue;
-            auto page = ask_page(*endpoint, ca_file, limit);
-            const auto is_same = [&](const Page& known) { return known.start() == page->start(); };
-            if (!page) {
-                findings.push_back({"node-unreachable", page.error().message,
-                                    "commands here cannot use that node when another one fails",
-                                    "cmq cluster status   # is ENDPOINT its address?"});
-            } else if (!page->start() || std::ranges::none_of(pages, is_same)) {
-                pages.push_back(*std::move(page));
-            }
-        }
     }
 
     static void add_refusal(const Context& context, const Error& error, Findings& findings) {

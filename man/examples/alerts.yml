@@ -20,6 +20,13 @@ groups:
         for: 5m
         annotations:
           summary: A node is not among the scrape targets; its pod may be pending. See cmq cluster status.
+      - alert: CmqLinkBroken
+        # The other end must report links, too. A node that is down, or that runs 0.5.0, does not.
+        expr: cmq_link_seconds{state="down"} and on (namespace, job, to)
+          label_replace(count by (namespace, job, from) (cmq_link_seconds), "to", "$1", "from", "(.+)")
+        for: 2m
+        annotations:
+          summary: Node {{ $labels.from }} cannot connect to node {{ $labels.to }}, although both run. See cmq doctor.
       - alert: CmqCopyMissing
         expr: max by (namespace, job) (cmq_copies_in_sync) < count by (namespace, job) (up{job=~"cmq|.*cmq.*-peers"})
           unless on (namespace, job) cmq_spares

@@ -85,9 +85,9 @@ void check_job_passes(const Copy& copy, const std::string& script) {
 void check_metrics(const std::string& file, const std::string& page) {
     const auto text = read_file(folder / file);
     const std::regex metric("cmq_(?!backup_)[a-z_]+");
-    const std::regex about_shards("cmq_shard_[a-z_]+|cmq_spares|cmq_outbox_messages");
+    const std::regex of_clusters("cmq_shard_[a-z_]+|cmq_spares|cmq_outbox_messages|cmq_link_.+");
     for (std::sregex_iterator name(text.begin(), text.end(), metric), end; name != end; ++name) {
-        const std::string start = std::regex_match(name->str(), about_shards) ? "\n# TYPE " : "\n";
+        const std::string start = std::regex_match(name->str(), of_clusters) ? "\n# TYPE " : "\n";
         CHECK_MESSAGE(std::regex_search(page, std::regex(start + name->str() + "[{ ]")),
                       name->str());
     }

@@ -37,6 +37,18 @@ export const always = {
       assert.match(await tab.main.innerText(), /Leader\s+Node 2/i);
     });
 
+    // These nodes share one network, so the test supplies the finding of a broken link.
+    const broken = { finding: "link-broken", subjectType: "link", subject: "1-3", namespace: "" };
+    const words = { what: "", why: "", remedy: "", severity: "suggestion", more: 0 };
+    const diagnosis = { code: 0, findingList: [{ ...broken, ...words }], unchecked: [] };
+    const cutLink = (route) =>
+      /Action=Diagnose/.test(route.request().postData())
+        ? route.fulfill({ json: diagnosis })
+        : route.fallback();
+    await tab.page.route("**/v2/index.php", cutLink);
+    await tab.shows(tab.card("Nodes"), /no link to node 3.*Node 2.*Node 3.*no link to node 1/i);
+    await tab.page.unroute("**/v2/index.php", cutLink);
+
     await prepareSend(tab, "orders", "during");
     await nodes[1].kill();
     await confirmSend(tab);

@@ -494,11 +494,19 @@ class Alerts(unittest.TestCase):
         return {"interval": "4m", "input_series": series, "promql_expr_test": [check]}
 
     def test_each_alert_fires_on_the_labels_of_the_chart_even_beside_a_healthy_cluster(self):
+        def linked(node, peer, state):
+            return {**self.FOLLOWER, f'cmq_link_seconds from="{node}",to="1",state="up"': 60,
+                    f'cmq_link_seconds from="{node}",to="{peer}",state="{state}"': 60}
+
         healthy, down = [self.LEADER, self.FOLLOWER, self.FOLLOWER], {"up": 0}
         troubles = [
             (healthy, {}),
             ([*healthy[:2], down], {"CmqNodeDown": 1}),
             (healthy[:2], {"CmqNodeMissing": 1}),
+            ([self.LEADER, linked(2, 3, "down"), linked(3, 2, "down")], {"CmqLinkBroken": 2}),
+            ([self.LEADER, linked(2, 3, "down"), linked(3, 2, "up")], {"CmqLinkBroken": 1}),
+            ([self.LEADER, linked(2, 3, "down"), self.FOLLOWER], {}),  # Node 3 runs 0.5.0.
+            ([self.LEADER, linked(2, 3, "down"), down], {"CmqNodeDown": 1}),
             ([down] * 3, {"CmqNodeDown": 3, "CmqNoLeader": 1}),
         ]
         own, other = targets_of("cmq"), targets_of("billing")

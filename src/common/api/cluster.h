@@ -160,6 +160,13 @@ inline constexpr std::string_view files_missing_note = "files that a restart nee
 inline constexpr std::string_view files_missing_advice =
     "; sends are refused. Before you stop the broker, save each queue: cmq export QUEUE > FILE";
 
+/// The connection over which one node sends its consensus messages to another.
+struct PeerLink {
+    NodeId from{}, to{};
+    bool is_up = false;
+    std::chrono::seconds age{0};  // how long it has been up, or down
+};
+
 /// What only the node itself knows (node/health_survey.h).
 struct NodeHealth {
     std::uint64_t disk_free_bytes = 0;
@@ -185,6 +192,8 @@ struct NodeHealth {
     // Only of a node of `cmq backup --follow`:
     std::string backup_state{};                             // "copying", "paused" or "following"
     std::optional<std::chrono::milliseconds> backup_lag{};  // nothing: it has no complete copy
+    /// To each other node, except backups. Empty if the node runs 0.5.0 or older.
+    std::vector<PeerLink> links{};
 };
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -78,8 +79,8 @@ std::optional<Finding> shard_warning(const ClusterView& cluster, const ShardSumm
             "shard-down", name + " has no leader",
             is_first ? "its queues are unavailable, and joins, splits and key changes wait"
                      : "its queues are unavailable",
-            "cmq cluster status   # start its nodes; if most are lost for good: cmq repair "
-            "--alone; if all are: cmq restore" +
+            "cmq cluster status   # start or reconnect its nodes; if most are lost for good: cmq "
+            "repair --alone; if all are: cmq restore" +
                 (is_first ? "" : removal + " --lost") +
                 "; these give up what only the lost nodes held"};
     if (shard.is_recovering)
@@ -158,8 +159,8 @@ void check_shard(Report& report, const ShardSummary& shard) {
              "systemctl start cmq   # on that node"});
 }
 
-/// Names a queue to purge only if that would make enough room.
-/// Gives up deleted messages before those that no consumer has processed.
+/// Returns a remedy that keeps all unprocessed messages. It names a queue only if that queue takes
+/// enough space.
 std::string advice_on_space(const Report& report, const std::vector<const QueueFacts*>& queues,
                             std::uint64_t needed) {
     for (const auto* queue : queues)
@@ -170,8 +171,8 @@ std::string advice_on_space(const Report& report, const std::vector<const QueueF
     for (const auto* queue : queues)
         if ((queue->type == Type::queue || queue->type == Type::subscription) &&
             queue->bytes >= needed)
-            return report.command("queue purge", *queue) + "   # deletes " +
-                   rounded_size(queue->bytes) + "; or make room on that disk";
+            return "df -h   # there; make room on that disk, or consume the " +
+                   rounded_size(queue->bytes) + " of " + title_of(*queue);
     return "df -h   # there; make room on that disk, or enlarge it";
 }
 
@@ -230,12 +231,66 @@ void check_health(Report& report, const NodeView& node, const broker::NodeHealth
              "cluster rotate start"});
 }
 
-void check_member(Report& report, const NodeView& node) {
+/// The numbers of the node that connects, and of the node that it connects to.
+using LinkEnds = std::pair<std::uint64_t, std::uint64_t>;
+
+/// Returns the links that stay down although both ends run. A node shows that it runs by its own
+/// report. If that is missing, a link from a third node shows it, unless its release is too old.
+std::set<LinkEnds> broken_links(const ClusterView& cluster) {
+    // After a restart or a repair of the network, a node may need 7 s to connect again.
+    constexpr std::chrono::seconds lasting_from{10};
+    std::map<LinkEnds, bool> lasting;  // whether each is up
+    std::set<std::uint64_t> reporting, reached, vouched_for;
+    for (const auto& node : cluster.nodes) {
+        if (!node.health || broker::is_backup_node(node)) continue;
+        for (const auto& link : node.health->links) {
+            const auto from = broker::number_of(link.from), to = broker::number_of(link.to);
+            reporting.insert(from);
+            if (link.age < lasting_from) continue;
+            lasting[{from, to}] = link.is_up;
+            if (link.is_up) reached.insert(to);
+        }
+    }
+    for (const auto& node : cluster.nodes)
+        if (const auto number = broker::number_of(node.id); node.knows >= broker::format_19 &&
+                                                            !reporting.contains(number) &&
+                                                            reached.contains(number))
+            vouched_for.insert(number);
+    std::set<LinkEnds> broken;
+    for (const auto& [ends, is_up] : lasting) {
+        const auto [from, to] = ends;
+        if (!is_up && (lasting.contains({to, from}) || vouched_for.contains(to)))
+            broken.insert(ends);
+    }
+    return broken;
+}
+
+std::string link_remedy(const std::string& where) {
+    return "journalctl -u cmq -g link_down   # on " + where +
+           "; names the address and the error. Repair the network or the firewall";
+}
+
+/// Both directions of a link give the same `what`, so the report keeps one.
+Finding link_warning(const LinkEnds& ends) {
+    const auto low = std::to_string(std::min(ends.first, ends.second));
+    const auto high = std::to_string(std::max(ends.first, ends.second));
+    return about("link", low + '-' + high,
+                 {"link-broken",
+                  "node " + low + " and node " + high + " run, but the link between them is broken",
+                  "neither can follow the other as leader, so the loss of another node may stop "
+                  "service",
+                  link_remedy("node " + std::to_string(ends.first))});
+}
+
+void check_member(Report& report, const NodeView& node, const std::set<LinkEnds>& broken) {
     const auto add = [&](Finding finding) { report.add(about_node(node, std::move(finding))); };
     const auto name = node_title(node);
     const auto down = name + " (" + node.endpoint + ") is down";
-    if (node.state == NodeState::down &&
-        (node.duty == Duty::spare || node.duty == Duty::released)) {
+    const bool runs = std::ranges::count(broken, broker::number_of(node.id), &LinkEnds::second) > 0;
+    if (node.state == NodeState::down && runs) {
+        add(cut_off_warning(node));
+    } else if (node.state == NodeState::down &&
+               (node.duty == Duty::spare || node.duty == Duty::released)) {
         add({"node-down", down, "no shard needs it now, but it cannot serve as a spare",
              "cmq cluster remove " + std::to_string(node.id.value) +
                  "   # if it is lost for good"});
@@ -341,20 +396,29 @@ Findings warnings_about(const ClusterView& cluster) {
     return warnings;
 }
 
+Finding cut_off_warning(const NodeView& node) {
+    return {"node-down",
+            node_title(node) + " (" + node.endpoint + ") runs, but is cut off from its leader",
+            "the cluster treats it as down until they are connected again",
+            link_remedy("that node and on the leader")};
+}
+
 void check_cluster(Report& report) {
     constexpr std::size_t wasteful_from = 5;
     const auto& cluster = report.facts.cluster;
     const bool is_operator = report.facts.asked.is_for_operator();
+    const auto broken = broken_links(cluster);
     std::size_t members = 0;
     for (const auto& node : cluster.nodes) {
         if (broker::is_backup_node(node)) continue;
         if (node.health && (is_operator || report.facts.shards.contains(node.shard)))
             check_health(report, node, *node.health);
         if (!is_operator || node.id == NodeId{}) continue;
-        check_member(report, node);
+        check_member(report, node, broken);
         ++members;
     }
     if (!is_operator) return;
+    for (const auto& ends : broken) report.add(link_warning(ends));
     for (auto& warning : warnings_about(cluster)) report.add(std::move(warning));
     for (const auto& shard : cluster.shards) check_shard(report, shard);
     check_shared_settings(report);

@@ -66,6 +66,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"key-not-in-force", "warning"},
     {"cluster-changed", "suggestion", true},
     {"files-missing", "suggestion", true},
+    {"link-broken", "suggestion", true},
     {"backup-key-revoked", "suggestion", true},
     {"backup-blocked", "suggestion", true},
     {"backup-gone", "suggestion", true},
@@ -112,6 +113,8 @@ std::size_t spares_up(const broker::ClusterView& cluster);
 /// Returns the findings that `cmq cluster status` adds to its table: replicas that differ, critical
 /// zones, and shards that do not serve or lack replicas.
 Findings warnings_about(const broker::ClusterView& cluster);
+/// Returns the finding `node-down` for a node that is known to run.
+Finding cut_off_warning(const broker::NodeView& node);
 
 /// Returns a phrase about a node of `cmq backup --follow`, such as
 /// "the continuous backup at 10.1.0.5:7900 (node 2, key ann)".

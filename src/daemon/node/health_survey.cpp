@@ -89,6 +89,9 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
     if (!in.done() && in.u8() != 0) health.backup_lag = std::chrono::milliseconds{in.zigzag()};
     health.refused_keys = read_refusals(in);
     health.wrong_signatures = read_refusals(in);
+    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left)
+        health.links.push_back({NodeId{in.varint()}, NodeId{in.varint()}, in.u8() != 0,
+                                std::chrono::seconds{in.zigzag()}});
     return in.ok() ? std::optional(health) : std::nullopt;
 }
 
@@ -156,6 +159,11 @@ std::string health_answer(const broker::NodeHealth& own) {
     if (own.backup_lag) out.zigzag(own.backup_lag->count());
     write_refusals(out, own.refused_keys);
     write_refusals(out, own.wrong_signatures);
+    out.varint(own.links.size());
+    for (const auto& link : own.links) {
+        out.varint(link.from.value).varint(link.to.value);
+        out.u8(link.is_up ? 1 : 0).zigzag(link.age.count());
+    }
     return answer;
 }
 

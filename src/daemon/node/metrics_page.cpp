@@ -309,6 +309,18 @@ void show_cluster(Registry& registry, const std::string& id, Neighbours* neighbo
                        };
                        return one(std::ranges::count_if(neighbours->nodes(), stays));
                    });
+    registry.gauge(
+        "cmq_link_seconds", "How long this node's link to another node has been up or down",
+        [neighbours] {
+            Samples samples;
+            if (!neighbours) return samples;
+            for (const auto& link : neighbours->peer_links())
+                samples.push_back({{{"from", std::to_string(broker::number_of(link.from))},
+                                    {"to", std::to_string(broker::number_of(link.to))},
+                                    {"state", link.is_up ? "up" : "down"}},
+                                   static_cast<double>(link.age.count())});
+            return samples;
+        });
     registry.gauge("cmq_cluster_info", "Always 1; the label is the id of this node's cluster",
                    [id] {
                        return Samples{{{{"cluster", id}}, 1}};

@@ -66,8 +66,14 @@ cluster::Links::Handlers Neighbours::handlers() {
     };
     handlers.on_bulk = [this](raft::NodeId from, const std::string& request,
                               const cluster::Responder& reply) { on_bulk(from, request, reply); };
-    handlers.on_here = [](raft::NodeId node) { log::info("node_up", {{"node", node.value}}); };
-    handlers.on_gone = [](raft::NodeId node) { log::warn("node_down", {{"node", node.value}}); };
+    handlers.on_here = [this](raft::NodeId node) {
+        log::info("node_up", {{"node", node.value}});
+        note_link_change(node);
+    };
+    handlers.on_gone = [this](raft::NodeId node) {
+        log::warn("node_down", {{"node", node.value}});
+        note_link_change(node);
+    };
     handlers.on_bulk_here = [this](raft::NodeId node) {
         if (auto* engine = engine_.load()) engine->reached(node);
     };
@@ -166,6 +172,11 @@ Status Neighbours::admit(raft::NodeId node, std::string_view key) {
     return verdict;
 }
 
+void Neighbours::note_link_change(raft::NodeId node) {
+    const std::lock_guard lock(mutex_);
+    link_changes_[node] = clock_.steady();
+}
+
 void Neighbours::dismissed(raft::NodeId by) {
     const std::lock_guard lock(mutex_);
     removed_by_ = by;
@@ -212,6 +223,23 @@ std::string Neighbours::unreached() const {
     return nodes;
 }
 
+std::vector<broker::PeerLink> Neighbours::peer_links() {
+    std::vector<broker::PeerLink> links;
+    const auto streams = links_->figures();
+    const std::lock_guard lock(mutex_);
+    const auto now = clock_.steady();
+    for (const auto& row : admission_.directory().nodes) {
+        if (!streams.contains(row.node) || broker::is_backup_node(row)) continue;
+        // During a replacement two nodes have the same number, and only the later one counts.
+        if (!links.empty() && broker::number_of(links.back().to) == broker::number_of(row.node))
+            links.pop_back();
+        const auto age = now - link_changes_[row.node];
+        links.push_back({self_, row.node, streams.at(row.node).front().counts.connected,
+                         std::chrono::floor<std::chrono::seconds>(age)});
+    }
+    return links;
+}
+
 void Neighbours::introduce(const std::stop_token& stop) {
     name_thread("introducer");
     std::unique_lock lock(mutex_);
@@ -221,6 +249,8 @@ void Neighbours::introduce(const std::stop_token& stop) {
         const bool asks = asks_at && *asks_at <= clock_.steady();
         if (std::exchange(news_, false)) {
             const auto directory = admission_.directory();
+            for (const auto& row : directory.nodes)
+                link_changes_.try_emplace(row.node, clock_.steady());
             lock.unlock();
             meet(directory);
         } else if (const auto by = std::exchange(removed_by_, {})) {

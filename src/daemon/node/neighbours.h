@@ -6,12 +6,14 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <thread>
 #include <vector>
 
+#include "api/cluster.h"
 #include "base/result.h"
 #include "broker/reply.h"
 #include "cluster/join/admission.h"
@@ -74,6 +76,7 @@ public:
     SeedService& seeds() { return *seeds_; }
     std::uint16_t port() const { return links_->port(); }
     std::string unreached() const;  // nodes that it is not connected to: "node 2, node 3"
+    std::vector<broker::PeerLink> peer_links();  // as in NodeHealth
 
 private:
     Neighbours(raft::NodeId self, broker::DirectoryView known, const Clock& clock)
@@ -84,6 +87,7 @@ private:
     void on_call(raft::NodeId from, std::string request, const cluster::Responder& reply);
     void on_bulk(raft::NodeId from, const std::string& request, const cluster::Responder& reply);
     Status admit(raft::NodeId node, std::string_view key);
+    void note_link_change(raft::NodeId node);
     void dismissed(raft::NodeId by);
     void found(raft::NodeId node, const net::PeerAddress& at);
     void introduce(const std::stop_token& stop);
@@ -111,6 +115,8 @@ private:
     std::optional<net::PeerAddress> peer_;  // of the options, until that node is connected
     bool is_peer_met_ = false;
     std::optional<raft::NodeId> removed_by_;  // the member that said so
+    /// When the consensus stream to each peer was first tried, came up or went down.
+    std::map<raft::NodeId, Steady> link_changes_;
 
     std::unique_ptr<SeedService> seeds_;
     std::unique_ptr<cluster::Links> links_;

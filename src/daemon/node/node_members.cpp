@@ -253,6 +253,7 @@ broker::NodeHealth Node::Parts::health() const {
     own.missing_files = figures.missing_files;
     own.files_checked_ago =
         std::chrono::ceil<std::chrono::milliseconds>(clock.steady() - figures.files_checked_at);
+    if (neighbours) own.links = neighbours->peer_links();
     if (options.copy_guard) options.copy_guard->describe(own, clock.wall());
     return own;
 }

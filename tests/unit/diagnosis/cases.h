@@ -82,6 +82,13 @@ struct Site : Facts {
         node().state = NodeState::up;
         node().health.emplace();
     }
+    /// Sets the link that node `from` reports to node `to`.
+    void set_link(std::uint64_t from, std::uint64_t to, bool is_up, std::chrono::seconds age) {
+        auto& links = cluster.nodes[from - 1].health->links;
+        const auto peer = broker::node_id(to, 1);
+        std::erase_if(links, [&](const auto& link) { return link.to == peer; });
+        links.push_back({broker::node_id(from, 1), peer, is_up, age});
+    }
     void remove_node() { cluster.nodes.pop_back(); }
     void refuse(broker::RecentRefusal refused) {
         refused.space = 1;
@@ -160,8 +167,17 @@ inline std::vector<Case> about_queues() {
     const auto work_on_dead_letters = [](Site& s) {
         add_dead_letter_source(s);
         work_off(s.queue());
+        s.queue().in_flight = 1;
+    };
+    const auto hold_back_senders = [](Site& s) {
+        work_off(s.queue());
+        fill(s.queue(), 100);
     };
     return {
+        {"queue-full", hold_back_senders, [](Site& s) { s.queue().throughput = {.last = 6min}; },
+         "cmq queue set q --max-messages 200", enlarge},
+        {"queue-full", hold_back_senders, [](Site& s) { s.queue().is_paused = true; },
+         "cmq queue set q --max-messages 200", enlarge},
         {"queue-full", [](Site& s) { fill(s.queue(), 99); }, [](Site& s) { fill(s.queue(), 100); },
          "cmq queue set q --max-messages 200", enlarge},
         {"dead-letter-queue-full",
@@ -177,7 +193,7 @@ inline std::vector<Case> about_queues() {
          "cmq queue redrive q", empty},
         {"dead-letters", work_on_dead_letters,
          [](Site& s) { s.queue().throughput = {.last = 6min}; }, "cmq queue redrive q", empty},
-        {"dead-letters", work_on_dead_letters, [](Site& s) { s.queue().throughput.taken = 1; },
+        {"dead-letters", work_on_dead_letters, [](Site& s) { s.queue().in_flight = 0; },
          "cmq queue redrive q", empty},
         {"messages-damaged", as_it_is,
          [](Site& s) {
@@ -323,6 +339,9 @@ inline std::vector<Case> about_links() {
          repair, deliver},
         {"subscription-fails", add_webhook, [](Site& s) { s.newest().failing_for.reset(); }, repair,
          deliver},
+        {"subscription-fails", add_webhook,
+         [](Site& s) { s.newest().push = QueueFacts::Push::unconfirmed; },
+         "cmq subscription show t.s", [](Site& s) { s.newest().push = QueueFacts::Push::active; }},
         {"outbox-blocked", add_outbox,
          [](Site& s) {
              s.newest().failure = "the queue is full";
@@ -370,6 +389,17 @@ inline std::vector<Case> about_limits() {
          },
          [](Site& s) { s.refuse({.reason = Reason::queue_full, .name = "q", .size = 1}); },
          "cmq queue set q --max-messages 200", [](Site& s) { s.refusal().count = 0; }},
+        {"requests-refused",
+         [](Site& s) {
+             s.health().refused_keys = {{.space = 1,
+                                         .reason = Reason::key_refused,
+                                         .name = "ann",
+                                         .code = "1",
+                                         .count = 1,
+                                         .total = 1}};
+         },
+         [](Site& s) { s.cluster.nodes.front().health->refused_keys = s.health().refused_keys; },
+         "cmq key list", [](Site& s) { s.health().refused_keys.clear(); }},
         {"wrong-signatures",
          [](Site& s) { s.health().wrong_signatures = {{.space = 1, .name = "ann", .total = 1}}; },
          [](Site& s) { s.health().wrong_signatures[0].count = 1; }, "cmq key list",
@@ -400,7 +430,7 @@ Case of_health(std::string kind, Value broker::NodeHealth::*member, std::type_id
 inline std::vector<Case> about_nodes() {
     using Health = broker::NodeHealth;
     const auto store = [](Site& s) { s.queue().bytes = 5 * mebibyte; };
-    const auto purge = [](Site& s) {
+    const auto consume = [](Site& s) {
         s.health().disk_free_bytes += std::exchange(s.queue().bytes, 0);
     };
     const auto set_copies = [](Site& s) {
@@ -417,15 +447,22 @@ inline std::vector<Case> about_nodes() {
          [](Site& s) { s.health().cluster_mismatch = "an empty directory"; }, "rm cmq.yaml.cluster",
          [](Site& s) { s.health().cluster_mismatch.clear(); }},
         {"disk-full", store, [](Site& s) { s.health().disk_free_bytes = 10 * mebibyte - 1; },
-         "cmq queue purge q", purge},
-        {"disk-nearly-full", store, [](Site& s) { --s.health().disk_free_bytes; },
-         "cmq queue purge q", purge},
+         "df -h", consume},
+        {"disk-nearly-full", store, [](Site& s) { --s.health().disk_free_bytes; }, "df -h",
+         consume},
         {"certificate-ends", [](Site& s) { s.health().certificate_expires = s.now + 7 * 24h; },
          [](Site& s) { s.now += 1s; }, "systemctl reload cmq",
          [](Site& s) { s.health().certificate_expires = s.now + 90 * 24h; }},
         {"settings-differ", set_copies, [](Site& s) { s.health().settings["cluster.copies"] = ""; },
          "systemctl restart cmq", set_copies},
         {"node-down", as_it_is, &Site::stop_node, "systemctl start cmq", &Site::start_node},
+        {"link-broken",
+         [](Site& s) {
+             s.set_link(2, 3, false, 9s);
+             s.set_link(3, 2, false, 10s);
+         },
+         [](Site& s) { s.set_link(2, 3, false, 10s); }, "journalctl -u cmq -g link_down",
+         [](Site& s) { s.set_link(2, 3, true, 0s); }},
         {"node-behind", [](Site& s) { s.node().lag = 1; },
          [](Site& s) { s.node().in_sync = false; }, "cmq cluster status",
          [](Site& s) { s.node().in_sync = true; }},

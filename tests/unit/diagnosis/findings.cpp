@@ -2,11 +2,35 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <regex>
 #include <string>
+#include <vector>
 
 #include "tests/unit/diagnosis/cases.h"
 
 namespace cmq::diagnosis::cases {
+namespace {
+
+/// Returns whether all commands before the comment of `remedy` are known to keep every message that
+/// no consumer has processed. A rewind holds only deleted messages.
+bool keeps_work(const std::string& remedy) {
+    static const std::regex safe(
+        "(df|journalctl|systemctl|ulimit|sudo apt-get) .*|rm cmq.yaml.cluster|cmq doctor.*|"
+        "cmq (queue|topic|subscription|transaction|key|namespace) (show|list|peek|resume).*|"
+        "cmq (queue create|queue redrive|topic create|namespace set|key set|send|subscribe) .*|"
+        "cmq (results|export|chaos --clear|clock resume|apply --export).*|"
+        "cmq cluster (status|outboxes|join|transfer|replace|remove |set --replicas).*|"
+        "cmq receive \\S+ --drain -- PROGRAM|"
+        "cmq (queue|subscription) set \\S+ --(retention forever|rewind 0s|delay 0s|to URL|"
+        "max-messages 200|max-message-size 1MiB|dead-letter=\\S+ --max-receives 10)");
+    const auto commands = remedy.substr(0, remedy.find("   #"));
+    const std::regex separator(" && ");
+    return std::all_of(std::sregex_token_iterator(commands.begin(), commands.end(), separator, -1),
+                       std::sregex_token_iterator(),
+                       [](const auto& command) { return std::regex_match(command.str(), safe); });
+}
+
+}  // namespace
 
 TEST_SUITE("unit/diagnosis") {
     SCENARIO("every kind of finding has a case") {
@@ -33,6 +57,22 @@ TEST_SUITE("unit/diagnosis") {
         }
     }
 
+    SCENARIO("no remedy begins by deleting a readable message that no consumer has processed") {
+        CHECK_FALSE(keeps_work("cmq queue purge q   # or make room"));
+        CHECK_FALSE(keeps_work("cmq queue create d && cmq queue set q --retention 1m"));
+        std::vector<Site> sites;
+        for (const auto& one : all()) sites.push_back(in_trouble(one));
+        for (const auto* reason :
+             {"backlog_limit", "final_answer", "size", "missing_target", "undecided_transaction",
+              "subscription_expired", "damage", "uncollected_result"})
+            sites.emplace_back().queue().drops = {{reason, 1, 1min}};
+        for (const auto& site : sites)
+            for (const auto& finding : diagnose(site).findings)
+                if (finding.kind != "messages-damaged")  // No node can read those.
+                    CHECK_MESSAGE(keeps_work(finding.remedy),
+                                  finding.kind << ": " << finding.remedy);
+    }
+
     SCENARIO("an expiry says how many messages the progress will not save, and when") {
         Site site;
         near_expiry(site.queue());
@@ -45,6 +85,39 @@ TEST_SUITE("unit/diagnosis") {
         CHECK(what() == "50 messages of queue \"q\" expire in 10 minutes, the first in 9 minutes");
         site.queue().throughput = {.taken = 1, .age = 24h};  // A person has just received one.
         CHECK(what() == "40 messages of queue \"q\" expire in 10 minutes");
+    }
+
+    SCENARIO("a link is broken only if its other end is known to run, and is not of 0.5.0") {
+        Site site;
+        for (auto& node : site.cluster.nodes) node.id = broker::node_id(node.id.value, 1);
+        site.set_link(1, 3, false, 1h);
+        const auto subject = [&site] { return finding_in(site, "link-broken").subject; };
+        WHEN("the other end can still connect") {
+            site.set_link(3, 1, true, 1h);
+            CHECK(subject() == "1-3");
+        }
+        WHEN("the other end has just started") {
+            site.set_link(3, 1, true, 9s);
+            site.set_link(2, 3, true, 9s);
+            CHECK(subject() == "");
+        }
+        WHEN("nobody reaches the other end") {
+            site.stop_node();
+            site.set_link(2, 3, false, 1h);
+            CHECK(subject() == "");
+            CHECK(finding_in(site, "node-down").what.ends_with("is down"));
+        }
+        WHEN("only a third node reaches the other end") {
+            site.stop_node();
+            site.set_link(2, 3, true, 1h);
+            CHECK(subject() == "1-3");
+            CHECK(finding_in(site, "node-down").what.ends_with("is cut off from its leader"));
+        }
+        WHEN("the other end runs 0.5.0, which reports no links") {
+            site.node().knows = broker::outcome_format;
+            site.set_link(2, 3, true, 1h);
+            CHECK(subject() == "");
+        }
     }
 
     SCENARIO("a schedule's failure stays if an older leader does not tell its message's size") {

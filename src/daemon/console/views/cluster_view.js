@@ -122,8 +122,21 @@ function backupKey({ backup_key_id: id, backup_key_name: name, backup_key_revoke
   return revoked ? h("span.problem", `${key} (${revoked})`) : key;
 }
 
-/** @param {ClusterNode} node @param {number} now */
-function nodeTile(node, now) {
+/**
+ * Returns a badge for each broken link of a node. The subject of that finding is like "2-3".
+ * @param {ClusterNode} node
+ * @param {Diagnosis} [diagnosis]
+ */
+function linkBadges(node, diagnosis) {
+  return (diagnosis?.findingList ?? [])
+    .filter(({ finding }) => finding === "link-broken")
+    .map(({ subject }) => subject.split("-").map(Number))
+    .filter((ends) => ends.includes(node.number))
+    .map((ends) => badge(`no link to node ${ends.find((end) => end !== node.number)}`, "warning"));
+}
+
+/** @param {ClusterNode} node @param {number} now @param {Diagnosis} [diagnosis] */
+function nodeTile(node, now, diagnosis) {
   const { duty = "replica", disk_free_bytes: free, certificate_expires: expires } = node;
   const role = isBackup(node) ? "backup" : node.role;
   const lag = node.backup_lag_ms;
@@ -135,6 +148,7 @@ function nodeTile(node, now) {
       h("strong", nodeName(node)),
       badge(duty === "replica" ? role : duty, role === "leader" ? "info" : "plain"),
       health(node),
+      linkBadges(node, diagnosis),
     ),
     h("p.muted.mono", node.endpoint),
     facts([
@@ -157,8 +171,9 @@ function nodeTile(node, now) {
  * One row for each shard and one for the spares; one column for each zone.
  * @param {Cluster} cluster
  * @param {number} now
+ * @param {Diagnosis} [diagnosis]
  */
-function nodeGrid({ nodes, shards }, now) {
+function nodeGrid({ nodes, shards }, now, diagnosis) {
   const zones = [...new Set(nodes.map((node) => node.zone))].sort(compareNames);
   const ids = [...new Set(nodes.map(shardOf))].sort((a, b) => (a || Infinity) - (b || Infinity));
   const cell = (/** @type {number} */ id, /** @type {string} */ zone) => {
@@ -272,14 +287,14 @@ function withoutLeader({ nodeList = [], nodeId }) {
       facts([["Zone", peer.zone]]),
     );
   const reached = nodeList.filter((peer) => peer.connected);
-  const advice = "A leader needs a majority. Start the missing nodes; if they are lost for good:";
+  const advice = "The other nodes may be down, or may serve without this one. To ask each of them:";
   return [
     stats([
       ["Nodes reached", `${reached.length} of ${nodeList.length}`],
       ["Leader", h("span.problem", "none in reach")],
     ]),
     card("Nodes", {}, h("div.shard.zone", h("ul", nodeList.map(tile)))),
-    h("div.card", empty("This node cannot reach a leader", advice, "cmq repair --help")),
+    h("div.card", empty("This node cannot reach a leader", advice, "cmq doctor")),
   ];
 }
 
