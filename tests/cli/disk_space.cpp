@@ -99,7 +99,11 @@ TEST_SUITE("cli") {
             CHECK_MESSAGE(says(refused, "8.0 MiB are kept in reserve"), refused.err);
             CHECK_MESSAGE(says(refused, "make room"), refused.err);
             CHECK(says(broker.cmq({"health"}), "are free in"));
-            OnCall{broker.options()}.cure("disk-full", {{"purge orders", "purge orders --yes"}});
+            const OnCall person{broker.options()};
+            const auto remedy = person.await_finding("disk-full");
+            CHECK((remedy.starts_with("df -h ") && has(remedy, "of queue \"orders\"")));
+            good(person.shell("cmq queue purge orders --yes"));
+            person.await_end("disk-full");
             send_until(broker, 0);
         }
     }
