@@ -103,6 +103,7 @@ class Api:
         for listed in self.good("ListQueue", withCounts="true")["queueList"]:
             name = listed["queueName"]
             del listed["storedBytes"]  # It leaves out outboxes, and falls only with a sweep.
+            del listed["consumerNum"]  # Only a leader knows its consumers, so a split or an election resets it.
             state[name] = {**self.good("GetQueueAttributes", queueName=name), "listed": listed}
         for listed in self.good("ListSubscriptionByTopic", allTopics="true")["subscriptionList"]:
             name = listed["subscriptionName"]
