@@ -73,16 +73,13 @@ std::optional<Finding> shard_warning(const ClusterView& cluster, const ShardSumm
     if (shard.stage != broker::ShardStage::live) return std::nullopt;
     const auto name = shard_title(shard);
     const bool is_first = shard.id == broker::first_shard;
-    const auto removal = ", or cmq cluster remove-shard " + std::to_string(shard.id.value);
     if (shard.leader == NodeId{})
-        return Finding{
-            "shard-down", name + " has no leader",
-            is_first ? "its queues are unavailable, and joins, splits and key changes wait"
-                     : "its queues are unavailable",
-            "cmq cluster status   # start or reconnect its nodes; if most are lost for good: cmq "
-            "repair --alone; if all are: cmq restore" +
-                (is_first ? "" : removal + " --lost") +
-                "; these give up what only the lost nodes held"};
+        return Finding{"shard-down", name + " has no leader",
+                       is_first
+                           ? "its queues are unavailable, and joins, splits and key changes wait"
+                           : "its queues are unavailable",
+                       "cmq cluster status   # start or reconnect its nodes; if they are "
+                       "destroyed, see \"Only some queues are unavailable\" in cmq-runbook(7)"};
     if (shard.is_recovering)
         return Finding{"shard-recovering", name + " was repaired, and is not serving yet",
                        "it must first hear from all other shards what they own",
