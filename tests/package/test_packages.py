@@ -133,6 +133,16 @@ class Packages(unittest.TestCase):
                 for page in ("man1/cmq.1", "man1/cmq-send.1", "man5/cmq.yaml.5", "man7/cmq-containers.7"):
                     self.assertTrue(list((prefix / "share/man").glob(page + "*")), page)
 
+    def test_examples_keep_their_execute_bit(self):
+        for kind, prefix in {**self.prefixes, "rpm": self.rpm / "usr"}.items():
+            for folder in ("man/examples", "tests/examples"):
+                with self.subTest(kind=kind, folder=folder):
+                    installed = files_of(prefix / "share/doc/cmq" / folder)
+                    self.assertEqual(installed["flow/hook"][0], 0o755)
+                    for path, (mode, _) in installed.items():
+                        is_program = (PROJECT / "man/examples" / path).stat().st_mode & stat.S_IXUSR
+                        self.assertEqual(mode, 0o755 if is_program else 0o644, path)
+
     def test_licences_are_included(self):
         for kind, prefix in self.prefixes.items():
             with self.subTest(kind):
