@@ -6,6 +6,7 @@ Usage: refused_keys.py HOST:PORT SECRET_ID SECRET_KEY 0, with the key of an oper
 import re
 import socket
 import sys
+import time
 
 from rights_clients import Key
 from waiting import attempts
@@ -105,16 +106,14 @@ check(forged, "wrong-signatures", 5, "signature")
 
 made = team.must("CreateKey", ttlSeconds=1)
 expiring = Key(host, made["key"]["keyId"], made["secretKey"])
-for _ in attempts("the key to expire"):
-    if expiring.cmq("ListQueue").error:
-        break
+time.sleep(1.1)
 fail_everywhere(expiring)
-check(expiring, "requests-refused", 6, "expired")
+check(expiring, "requests-refused", 5, "expired")
 
 # The broker removes expired temporary keys when it creates a key.
 careless = new_key("team", role="admin")
 fail_everywhere(expiring)
-check(expiring, "requests-refused", 11, "expired")
+check(expiring, "requests-refused", 10, "expired")
 
 assert careless.cmq("SetQueueAttributes", queueName="orders", visibilityTimeout="x").error
 assert careless.sqs("CreateQueue", QueueName="new", Attributes={"VisibilityTimeout": "x"}).error

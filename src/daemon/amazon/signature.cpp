@@ -240,7 +240,7 @@ Checked<auth::Caller> verify(Claim claim, const Request& request, const auth::Pa
                       "provided. Check the secret key.");
     if (const auto& accepted = signer->aws4().accepted(); !accepted)
         return refuse(errors::wrong_signature, accepted.error().message);
-    if (!known->enabled && known->expires && *known->expires <= now)
+    if (known->expires && *known->expires <= now)
         return refuse(errors::unknown_key,
                       "The security token included in the request is expired. Use a new key.");
     if (!known->enabled)

@@ -138,7 +138,9 @@ tl::expected<Caller, Denial> verify(const Claim& claim, const Credentials& crede
     };
     if (!known->secret->signer(signs)) return tl::unexpected(Denial::failed);
     if (!key->accepted()) return tl::unexpected(Denial::refused_secret);
-    if (!known->enabled) return tl::unexpected(Denial::disabled);
+    // The table learns of an expiry only when its thread next runs.
+    if (!known->enabled || known->expires.value_or(Stamp::max()) <= now)
+        return tl::unexpected(Denial::disabled);
     if (!known->secret->accepts_token(claim.token)) return tl::unexpected(Denial::failed);
     if (is_stale(claim, now, window)) return tl::unexpected(Denial::stale);
     return Caller(std::move(known));

@@ -124,7 +124,9 @@ void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {
     const auto verify = [&who](const auth::Credentials& keys) {
         return auth::verify(who->secret_id, who->client, who->signature, keys);
     };
-    const auto caller = verify(*keyring_.table());
+    auto caller = verify(*keyring_.table());
+    if (caller && caller->key->expires.value_or(Stamp::max()) <= service_.clock.wall())
+        caller = tl::unexpected(auth::Denial::disabled);
     if (!caller) {
         exchange->request->deny(caller.error(), who->secret_id, keyring_, verify);
         return service_.refuse(*exchange, protocol::wire_error(caller.error()));
