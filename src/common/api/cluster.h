@@ -194,6 +194,7 @@ struct NodeHealth {
     std::optional<std::chrono::milliseconds> backup_lag{};  // nothing: it has no complete copy
     /// To each other node, except backups. Empty if the node runs 0.5.0 or older.
     std::vector<PeerLink> links{};
+    std::vector<RecentRefusal> failed_lookups{};  // of missing queues; only for DescribeFlow
 };
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.

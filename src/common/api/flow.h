@@ -15,6 +15,10 @@ namespace cmq::broker {
 
 inline constexpr std::size_t flow_rows_max = 10'000, flow_text_bytes_max = 400;
 
+/// The kinds of FlowError of which a strict test warns: a program has looked up a missing queue; a
+/// topic's message was only for a webhook that had not confirmed its subscription.
+inline constexpr std::string_view flow_lookup = "lookup", flow_unconfirmed = "unconfirmed";
+
 /// The latest event of one kind that kept a message from its consumer.
 struct FlowError {
     std::string kind{};       // "attempt", "delete", "duplicate", "drop", "filter", "refusal ..."
@@ -41,7 +45,7 @@ struct FlowCounts {
 struct FlowRow {
     std::string type{};  // "topic", "subscription" or "queue"
     std::string name{};
-    FlowCounts counts{};     // has the epoch 0 if the name occurs only in refused requests
+    FlowCounts counts{};     // has the epoch 0 if nothing has this name
     std::uint64_t left = 0;  // undeleted messages
 };
 

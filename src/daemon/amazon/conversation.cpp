@@ -145,6 +145,15 @@ Code class_of(const Failure& failure) {
     return failure.may_pass() ? Code::unavailable : Code::invalid;
 }
 
+/// Returns the name of the queue or topic that a request is addressed to.
+std::string_view addressed_name(const Talk& talk) {
+    std::string_view address = talk.path;
+    for (const auto* parameter : {"QueueUrl", "SourceArn", "TargetArn", "TopicArn"})
+        address = talk.input().text(parameter).value_or(std::nullopt).value_or(address);
+    if (address.ends_with('/')) address.remove_suffix(1);
+    return address.substr(address.find_last_of("/:") + 1);
+}
+
 }  // namespace
 
 bool is_amazon(const Request& request) {
@@ -343,15 +352,19 @@ std::optional<Conversation::Failed> Conversation::failed() const {
 std::optional<broker::RecentRefusal> Conversation::own_refusal() const {
     const auto& talk = parts_->talk;
     if (!talk.own_refusal || !parts_->action) return std::nullopt;
-    std::string_view address = talk.path;
-    for (const auto* parameter : {"QueueUrl", "TargetArn", "TopicArn"})
-        address = talk.input().text(parameter).value_or(std::nullopt).value_or(address);
-    if (address.ends_with('/')) address.remove_suffix(1);
     return broker::RecentRefusal{
         .space = talk.space.value,
-        .name = std::string(address.substr(address.find_last_of("/:") + 1)),
+        .name = std::string(addressed_name(talk)),
         .code = std::string(code_of(*talk.own_refusal->kind, talk.dialect)),
         .detail = talk.own_refusal->message};
+}
+
+std::optional<std::pair<broker::Namespace, std::string_view>> Conversation::failed_lookup() const {
+    if (!parts_->failure.is(errors::no_queue) || action() != "GetQueueAttributes")
+        return std::nullopt;
+    const auto& talk = parts_->talk;
+    const auto name = talk.input().text("QueueName").value_or(std::nullopt);
+    return std::pair(talk.space, name.value_or(addressed_name(talk)));
 }
 
 const auth::Key& Conversation::client() const { return parts_->talk.client; }

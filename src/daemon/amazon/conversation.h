@@ -125,6 +125,8 @@ public:
     std::optional<Failed> failed() const;  // more about `failure`
     /// Describes why the request, or an entry of its batch, was refused without a command.
     std::optional<broker::RecentRefusal> own_refusal() const;
+    /// Returns the queue that the request has only asked about, if that queue does not exist.
+    std::optional<std::pair<broker::Namespace, std::string_view>> failed_lookup() const;
 
 private:
     struct Parts;

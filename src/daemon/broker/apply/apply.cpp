@@ -268,6 +268,8 @@ Outcome on(Core& core, const Context& context, const DeleteQueue& command) {
         if (const auto& source = core.queues.at(id.value);
             !outlives_dead_letter_queue(core, source))
             return tl::unexpected(dead_letter_queue_in_use(source.name, rights_of(core, context)));
+    if (core.hold && !topic && core.hold->deleted.size() < activity_items_max)
+        core.hold->deleted.emplace(context.space, command.queue);
     core.track(**reached, {}, Happening::purged, "the queue was deleted");
     clear(core, **reached, context.now);
     end_refused(core, **reached, Ending::purged);

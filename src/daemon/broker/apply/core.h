@@ -93,7 +93,8 @@ struct HoldRecord {
         std::uint64_t abandoned = 0;                            // see remarks::abandoned
     };
     std::map<QueueId, Leases> leases{};
-    std::map<QueueId, std::uint64_t> watched_only{};  // by topic
+    std::map<QueueId, std::uint64_t> watched_only{};        // by topic
+    std::set<std::pair<Namespace, std::string>> deleted{};  // up to activity_items_max queues
 };
 
 /// How the latest leases ended that no delete ended. It is not stored, and no rule reads it.
