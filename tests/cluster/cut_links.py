@@ -1,15 +1,10 @@
 """cut_links.py CMQ FOLDER CASE: what `cmq doctor` says while links are cut, on the hosts of hosts.py."""
 
 import json
-import sys
-import types
-from pathlib import Path
 
+import hosts
 from waiting import attempts, wait_until
 
-# An import would also run a case of hosts.py, so only the part before that is executed.
-hosts = types.ModuleType("hosts")
-exec(Path(__file__).with_name("hosts.py").read_text().partition("\ntry:\n")[0], vars(hosts))
 NO_LEADER = ["not-ready", "no-answer", "not-checked", "not-checked"]  # neither nodes nor queues are checked
 
 
@@ -63,6 +58,7 @@ def followers(first, second, third):
     def lead():  # On a busy machine the leadership may move by itself.
         first.run("cmq cluster transfer 1", None)
 
+    form(first, second, third)
     link("add", second, third)
     broken = ["link-broken 2-3"]
     for host in first, second, third:
@@ -84,6 +80,7 @@ def followers(first, second, third):
 
 
 def own_node(first, second, third):
+    form(first, second, third)
     sender = first.run("cmq key create --allow send:orders --invite").strip()
     for peer in first, second:
         link("add", third, peer)
@@ -104,13 +101,4 @@ def own_node(first, second, third):
                    "serves beyond the reach of this machine")
 
 
-try:
-    nodes = [hosts.Host(number) for number in (1, 2, 3)]
-    form(*nodes)
-    {one.__name__: one for one in (followers, own_node)}[sys.argv[3]](*nodes)
-finally:
-    for child in hosts.processes:
-        child.kill()
-        child.wait()
-    for log in sorted(hosts.FOLDER.glob("*/log")):
-        print(log, *log.read_text().splitlines()[-15:], sep="\n")
+hosts.main(followers, own_node)

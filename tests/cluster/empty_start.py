@@ -1,16 +1,9 @@
 """empty_start.py CMQ FOLDER CASE: starts a node on an emptied data directory, on the hosts of hosts.py."""
 
-import inspect
-import sys
-import types
-from pathlib import Path
-
+import hosts
+from hosts import check_has
 from waiting import wait_until
 
-# An import would also run a case of hosts.py, so only the part before that is executed.
-hosts = types.ModuleType("hosts")
-exec(Path(__file__).with_name("hosts.py").read_text().partition("\ntry:\n")[0], vars(hosts))
-check_has = hosts.check_has
 RECORD = "broker/cmq.yaml.cluster"
 
 
@@ -24,7 +17,7 @@ def check_refuses(host):
     """Returns the command that the error gives for starting afresh."""
     host.run(f"timeout 100 {host.start_line}", 12)
     error = host.err
-    check_has(error, "mount", "cmq cluster replace", f"rm {host.home / RECORD}")
+    check_has(error, "mount", "cmq cluster replace", "cmq restore", f"rm {host.home / RECORD}")
     assert not host.run("ls -A broker/data")
     return error[error.rindex("rm "):]
 
@@ -122,12 +115,4 @@ def records(first, second, follower):
     check_founds(first)
 
 
-try:
-    case = {one.__name__: one for one in (lost_disk, records)}[sys.argv[3]]
-    case(*(hosts.Host(number) for number, _ in enumerate(inspect.signature(case).parameters, 1)))
-finally:
-    for child in hosts.processes:
-        child.kill()
-        child.wait()
-    for log in sorted(hosts.FOLDER.glob("*/log")):
-        print(log, *log.read_text().splitlines()[-15:], sep="\n")
+hosts.main(lost_disk, records)

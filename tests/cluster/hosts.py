@@ -442,18 +442,24 @@ def drill(first, second, third, fourth, fifth, sixth, worker, router, follower, 
     assert worker.process.poll() is None
 
 
-assert not subprocess.check_output(["ip", "-oneline", "address"]), "not in new namespaces; see hosts.cpp"
-shell("""mount -t tmpfs none /run
-    printf '127.0.0.1 localhost\\n10.0.0.1 cmq.example.org\\n10.0.0.254 switch\\n' > hosts
-    mount --bind hosts /etc/hosts
-    ip link add switch up type bridge
-    ip address add 10.0.0.254/24 dev switch""")
-try:
-    case = {one.__name__: one for one in (site, addresses, settings, moves, lost_shard, drill)}[sys.argv[3]]
-    case(*(Host(number) for number, _ in enumerate(inspect.signature(case).parameters, 1)))
-finally:
-    for child in processes:
-        child.kill()
-        child.wait()
-    for log in sorted(FOLDER.glob("*/log")):
-        print(log, *log.read_text().splitlines()[-15:], sep="\n")
+def main(*cases):
+    """Runs the case that the command line names, with one host for each of its parameters."""
+    assert not subprocess.check_output(["ip", "-oneline", "address"]), "not in new namespaces; see hosts.cpp"
+    shell("""mount -t tmpfs none /run
+        printf '127.0.0.1 localhost\\n10.0.0.1 cmq.example.org\\n10.0.0.254 switch\\n' > hosts
+        mount --bind hosts /etc/hosts
+        ip link add switch up type bridge
+        ip address add 10.0.0.254/24 dev switch""")
+    try:
+        case = {one.__name__: one for one in cases}[sys.argv[3]]
+        case(*(Host(number) for number, _ in enumerate(inspect.signature(case).parameters, 1)))
+    finally:
+        for child in processes:
+            child.kill()
+            child.wait()
+        for log in sorted(FOLDER.glob("*/log")):
+            print(log, *log.read_text().splitlines()[-15:], sep="\n")
+
+
+if __name__ == "__main__":
+    main(site, addresses, settings, moves, lost_shard, drill)

@@ -1,19 +1,12 @@
 """local_faults.py CMQ FOLDER CASE: deletes a node's files, or adds a backup, on the hosts of hosts.py."""
 
-import inspect
 import json
 import re
 import shutil
-import sys
-import types
-from pathlib import Path
 
+import hosts
+from hosts import check_has
 from waiting import wait_until
-
-# An import would also run a case of hosts.py, so only the part before that is executed.
-hosts = types.ModuleType("hosts")
-exec(Path(__file__).with_name("hosts.py").read_text().partition("\ntry:\n")[0], vars(hosts))
-check_has = hosts.check_has
 
 
 def grow(first, *others):
@@ -85,12 +78,4 @@ def backup(first, second, third, follower):
     follower.await_current_copy()
 
 
-try:
-    case = {one.__name__: one for one in (hand_over, export, backup)}[sys.argv[3]]
-    case(*(hosts.Host(number) for number, _ in enumerate(inspect.signature(case).parameters, 1)))
-finally:
-    for child in hosts.processes:
-        child.kill()
-        child.wait()
-    for log in sorted(hosts.FOLDER.glob("*/log")):
-        print(log, *log.read_text().splitlines()[-15:], sep="\n")
+hosts.main(hand_over, export, backup)
