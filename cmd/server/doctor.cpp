@@ -379,12 +379,19 @@ public:
         for (auto& [url, page] : asked) answers_.emplace(url, page.get());
     }
 
+    /// Returns whether `page` is of the first node's shard, or the first node is a spare. Another
+    /// shard may well serve while that of the first node is down.
+    bool can_stand_in(const Page& page) const {
+        const auto shard = first_.value("cmq_shard");
+        return shard == 0 || page.value("cmq_shard") == shard;
+    }
+
     /// Returns the node with the most links, which sees the most. Among equals that is the first
-    /// node if it is ready, and otherwise a leader.
+    /// node if it is ready, and otherwise a leader that serves in its place.
     const Page& best_connected(const Status& ready) const {
-        const auto rank = [&ready](const Page& page) {
+        const auto rank = [&](const Page& page) {
             return std::pair(std::ranges::count(page.links, true, &broker::PeerLink::is_up),
-                             !ready && page.value("cmq_leader") > 0);
+                             !ready && page.value("cmq_leader") > 0 && can_stand_in(page));
         };
         const auto* best = &first_;
         for (const auto& [url, page] : answers_)
@@ -770,7 +777,9 @@ private:
         if (!ready || !std::ranges::all_of(pages.front().links, &broker::PeerLink::is_up))
             survey.ask_listed();
         // A node that is cut off from others gives a partial diagnosis, or none.
-        options.endpoints = survey.best_connected(ready).url;
+        const auto& best = survey.best_connected(ready);
+        const bool stands_in = survey.can_stand_in(best);
+        options.endpoints = best.url;
         Result<client::Client> other = fail(Code::not_found, "no node is better connected");
         if (options.endpoints != pages.front().url) other = client::Client::open(options);
         auto& asked = other ? *other : *own;
@@ -778,8 +787,9 @@ private:
         // Another node may have answered in place of a dead endpoint.
         if (!ready && told) ready = (is_silence(ready.error().code) ? asked : *own).admin().ready();
         if (!ready)
-            findings.push_back(not_ready(ready.error().message, told ? told->findings : Findings{},
-                                         other && other->admin().ready() ? options.endpoints : ""));
+            findings.push_back(
+                not_ready(ready.error().message, told ? told->findings : Findings{},
+                          stands_in && other && other->admin().ready() ? options.endpoints : ""));
         const bool is_old = !told && told.error().code == Code::invalid;
         Result<client::ClusterDetails> described = client::ClusterDetails{};
         // Any other request would use up a pending fault.

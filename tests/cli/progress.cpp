@@ -314,13 +314,16 @@ TEST_SUITE("cli") {
         shop.person.await_finding("queue-full");
         CHECK(shop.must("cmq receive q") == "1\n");
         await_full();
+        CHECK(has(shop.kinds(), "queue-full"));  // That may have been a person.
+        CHECK(shop.must("cmq receive q") == "2\n");
+        await_full();
         // The broker cannot tell whether a sender that it has refused will try again.
         CHECK(has(shop.person.await_finding("requests-refused"), "--accept requests-refused"));
         CHECK(shop.kinds() == "requests-refused");
         shop.must("cmq doctor; cmq queue set q --accept requests-refused; cmq doctor --strict");
-        shop.must("cmq clock advance 6m");
+        shop.must("cmq clock advance 2h");
         CHECK(has(shop.kinds(), "queue-full"));
-        CHECK(shop.must("cmq receive q --count 4 --wait 150s") == "2\n3\n4\n5\n");
+        CHECK(shop.must("cmq receive q --count 3 --wait 150s") == "3\n4\n5\n");
         CHECK(sender.finish().status == 0);
     }
 

@@ -359,6 +359,17 @@ void check_restore_from_parent(Shards& shards, const std::string& backups) {
     good(shards.cmq({"verify", place.data.string()}));
 }
 
+/// The other shard serves, but not in place of the survivor's.
+void check_doctor_at_survivor(Shards& shards, cmq::chaos::Number survivor) {
+    std::string told;
+    shards.nodes().await("the survivor to miss its leader", [&] {
+        const auto url = shards.nodes().url(survivor, "https");
+        told = shards.cmq({"doctor", "--endpoint", url, "-o", "json"}).out;
+        return told.find("\"not-ready\"") != told.npos;
+    });
+    CHECK_MESSAGE(told.find("the cluster serves") == told.npos, told);
+}
+
 }  // namespace
 
 TEST_SUITE("cluster") {
@@ -376,7 +387,9 @@ TEST_SUITE("cluster") {
                     3, "lacks the queues of shard 2");
 
         site.delete_namespace("gone2");
-        for (cmq::chaos::Number node = 3; node < 6; ++node) shards.nodes().kill(node);
+        for (cmq::chaos::Number node = 4; node < 6; ++node) shards.nodes().kill(node);
+        check_doctor_at_survivor(shards, 3);
+        shards.nodes().kill(3);
         good(shards.cmq({"publish", "events", "waits"}));
         check_partial_backup(site);
         good(site.restore("2"));  // from the backup before the partial one

@@ -269,6 +269,16 @@ Advice advice_on_backlog(const Report& report, const QueueFacts& queue) {
                 "; if such a backlog is normal, give it --accept consumers-behind"};
 }
 
+/// Returns whether a worker makes progress right now. A person who has taken some messages neither
+/// holds one nor waits for the next, and does not take one after another.
+bool has_busy_worker(const QueueFacts& queue) {
+    constexpr std::uint64_t series_min = 5;
+    constexpr std::chrono::seconds between_jobs{2};
+    const auto& progress = queue.throughput;
+    if (queue.in_flight + queue.parked > 0) return progress.taken > 0;
+    return progress.taken >= series_min && progress.last && *progress.last <= between_jobs;
+}
+
 void check_consumers(Report& report, const QueueFacts& queue) {
     const auto idle = report.facts.asked.idle;
     const bool is_received = queue.push == QueueFacts::Push::none && queue.target.empty();
@@ -278,9 +288,7 @@ void check_consumers(Report& report, const QueueFacts& queue) {
         queue.in_flight + queue.parked > 0 || queue.consumer_seen.value_or(idle) < idle;
     const auto ready = amount(queue.ready, "message");
     const auto backlog = ready + ", the oldest ready for " + rounded_time(queue.waited);
-    // A person who has taken some dead letters neither holds one nor waits for the next.
-    const bool has_worker = queue.throughput.taken > 0 && queue.in_flight + queue.parked > 0;
-    if (report.takes_dead_letters(queue) && !has_worker) {
+    if (report.takes_dead_letters(queue) && !has_busy_worker(queue)) {
         report.add(queue, {"dead-letters", "dead-letter " + title_of(queue) + " holds " + ready,
                            "nobody processes them there", redrive_of(report, queue)});
     } else if (queue.waits_by_design) {
@@ -398,7 +406,8 @@ void check_room(Report& report, const QueueFacts& queue) {
         report.add(queue, {"dead-letter-queue-full", "dead-letter " + what,
                            "messages that keep failing stay in their queues, and may block others",
                            report.enlarge(queue)});
-    } else if (!is_consumed(queue)) {
+    } else if (!is_consumed(queue) || queue.throughput.taken + queue.in_flight < 2) {
+        // A single message may have been taken by a person.
         report.add(queue, {"queue-full", what, "it refuses messages", report.enlarge(queue)});
     }
 }

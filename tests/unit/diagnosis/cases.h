@@ -169,6 +169,10 @@ inline std::vector<Case> about_queues() {
         work_off(s.queue());
         s.queue().in_flight = 1;
     };
+    const auto rest_between_dead_letters = [](Site& s) {
+        add_dead_letter_source(s);
+        work_off(s.queue());
+    };
     const auto hold_back_senders = [](Site& s) {
         work_off(s.queue());
         fill(s.queue(), 100);
@@ -193,7 +197,9 @@ inline std::vector<Case> about_queues() {
          "cmq queue redrive q", empty},
         {"dead-letters", work_on_dead_letters,
          [](Site& s) { s.queue().throughput = {.last = 6min}; }, "cmq queue redrive q", empty},
-        {"dead-letters", work_on_dead_letters, [](Site& s) { s.queue().in_flight = 0; },
+        {"dead-letters", rest_between_dead_letters, [](Site& s) { s.queue().throughput.last = 3s; },
+         "cmq queue redrive q", empty},
+        {"dead-letters", rest_between_dead_letters, [](Site& s) { s.queue().throughput.taken = 4; },
          "cmq queue redrive q", empty},
         {"messages-damaged", as_it_is,
          [](Site& s) {

@@ -55,8 +55,9 @@ Status ClusterRecord::check_may_found(store::Files& files,
                     " has no data, but this node was one of several in cluster " +
                     printable(recorded.id) +
                     "; starting it would create a new, empty cluster. If a volume is not mounted, "
-                    "mount it. If the data is lost, replace this node: cmq cluster replace --help. "
-                    "To start afresh, without the other nodes: rm " +
+                    "mount it. If the data is lost, replace this node: cmq cluster replace --help; "
+                    "if no node has it, restore a backup: cmq restore --help. To start afresh, "
+                    "without the other nodes: rm " +
                     shell_word(file_.string()));
 }
 
