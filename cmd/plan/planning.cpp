@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/text.h"
+#include "broker/catalog/confirmation.h"
 #include "broker/catalog/policy.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
@@ -113,8 +114,10 @@ Status check_subscription(const client::SubscriptionDetails& after,
     if (!after.policy.empty())
         if (const auto policy = broker::Policy::parse(after.policy, after.scope == "body"); !policy)
             return fail(Code::invalid, "filter_policy: " + policy.error().message);
-    if (given.content == "envelope" && !after.to.starts_with("queue:"))
-        return fail(Code::invalid, "content envelope is for a subscription to queue:NAME");
+    if (given.content == "envelope" && !after.to.starts_with("queue:") &&
+        !after.to.starts_with("http"))
+        return fail(Code::invalid,
+                    "content envelope is for a subscription to queue:NAME, or for a webhook");
     if (given.content == "scf" && !after.to.starts_with("function:"))
         return fail(Code::invalid, "content scf is for a subscription to function:URL");
     if (has_control_characters(given.secret))
@@ -666,6 +669,10 @@ private:
         const bool fits =
             options.to.empty() || kind_of_target(options.to) == kind_of_target(before.to);
         if (fits) {
+            if (options.to != before.to) {  // One endpoint must not get the credentials of another.
+                options.attributes.headers.reset();
+                options.attributes.basic_auth.reset();
+            }
             options.to = before.to;
             options.removes_target = false;
             options.secret.clear();
@@ -743,6 +750,14 @@ private:
         if (clears_tags) after.tags.clear();
         CMQ_TRY(at(wish.place, check_subscription(after, options)));
         CMQ_TRY(at(wish.place, check_webhook(before, options)));
+        const auto& state = before.attributes.confirmation;
+        const bool confirms = options.content == "envelope" && after.to.starts_with("http") &&
+                              (state.empty() || broker::confirmation::is_missing(state));
+        if (confirms && !CMQ_TRY(client_.admin().is_development()))
+            return wanted_.wrong(
+                wish.place,
+                "only a development broker takes a webhook with envelopes from a "
+                "file; use SNS's Subscribe or, for raw delivery, add content: body");
         if (resets_ && after.to.starts_with("http") && !before.secret.empty() &&
             !wish.given.secret_file)
             err_ << "cmq: warning: subscription " << in_quotes(wish.full_name())
@@ -770,6 +785,8 @@ private:
         const auto omitted = subscription_defaults(options, after).keys;
         if (before.to == after.to && before.secret == options.secret) options.secret.clear();
         if (before.to == options.to) options.to.clear();  // or waiting messages would begin anew
+        if (confirms) options.to = after.to;  // The broker confirms a webhook that a request names.
+        if (confirms && !state.empty()) all.push_back({"confirmation", state, "confirmed"});
         if (before.retry == options.retry) options.retry.clear();  // or a DeliveryPolicy ends
         const auto action = action_for(is_new, all);
         const auto run = subscribing(wish, options, is_new, clears_tags);

@@ -317,9 +317,9 @@ private:
         bool is_complete = true;
         for (const auto& step : steps) {
             if (warn_of_uncompared(context, step)) is_complete = false;
-            if (step.action == Step::Action::keep) continue;
-            ++count;
-            context.out << described(step, color);
+            const bool differs = step.action != Step::Action::keep;
+            if (differs) ++count;
+            if (differs || !step.loss.certain.empty()) context.out << described(step, color);
         }
         CMQ_TRY(context.flush());
         CMQ_TRY(check_quotas(plan, context.err));

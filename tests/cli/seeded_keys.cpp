@@ -549,6 +549,11 @@ TEST_SUITE("cli") {
         CHECK(has(site.out("cmq subscription show t.s"), "red"));
         CHECK(shown() == "https://cmq.invalid/A2 made-up-0123456789-A2 2\n");
 
+        // The credentials in the file are for the URL in the file.
+        site.home.write("old.headers", "Authorization: Bearer old\n");
+        site.home.write("headers.yaml", entry("A1", "2, header_file: old.headers"));
+        CHECK(!has(good(site.apply("headers.yaml")).out, "header_file"));
+
         // The settings of a webhook do not fit another kind of target.
         site.out(
             "cmq subscription set t.s --parallel 1; cmq subscription set t.s --to "
