@@ -126,7 +126,8 @@ def an_allowed_page_is_served(at, origin):
 def the_health_page_lists_the_services(at):
     status, _, text = ask(at, "/_localstack/health")
     assert status == 200 and '"sqs": "running"' in text, text
-    assert json.loads(text)["services"].keys() == {"sns", "sqs", "sts"}
+    assert json.loads(text)["services"] == {"sns": "running", "sqs": "running", "sts": "running"}
+    assert all(f'"{service}": "available"' in text for service in ("sns", "sqs", "sts")), text
 
 
 def the_init_pages_say_that_the_seed_is_applied(at):

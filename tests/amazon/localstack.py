@@ -5,6 +5,7 @@
 
 import json
 import os
+import subprocess
 import urllib.request
 from pathlib import Path
 from unittest import mock
@@ -32,6 +33,15 @@ def peek_in_json(queue, query=""):
     url = f"{endpoint('sqs')}{PEEK}/us-east-1/{ACCOUNT}/{queue.name}?{query}"
     with urllib.request.urlopen(urllib.request.Request(url, headers={"Accept": "application/json"})) as response:
         return json.load(response)["ReceiveMessageResponse"]["ReceiveMessageResult"]
+
+
+def a_strict_test_reports_what_a_missing_queue_loses(aws):
+    topic, binary = aws.topic(), os.environ["CMQ_BINARY"]
+    queue = topic.raw_queue()
+    topic.call("Subscribe", Protocol="sqs", Endpoint=queue.arn + "-typo")
+    done = subprocess.run([binary, "expect", queue.name, "--strict", "--", binary, "publish", topic.name, "hello"],
+                          capture_output=True, text=True, timeout=180)
+    assert done.returncode == 11 and f"there is no queue {queue.name}-typo" in done.stderr, done.stderr
 
 
 def the_account_is_in_all_urls_and_arns(aws):
@@ -107,6 +117,7 @@ def other_paths_are_refused(aws):
 
 
 ordinary = Client(Boto3())
+a_strict_test_reports_what_a_missing_queue_loses(ordinary)
 the_account_is_in_all_urls_and_arns(ordinary)
 an_sdk_sees_all_messages_and_takes_none(ordinary)
 curl_can_ask_for_hidden_messages(ordinary)

@@ -85,8 +85,11 @@ def a_telephone_number_must_be_well_formed(aws):
     for wrong in ("+", "---", "+1", "0123456", "+1--2025550100", "+12025550100.", "/12025550100", "1" * 16, "1x2"):
         with refused("InvalidParameter"):
             topic.call("Subscribe", Protocol="sms", Endpoint=wrong)
+        with refused("InvalidParameter"):
+            aws.sns("Publish", PhoneNumber=wrong, Message="a")
     for right in ("+12025550100", "1-202-555-0101"):
         topic.call("Subscribe", Protocol="sms", Endpoint=right)
+        aws.sns("Publish", PhoneNumber=right, Message="a")
 
 
 def a_message_is_hidden_for_12_hours_in_all(aws):

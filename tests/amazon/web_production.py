@@ -83,9 +83,27 @@ with open("broker.log", "w") as log, broker("", log=log) as at:
                                ("lambda", "arn:aws:lambda:us-east-1:000000000000:function:resize")):
         status, answer = sns(at, "Subscribe", TopicArn=topic, Protocol=protocol, Endpoint=endpoint)
         assert status == 400 and "development broker" in answer, answer
+    status, answer = sns(at, "Publish", PhoneNumber="+15550100", Message="hello")
+    assert status == 400 and "Invalid parameter: PhoneNumber" in answer, answer
+    status, answer = sns(at, "Subscribe", TopicArn=topic, Protocol="sqs",
+                         Endpoint="arn:aws:sqs:us-east-1:000000000000:absent")
+    assert status == 400 and "queue does not exist" in answer, answer
     for retries in ('{"numRetries": 100}', '{"numRetries": 101, "minDelayTarget": 5, "jitter": true}'):
         policy = '{"http": {"defaultHealthyRetryPolicy": %s}}' % retries
         assert sns(at, "SetTopicAttributes", TopicArn=topic, AttributeName="DeliveryPolicy",
                    AttributeValue=policy)[0] == 200
 [warning] = [line for line in Path("broker.log").read_text().splitlines() if "not_applied" in line]
 assert "DeliveryPolicy: jitter numRetries" in warning, warning
+
+# A file cannot confirm a webhook here.
+with broker(PRIVATE) as at:
+    Path("seed.yaml").write_text("rules: amazon\ntopics: {t: {subscriptions: {s: {to: 'http://127.0.0.1:1/'}}}}\n")
+    access = {**os.environ, "CMQ_ENDPOINT": at, "CMQ_SECRET_ID": "AKIDown", "CMQ_SECRET_KEY": "secret"}
+
+    def run(*words):
+        return subprocess.run([CMQ, *words], env=access, capture_output=True, text=True, timeout=50)
+
+    done = run("apply", "seed.yaml")
+    assert done.returncode == 2 and "for raw delivery, add content: body" in done.stderr, done
+    assert run("topic", "create", "t").stdout == "created t\n"
+    assert run("subscribe", "t", "s", "--to", "http://127.0.0.1:1/", "--content", "envelope").returncode == 2

@@ -164,7 +164,7 @@ TEST_SUITE("cluster") {
 
         auto names = spare.check_amazon(
             "raw delivery passes on|released messages become|the sources of a dead letter|"
-            "must be json and name an existing|cannot close a cycle");
+            "must be json and name an existing|cannot close a cycle|subscribed before it exists");
 
         support::Process sender(spare.script("tcp_nodes.py", {"0", "order"}));
         REQUIRE(sender.read_line() == "sending");

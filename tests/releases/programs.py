@@ -47,6 +47,7 @@ class Difference:
     reason: str
     checks: list[str]
     listed_as: str = ""
+    output: str = ""
 
     def faults(self, cases: list[Case], manual: str) -> Iterator[str]:
         if (self.file, self.name) not in cases:
@@ -134,7 +135,7 @@ class Guard(run.Run):
         for one in self.differences:
             if one.file != file.name or (one.file, one.name) not in self.cases:
                 continue
-            if one.name in failures and one.allows(failures[one.name]):
+            if one.name in failures and one.allows(failures[one.name]) and re.search(one.output, output):
                 del failures[one.name]
                 self.excepted.append(one)
             elif one.name not in failures and not any(case.startswith(f"{one.name}: ") for case in skips):

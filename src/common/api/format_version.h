@@ -74,6 +74,7 @@
 //         tickets know whether any command has printed their results
 //         the end of a watcher's subscription leaves no drop on its topic
 //         the question PeekDeclared
+//         a subscription may be made before its queue
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

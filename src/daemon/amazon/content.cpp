@@ -92,8 +92,14 @@ Checked<MessageAttributes> attributes_in(Input input, std::string_view name, Dia
                                                      " attributes, and this has " +
                                                      std::to_string(given.size()) + '.');
     MessageAttributes all;
-    for (const auto& [own, value] : given)
-        all.push_back(CMQ_TRY(attribute_in(own, value, dialect)));
+    const bool is_sms = dialect == Dialect::sns_query && input.find("PhoneNumber");
+    for (const auto& [own, value] : given) {
+        // The options of an SMS, such as its sender, may have the reserved prefix "AWS.".
+        const bool is_option =
+            is_sms && (own.starts_with("AWS.SNS.SMS.") || own.starts_with("AWS.MM.SMS."));
+        all.push_back(CMQ_TRY(attribute_in(own.substr(is_option ? 4 : 0), value, dialect)));
+        all.back().name = own;
+    }
     return all;
 }
 

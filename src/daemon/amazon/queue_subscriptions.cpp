@@ -55,7 +55,7 @@ Step take_over_subscription(Talk& talk, const QueueSubscribing& request,
     auto set = request.given;
     set.topic = request.command.topic;
     set.name = talk.keep(present.name);
-    set.to = request.command.to;  // so that the queue must exist, as for a new subscription
+    if (!request.command.may_lack_queue) set.to = request.command.to;  // The queue must then exist.
     set.content = request.command.content;
     set.attributes = request.command.attributes;
     if (set.policy) set.policy_of_body = request.command.policy_of_body;
@@ -186,22 +186,26 @@ Checked<std::string> inbox_for(std::string_view protocol_name, std::string_view 
     return name.substr(0, broker::name_bytes_max);
 }
 
-Next subscribe_inbox(Talk& talk, const broker::Subscribe& command, CompareSubscription compare) {
-    broker::CreateQueue create{command.to.address, {}};
+Next after_creating_inbox(const Talk& talk, std::string_view inbox, const Step& step) {
+    broker::CreateQueue create{inbox, {}};
     create.attributes.max_message_bytes = broker::max_message_bytes.most;
     CMQ_TRY(talk.permits(create));
+    return attempt(broker::Command{talk.space, create},
+                   [step](const broker::Outcome& outcome) -> Next {
+                       if (outcome || is_refused(outcome, broker::Reason::queue_exists))
+                           return step;
+                       return refuse(outcome.error());
+                   });
+}
+
+Next subscribe_inbox(Talk& talk, const broker::Subscribe& command, CompareSubscription compare) {
     const auto request =
         std::make_shared<QueueSubscribing>(QueueSubscribing{command, {}, std::move(compare)});
-    const auto created = [&talk, request](const broker::Outcome& outcome) -> Next {
-        if (!outcome && !is_refused(outcome, broker::Reason::queue_exists))
-            return refuse(outcome.error());
-        return add_queue_subscription(talk, request);
-    };
+    const auto step = CMQ_TRY(
+        after_creating_inbox(talk, command.to.address, add_queue_subscription(talk, request)));
     // A topic that does not exist must leave no queue behind.
     return ask<broker::TopicView>(broker::Query{talk.space, broker::GetTopic{command.topic}},
-                                  [&talk, create, created](const broker::TopicView&) -> Next {
-                                      return attempt(broker::Command{talk.space, create}, created);
-                                  });
+                                  [step](const broker::TopicView&) -> Next { return step; });
 }
 
 }  // namespace cmq::amazon

@@ -36,6 +36,8 @@ inline constexpr std::size_t inbox_digest_digits = 24;
 bool is_inbox_subscription(const broker::SubscriptionView& view);
 /// Returns the name of the inbox, such as "email-ann-example-com". errors  invalid.
 Checked<std::string> inbox_for(std::string_view protocol_name, std::string_view endpoint);
+/// Creates `inbox` unless it exists, then takes `step`.
+Next after_creating_inbox(const Talk& talk, std::string_view inbox, const Step& step);
 /// Creates the queue that `command` names unless it exists, and subscribes it.
 Next subscribe_inbox(Talk& talk, const broker::Subscribe& command, CompareSubscription compare);
 

@@ -25,7 +25,7 @@ namespace {
 
 constexpr std::size_t notification_bytes_max = broker::max_message_bytes.most;  // and of a batch
 constexpr std::size_t other_texts_bytes_max = 262'144;  // of a structured message
-constexpr std::ptrdiff_t subject_characters_max = 100;
+constexpr std::ptrdiff_t subject_characters_max = 100, sms_characters_max = 1'600;
 constexpr std::size_t list_size = 100;
 
 broker::Namespace topics_of(const Talk& talk) { return space_of(talk.space, broker::Kind::topic); }
@@ -401,6 +401,7 @@ Next subscribe(Talk& talk) {
     command.content = given.content.value_or(broker::Content::envelope);
     command.policy = given.policy.value_or("");
     command.policy_of_body = given.policy_of_body.value_or(false);
+    command.may_lack_queue = talk.development && format_in_force(talk) >= broker::format_19;
     command.attributes.kept = CMQ_TRY(kept_by_subscribe(talk));
     CMQ_TRY(talk.permits(command));
     const auto compare = [=, &talk](const broker::SubscriptionView& present) -> Next {
@@ -484,7 +485,8 @@ Next set_subscription_attributes(Talk& talk) {
                 return refuse(errors::invalid,
                               "RawMessageDelivery is for the subscription of a queue, or one that "
                               "was made through SNS.");
-            if (set.content == broker::Content::envelope) set.content = broker::Content::json;
+            if (set.content == broker::Content::envelope && set.content != view.content)
+                set.content = broker::Content::json;
             set.attributes = with_dead_letters(set.attributes, view.attributes);
             if (!is_web_of_sns || attribute.front().first != "DeliveryPolicy")
                 return finish_with(broker::Command{talk.space, set});
@@ -580,9 +582,9 @@ Step within_size_limit(const Talk& talk, std::string_view topic, std::size_t byt
     });
 }
 
-/// With the MessageStructure json a message has a text for each protocol. The one for queues
+/// With the MessageStructure json a message has a text for each protocol. The one for `protocol`
 /// becomes its body, and those for web servers become notes.
-Checked<void> choose_texts(Talk& talk, Input input, Content& content) {
+Checked<void> choose_texts(Talk& talk, Input input, const char* protocol, Content& content) {
     const auto structure = CMQ_TRY(input.text("MessageStructure"));
     if (!structure) return {};
     if (content.body.size() > notification_bytes_max) return refuse_too_long(errors::invalid);
@@ -596,8 +598,8 @@ Checked<void> choose_texts(Talk& talk, Input input, Content& content) {
                       "\"default\".");
     const bool may_have_endpoints = format_in_force(talk) >= broker::amazon_format;
     std::size_t other_bytes = 0;
-    const auto* for_queues = has("sqs") ? "sqs" : "default";
-    for (const auto* key : {"sqs", "default", "http", "https"}) {
+    const auto* for_queues = has(protocol) ? protocol : "default";
+    for (const auto* key : {protocol, "default", "http", "https"}) {
         if (!has(key)) continue;
         const auto text = talk.keep(texts.at(key).get<std::string>());
         if (text.empty() || !is_xml_text(text))
@@ -635,7 +637,7 @@ Checked<Work> publishing(Talk& talk, std::string_view topic, Input input) {
     const bool is_fifo = broker::is_fifo_name(topic);
     auto content = CMQ_TRY(content_in(talk, input, "Message", is_fifo));
     const auto attribute_bytes = content.bytes - content.body.size();
-    CMQ_TRY(choose_texts(talk, input, content));
+    CMQ_TRY(choose_texts(talk, input, "sqs", content));
     const auto subject = CMQ_TRY(subject_in(input));
     const auto id = talk.keep(talk.new_uuid());
     auto envelope = envelope_of({id, talk.arn_of("sns", topic), talk.origin, subject, talk.now},
@@ -670,9 +672,42 @@ Checked<Work> publishing(Talk& talk, std::string_view topic, Input input) {
     return Work{std::move(command), result, is_fifo ? content.properties.group : "", content.bytes};
 }
 
+/// Sends an SMS to the inbox of its number. The envelope has that number in place of a topic.
+Next publish_to_phone(Talk& talk) {
+    if (!talk.development)
+        return refuse(errors::invalid,
+                      "Invalid parameter: PhoneNumber Reason: this broker sends no SMS. A "
+                      "development broker puts them into a queue.");
+    const auto number = CMQ_TRY(talk.input().required("PhoneNumber"));
+    if (talk.is_strict_about(leniency("phone_number"))) CMQ_TRY(check_phone_number(number));
+    const auto inbox = talk.keep(CMQ_TRY(inbox_for("sms", number)));
+    auto content = CMQ_TRY(content_in(talk, talk.input(), "Message", false));
+    if (std::cmp_greater(content.bytes, default_notification_bytes))
+        return refuse_too_long(errors::invalid);
+    CMQ_TRY(choose_texts(talk, talk.input(), "sms", content));
+    if (characters_in(content.body) > sms_characters_max)
+        return refuse(errors::invalid,
+                      "Invalid parameter: Message too long. An SMS may have 1600 characters.");
+    const auto id = talk.new_uuid();
+    Json envelope{{"Type", "Notification"},
+                  {"MessageId", id},
+                  {"PhoneNumber", number},
+                  {"Message", content.body},
+                  {"Timestamp", to_rfc3339(talk.now)}};
+    for (const auto& one : content.attributes)
+        envelope["MessageAttributes"][std::string(one.name)] = {{"Type", one.type},
+                                                                {"Value", one.text()}};
+    const broker::Send send{inbox, 0, {}, {talk.keep(to_text(envelope))}};
+    CMQ_TRY(talk.permits(send));
+    return after_creating_inbox(
+        talk, inbox, finish_with(broker::Command{talk.space, send}, {{"MessageId", id}}));
+}
+
 Next publish(Talk& talk) {
-    const auto topic =
-        CMQ_TRY(topic_in(talk, talk.input().find("TargetArn") ? "TargetArn" : "TopicArn"));
+    const auto* target = talk.input().find("TargetArn") ? "TargetArn" : "TopicArn";
+    if (!talk.input().find(target) && talk.input().find("PhoneNumber"))
+        return publish_to_phone(talk);
+    const auto topic = CMQ_TRY(topic_in(talk, target));
     auto work = CMQ_TRY(publishing(talk, topic, talk.input()));
     const auto bytes = work.bytes;
     return within_size_limit(

@@ -446,6 +446,7 @@ struct Put : PutFields {
         out.u8(static_cast<std::uint8_t>(subscribe.content));
         if (version >= sqs_format) out.text(subscribe.policy).u8(subscribe.policy_of_body);
         encode_tagged(subscription_table, subscribe.attributes, version, out);
+        if (version >= format_19) FieldWriter{out}.put(subscribe.may_lack_queue);
     }
     void operator()(const SetSubscription& set) const {
         tag(tag_set_subscription).text(set.topic).text(set.name);
@@ -724,6 +725,7 @@ Action get_subscribe(Decoder& in, FormatVersion version) {
         subscribe.policy_of_body = in.u8() != 0;
     }
     decode_tagged(subscription_table, subscribe.attributes, version, in);
+    if (version >= format_19) FieldReader{in}.get(subscribe.may_lack_queue);
     return subscribe;
 }
 

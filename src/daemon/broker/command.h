@@ -501,12 +501,14 @@ struct Subscribe {
     Content content = Content::json;
     std::string_view policy{};    // broker/catalog/policy.h; empty: none. Since version 9
     bool policy_of_body = false;  // it looks at the body, not at the attributes
+    bool may_lack_queue = false;  // The queue in `to` need not exist yet. Since version 19.
 
     Traits traits() const {
         const bool is_for_sqs = !policy.empty() || policy_of_body || content == Content::envelope;
-        const auto format = content == Content::scf ? push_format
-                            : is_for_sqs            ? sqs_format
-                                                    : topic_format;
+        const auto format = may_lack_queue            ? format_19
+                            : content == Content::scf ? push_format
+                            : is_for_sqs              ? sqs_format
+                                                      : topic_format;
         return Traits(std::max(format, version_of(attributes)), Repetition::harmful, Issuer::client,
                       Cost::control, Effect::other, topic, {.endpoint = &to},
                       needs_of(to, attributes, lifetime));

@@ -45,8 +45,11 @@ net::Response localstack_page(const Status& ready, const nlohmann::json& page) {
 
 net::Response localstack_health(const Status& ready, const std::string& version) {
     nlohmann::json page{{"edition", "cmq"}, {"version", version}};
-    for (const auto* service : {"sns", "sqs", "sts"})
+    for (const auto* service : {"sns", "sqs", "sts"}) {
         page["services"][service] = ready ? "running" : "starting";
+        // LocalStack calls a service "available" until its first use, and scripts wait for that.
+        if (ready) page["synonyms"][service] = "available";
+    }
     return localstack_page(ready, page);
 }
 

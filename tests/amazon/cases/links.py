@@ -3,7 +3,7 @@
 import json
 import uuid
 
-from client import await_outboxes, bodies, cmq, within_a_shard
+from client import Subscription, arn_of, await_outboxes, bodies, cmq, fresh_name, within_a_shard
 from errors import refused
 
 
@@ -63,6 +63,29 @@ def what_is_published_while_the_queue_is_missing_is_discarded(aws):
     queue = aws.queue(subscription.queue.name)
     topic.publish("new")
     assert (bodies(queue.drain(1)), _dropped(subscription)) == (["new"], 1)
+
+
+def a_queue_can_be_subscribed_before_it_exists(aws):
+    topic, name = aws.topic(), fresh_name()
+    given = {"Protocol": "sqs", "Endpoint": arn_of("sqs", name), "Attributes": {"RawMessageDelivery": "true"}}
+    [arn] = {topic.call("Subscribe", **given)["SubscriptionArn"] for _ in range(2)}
+    subscription = Subscription(aws, arn, None)
+    assert subscription.attributes()["Endpoint"] == given["Endpoint"]
+    topic.publish("early")
+    await_outboxes(lambda: _dropped(subscription))
+    queue = aws.queue(name)
+    topic.publish("late")
+    assert (bodies(queue.drain(1)), _dropped(subscription)) == (["late"], 1)
+
+
+def a_subscription_is_taken_over_while_its_queue_is_missing(aws):
+    topic, queue = aws.topic(), aws.queue()
+    cmq("subscribe", topic.name, "earlier", "--to", f"queue:{queue.name}")
+    queue.call("DeleteQueue")
+    assert topic.subscribe(queue, RawMessageDelivery=True).arn == f"{topic.arn}:earlier"
+    aws.queue(queue.name)
+    topic.publish("once")
+    assert bodies(queue.drain(1)) == ["once"]
 
 
 def what_waited_for_room_is_discarded_with_the_queue(aws):

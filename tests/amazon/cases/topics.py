@@ -136,9 +136,8 @@ def a_subscription_needs_a_known_protocol_and_the_arn_of_a_queue(aws):
     for protocol, endpoint in (("pigeon", queue.arn), ("sqs", queue.url)):
         with refused("InvalidParameter"):
             topic.call("Subscribe", Protocol=protocol, Endpoint=endpoint)
-    for protocol, endpoint in (("firehose", arn_of("firehose", "deliverystream/a")), ("sqs", arn_of("sqs", fresh_name()))):
-        with refused():
-            topic.call("Subscribe", Protocol=protocol, Endpoint=endpoint)
+    with refused():
+        topic.call("Subscribe", Protocol="firehose", Endpoint=arn_of("firehose", "deliverystream/a"))
 
 
 def raw_delivery_can_be_turned_on_later(aws):
@@ -238,6 +237,26 @@ def messages_for_email_sms_and_lambda_wait_in_a_queue(aws):
         [envelope] = map(json.loads, bodies(subscription.queue.drain(1)))
         assert (envelope["Subject"], envelope["Message"]) == ("hi", "text")
         subscription.call("Unsubscribe")
+
+
+def a_publish_to_a_phone_number_waits_in_a_queue(aws):
+    digits = int(fresh_name()[1:], 16)
+
+    def publish(text, **parameters):
+        return aws.sns("Publish", **{"PhoneNumber": f"+{digits}", "Message": text, **parameters})["MessageId"]
+
+    for text, wrong in (("x" * 1601, {}), ("a", {"PhoneNumber": "nobody"}), ("a", {"MessageStructure": "json"}),
+                        ("a", {"MessageAttributes": {"AWS.NotificationId": string("a")}})):
+        with refused():
+            publish(text, **wrong)
+    with refused("QueueDoesNotExist"):
+        aws.existing_queue(f"sms-{digits}")
+    ids = [publish("é" * 1600, MessageAttributes={"AWS.SNS.SMS.SenderID": string("Shop")}),
+           publish(json.dumps({"default": "long", "sqs": "other", "sms": "short"}), MessageStructure="json")]
+    envelopes = [json.loads(body) for body in bodies(aws.existing_queue(f"sms-{digits}").drain(2))]
+    assert [(one["MessageId"], one["PhoneNumber"], one["Message"]) for one in envelopes] == [
+        (ids[0], f"+{digits}", "é" * 1600), (ids[1], f"+{digits}", "short")]
+    assert envelopes[0]["MessageAttributes"] == {"AWS.SNS.SMS.SenderID": {"Type": "String", "Value": "Shop"}}
 
 
 def an_attribute_sets_the_priority_of_what_is_sent_or_published(aws):

@@ -74,6 +74,7 @@ std::vector<Command> one_of_each() {
         {Namespace{1}, DeleteMessages{"queue", {1}, true}},
         {Namespace{1}, Publish{"topic", "dedup", {}, {"one", "two"}, {}, DedupBy::id, true}},
         {Namespace{1}, Subscribe{.topic = "topic", .name = "name", .policy = "{}"}},
+        {Namespace{1}, Subscribe{.topic = "topic", .name = "name", .may_lack_queue = true}},
         {Namespace{1}, SetSubscription{.topic = "topic", .name = "name", .policy_of_body = false}},
         {Namespace{1}, Settle{"topic.name", {1}, {2}, 3, -1, "failure", false, "HTTP 422"}},
         {{}, SkipNumbers{stamp_of(1LL << 40)}},

@@ -141,6 +141,7 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<Subscribe>([](auto& c) { c.policy_of_body = true; }) == 9);
         CHECK(version_with<Subscribe>([](auto& c) { c.content = Content::envelope; }) == 9);
         CHECK(version_with<Subscribe>([](auto& c) { c.content = Content::scf; }) == 11);
+        CHECK(version_with<Subscribe>([](auto& c) { c.may_lack_queue = true; }) == 19);
         CHECK(version_with<SetSubscription>([](auto& c) { c.policy = ""; }) == 9);
         CHECK(version_with<SetSubscription>([](auto& c) { c.policy_of_body = false; }) == 9);
         CHECK(version_with<SetSubscription>([](auto& c) { c.content = Content::envelope; }) == 9);

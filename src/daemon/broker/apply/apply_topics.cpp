@@ -104,8 +104,12 @@ std::optional<Refusal> check(Core& core, Namespace space, const Endpoint& to) {
     return Refusal{Reason::queue_missing, "endpoint"};
 }
 
-bool suits(std::optional<Content> content, Protocol protocol) {
-    return (content != Content::envelope || protocol == Protocol::queue) &&
+/// `confirmation` is not empty for a webhook of SNS.
+bool suits(const Core& core, std::optional<Content> content, Protocol protocol,
+           std::string_view confirmation) {
+    const bool is_web_of_sns =
+        protocol == Protocol::http && !confirmation.empty() && core.format >= format_19;
+    return (content != Content::envelope || protocol == Protocol::queue || is_web_of_sns) &&
            (content != Content::scf || protocol == Protocol::function);
 }
 
@@ -115,10 +119,14 @@ void set(Core& core, Subscription& subscription, const Endpoint& to) {
     core.topics.set_endpoint(subscription, to);
 }
 
-/// A new retry strategy replaces the delays that SNS has set.
-SubscriptionChanges changes_of(const SetSubscription& command) {
+/// A new retry strategy replaces the delays that SNS has set. A webhook that gives up the content
+/// `envelope` is no longer one of SNS.
+SubscriptionChanges changes_of(const Core& core, const SetSubscription& command, Content present) {
     auto changes = command.attributes;
     if (command.retry && !changes.retry_delays) changes.retry_delays = "";
+    if (present == Content::envelope && command.content == Content::json &&
+        core.format >= format_19)
+        changes.confirmation = changes.links = "";
     return changes;
 }
 
@@ -412,9 +420,11 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
     if (auto refusal = core.check_new(space, name)) return tl::unexpected(std::move(*refusal));
     if (topic.subscriptions.size() >= subscriptions_max)
         return refuse(Reason::too_many_subscriptions);
-    if (auto refusal = check(core, context.space, command.to))
+    if (auto refusal = check(core, context.space, command.to);
+        refusal && !(command.may_lack_queue && refusal->reason == Reason::queue_missing))
         return tl::unexpected(std::move(*refusal));
-    if (!suits(command.content, command.to.protocol))
+    if (!suits(core, command.content, command.to.protocol,
+               command.attributes.confirmation.value_or("")))
         return refuse(Reason::out_of_range, "notifyContentFormat");
     if (auto refusal = check_secret(core, command.to.protocol, command.to.secret))
         return tl::unexpected(std::move(*refusal));
@@ -457,12 +467,14 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
     if (auto refusal = to ? check(core, context.space, *to) : std::nullopt)
         return tl::unexpected(std::move(*refusal));
     const auto protocol = to ? to->protocol : subscription.protocol;
-    if (!suits(command.content, protocol))
+    if (!suits(core, command.content, protocol,
+               command.attributes.confirmation.value_or(subscription.attributes.confirmation)))
         return refuse(Reason::out_of_range, "notifyContentFormat");
     if (command.secret && *command.secret != subscription.secret)
         if (auto refusal = check_secret(core, protocol, *command.secret))
             return tl::unexpected(std::move(*refusal));
-    const auto attributes = changed(core, subscription.attributes, changes_of(command), protocol);
+    const auto attributes = changed(core, subscription.attributes,
+                                    changes_of(core, command, subscription.content), protocol);
     if (!attributes) return tl::unexpected(attributes.error());
     if (auto refusal =
             check(core, context.space, *attributes, protocol, subscription.attributes.dead_letters))

@@ -130,7 +130,7 @@ std::optional<NamedLink> link_named_by(const Call& call) {
         link.source = set->queue;
         link.changes = &set->attributes;
     } else if (const auto* subscribe = std::get_if<broker::Subscribe>(&action)) {
-        name_target(link, subscribe->to, subscribe->attributes);
+        if (!subscribe->may_lack_queue) name_target(link, subscribe->to, subscribe->attributes);
     } else if (const auto* change = std::get_if<broker::SetSubscription>(&action)) {
         name_target(link, change->to.value_or(broker::Endpoint{}), change->attributes);
     } else if (const auto* move = std::get_if<broker::MoveMessages>(&action)) {
