@@ -131,6 +131,7 @@ _cmq() {
                 --queue) COMPREPLY=(); return;;
                 --seed) _cmq_files -f; return;;
                 --var) COMPREPLY=(); return;;
+                --init) COMPREPLY=(); return;;
                 --service) COMPREPLY=(); return;;
                 --ready) COMPREPLY=(); return;;
                 --ready-timeout) COMPREPLY=(); return;;
@@ -142,7 +143,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--queue --seed --var --service --ready --ready-timeout --nodes --data --port --http-port --account-id --strict-aws --keep-on-failure --color --help -h'
+                _cmq_words '--queue --seed --var --init --service --ready --ready-timeout --nodes --data --port --http-port --account-id --strict-aws --keep-on-failure --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -941,6 +942,7 @@ _cmq() {
                 --tag) COMPREPLY=(); return;;
                 --binding-key) COMPREPLY=(); return;;
                 --count) COMPREPLY=(); return;;
+                --exactly) COMPREPLY=(); return;;
                 --match) COMPREPLY=(); return;;
                 --order-by) COMPREPLY=(); return;;
                 --unique-by) COMPREPLY=(); return;;
@@ -964,7 +966,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--topic --tag --binding-key --count --match --order-by --unique-by --no-extra --none --within --advance --settle --strict --ends-empty --ignore --quiet-period --lease-grace --consume --fail-on-warning --file --var --ready-file --junit --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--topic --tag --binding-key --count --exactly --match --order-by --unique-by --no-extra --none --within --advance --settle --strict --ends-empty --ignore --quiet-period --lease-grace --consume --fail-on-warning --file --var --ready-file --junit --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;

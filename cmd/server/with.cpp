@@ -240,6 +240,7 @@ struct With final : Command {
     Words queues;
     fs::path seed;
     Pairs seed_variables;
+    std::optional<std::string> init;
     std::uint32_t nodes = 1;
     bool keeps = false;
     fs::path data;
@@ -252,7 +253,7 @@ struct With final : Command {
 
     void describe_services(Arguments& arguments) {
         arguments.about(
-            "All services start once the seed file is applied, and the command starts once every "
+            "All services start after the seed file and --init, and the command starts once every "
             "--ready condition holds. If a service ends early, the command is stopped and the exit "
             "status is 1. At the end, the services and their descendants get SIGTERM, and SIGKILL "
             "five seconds later. Other processes that the command leaves behind cause a warning. "
@@ -275,7 +276,7 @@ struct With final : Command {
     }
 
     static void describe_headings(Arguments& arguments) {
-        arguments.heading("Initial queues", {"--queue", "--seed", "--var"});
+        arguments.heading("Initial queues", {"--queue", "--seed", "--var", "--init"});
         arguments.heading("Background services", {"--service", "--ready", "--ready-timeout"});
         arguments.heading("Temporary broker",
                           {"--nodes", "--port", "--http-port", "--data", "--keep-on-failure"});
@@ -316,6 +317,11 @@ struct With final : Command {
         arguments.option("--seed", seed, "apply this seed file first, as `cmq apply` does")
             .offers(Offer::file);
         describe_variables(arguments, seed_variables).goes_with("--seed");
+        arguments
+            .option("--init", init,
+                    "run this shell command after the seed and before the services; if it fails, "
+                    "so does the run; `cmq reset` does not repeat it")
+            .placeholder("COMMAND");
         describe_services(arguments);
         arguments.option("--nodes", nodes, "number of nodes in the cluster")
             .one_of({"1", "3", "5"});
@@ -405,6 +411,7 @@ struct With final : Command {
             return fail(Code::invalid, "--service can be given at most 100 times");
         for (const auto& command : service_commands)
             if (trimmed(command).empty()) return fail(Code::invalid, "--service needs a command");
+        if (init && trimmed(*init).empty()) return fail(Code::invalid, "--init needs a command");
         if (!service_commands.empty()) CMQ_TRY(ProcessTree::check_available());
         std::vector<ReadyCondition> conditions;
         for (const auto& text : ready) conditions.push_back(CMQ_TRY(ReadyCondition::parse(text)));
@@ -415,17 +422,29 @@ struct With final : Command {
     Result<int> run_beside(ServiceGroup& services, const std::vector<ReadyCondition>& conditions,
                            const Variables& variables) {
         const auto signals = block_signals();
-        if (!service_commands.empty())
+        const Descriptor pending(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
+        if (!pending.is_open()) return cannot("watch for signals");
+        if (init) CMQ_TRY(run_init(services, variables, pending.get()));
+        if (!service_commands.empty() && !is_interrupted)
             CMQ_TRY(start_services(services, conditions, variables, signals));
         if (is_interrupted) return exit_code::interrupted;
         if (services.has_failed()) return exit_code::failed;
-        const Descriptor pending(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
-        if (!pending.is_open()) return cannot("watch for signals");
         const auto command = CMQ_TRY(start_child(
             {.words = words, .variables = variables, .shares_input = true, .has_watchdog = true}));
         if (const auto end = wait_for(*command, pending.get(), services)) return end->status();
         command->stop();
         return exit_code::failed;
+    }
+
+    /// Runs --init to its end. It prints to standard error, as standard output is the command's.
+    Status run_init(const ServiceGroup& services, const Variables& variables, int signals) {
+        const auto script = CMQ_TRY(start_child({.words = {"/bin/sh", "-c", "exec >&2; " + *init},
+                                                 .variables = variables,
+                                                 .has_watchdog = true}));
+        const auto end = wait_for(*script, signals, services).value_or(ChildEnd{});
+        if (is_interrupted || !end.is_good()) script->stop();
+        if (is_interrupted || end.is_good()) return {};
+        return fail(Code::io, "--init " + in_quotes(printable(*init)) + ' ' + end.text());
     }
 
     /// Returns when all conditions hold, a service has ended, or a signal has come.

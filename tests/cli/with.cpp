@@ -270,6 +270,38 @@ cmq with --service true --ready queue:q -- echo ran 2>&1 || echo $?
               "stay in the foreground\n1\n");
     }
 
+    SCENARIO("--init runs once, after the seed and before the services") {
+        const auto out = Place().output_of(R"sh(
+echo 'queues: {q: {messages: [seeded]}}' > seed.yaml
+cmq with --seed seed.yaml --init 'cmq queue peek q; cmq queue create own # a comment' \
+    --service 'cmq queue show own > /dev/null && exec cmq receive q --follow > /dev/null' \
+    --ready queue:q -- sh -c 'cmq reset > /dev/null; cmq queue list -o "template={queue}"' 2> log
+head -2 log
+)sh");
+        CHECK(out == "q\nseeded\ncreated own\n");
+    }
+
+    SCENARIO("if --init fails, the run fails with its output, and nothing else starts") {
+        const auto out = Place().output_of(R"sh(
+cmq with --init 'echo why; exit 3' --service 'touch ran' -- \
+    cmq expect q --junit r.xml --ready-file ran 2>&1 || echo $?
+test ! -e ran; grep -c 'did not finish: --init' r.xml
+cmq with --init ' ' -- echo ran 2>&1 || echo $?
+)sh");
+        CHECK(out ==
+              "why\ncmq: --init \"echo why; exit 3\" exited with 3\n1\n1\n"
+              "cmq: --init needs a command\n2\n");
+    }
+
+    SCENARIO("a signal ends --init with its descendants") {
+        const Place place;
+        const auto out = place.output_of(R"sh(
+cmq with --init 'sleep 600 & echo $! > pid; kill $PPID; wait' -- echo ran 2>&1 || echo $?
+grep -s '^State:.[^Z]' /proc/$(cat pid)/status || echo gone
+)sh");
+        CHECK(out == "130\ngone\n");
+    }
+
     SCENARIO("no end of a run leaves the JUnit report of an earlier one") {
         Place().output_of(R"sh(
 leaves() {
