@@ -127,7 +127,8 @@ void note_omissions(Context& context, const std::string& name,
     note(broker::is_redacted_url(details.to),
          "a URL whose path only a key with the right manage sees; complete it");
     const std::string of_sns = " of SNS, which a file cannot set";
-    note(!details.attributes.confirmation.empty(), "the confirmation and envelopes" + of_sns);
+    note(!details.attributes.confirmation.empty() && details.content != "envelope",
+         "the confirmation and envelopes" + of_sns);
     note(!details.attributes.redrive_queue.empty(), "a RedrivePolicy" + of_sns);
     note(!details.attributes.retry_delays.empty(), "the retries of a DeliveryPolicy" + of_sns);
     note_pause(context, 6, name, details.attributes.pause);

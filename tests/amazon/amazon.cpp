@@ -84,6 +84,11 @@ TEST_SUITE("amazon") {
         passes({python({"boto3"}), "tests/amazon/shop/run.py", cmq_binary(), "sample"});
     }
 
+    SCENARIO("a strict flow test warns of a misspelt look-up, and of an unconfirmed webhook") {
+        passes({cmq_binary(), "with", "--queue", "orders", "--", python({"boto3"}),
+                "tests/amazon/silent_losses.py"});
+    }
+
     SCENARIO("a broker in production takes only what is signed with one of its keys") {
         passes({tool("env"), "CC=" + c_compiler(), python({"botocore"}),
                 "tests/amazon/signatures.py"});
@@ -113,6 +118,13 @@ TEST_SUITE("amazon") {
             "to it, so Amazon would not deliver its messages\n";
         CHECK_MESSAGE(said.find(warning) != std::string::npos, said);
         CHECK(said.find(warning) == said.rfind(warning));
+    }
+
+    SCENARIO("a seeded webhook gets envelopes, and a seeded queue needs no Policy") {
+        passes({"/bin/sh", "-c",
+                R"(echo 'queues: {work: {}}' > ~/seed.yaml
+                   exec "$0" with --strict-aws --seed ~/seed.yaml -- "$1" "$2")",
+                cmq_binary(), python({"boto3"}), "tests/amazon/seeded_webhook.py"});
     }
 
     SCENARIO("the manual lists the leniencies that --strict-aws knows") {

@@ -150,8 +150,6 @@ TEST_SUITE("cli") {
                  {"queues: {fresh: {}, other: {fifo: []}}\n", ":1:35: fifo needs a value"},
                  {"queues: {fresh: {}, other: {fifo: yes}}\n", "\"yes\" is not true or false"},
                  {"rules: aws\n", ":1:8: rules must be amazon or cmq"},
-                 {"rules: amazon\ntopics: {t: {subscriptions: {s: {to: 'http://127.0.0.1:1/'}}}}\n",
-                  "for raw delivery, add content: body"},
                  {"fresh: {}\n", ":1:1: \"fresh\" is not one of queues, topics"},
                  {"queue: {fresh: {}}\n", "did you mean \"queues\""}}) {
             const auto wrong = own.apply(text);

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <string>
 
-#include "amazon/queue_subscriptions.h"
 #include "base/text.h"
+#include "wire/sqs_message.h"
 
 namespace cmq::amazon {
 namespace {
@@ -74,9 +74,10 @@ Step check_policies_from(Talk& talk, std::string_view topic, std::uint64_t offse
         const bool is_last = next == offset || next >= found.total;
         auto rest = is_last ? step : check_policies_from(talk, topic, next, step);
         Step asking;
+        // Only SNS gives a subscription this name. A seed file cannot give its queues a Policy.
         for (const auto& one : found.subscriptions)
-            if (one.protocol == broker::Protocol::queue && one.attributes.sns_rules &&
-                !is_inbox_subscription(one))
+            if (one.protocol == broker::Protocol::queue &&
+                one.name == subscription_name_for(one.address))
                 asking.calls.emplace_back(
                     broker::Query{talk.space, broker::GetQueue{talk.keep(one.address)}});
         asking.then = [&talk, topic, rest](const Answers& answers) -> Next {

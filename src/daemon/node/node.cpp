@@ -394,7 +394,8 @@ Status Node::Parts::start_listeners() {
         return node_facts(options, identity, neighbours.get(), *keys->keyring().table(), caller);
     };
     api = std::make_unique<server::HttpApi>(
-        server::HttpApi::Options{options.timestamp_window, addresses, facts, options.account_id},
+        server::HttpApi::Options{options.timestamp_window, addresses, facts, options.account_id,
+                                 options.dev},
         keyring, *service);
     const auto any_key = options.dev && !options.keys.empty() ? options.keys.front().id : "";
     amazon::Options amazon_options{options.amazon_timestamp_window, any_key, options.cors_origins,

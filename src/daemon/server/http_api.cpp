@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "amazon/envelope.h"
+#include "amazon/link_token.h"
+#include "broker/catalog/confirmation.h"
 #include "cluster/legacy/old_follower.h"
 #include "cluster/legacy/old_leader.h"
 #include "wire/form.h"
@@ -126,22 +128,48 @@ private:
         if (const auto named = protocol::named_namespace(parsed)) space = CMQ_TRY(resolve(*named));
         auto call = protocol::decode(parsed, space, request->header("User-Agent"));
         skips_faults = call && parsed.fields->find("skipFaults") == "true";
-        if (!call || action != "SnsPublishMessage") return call;
-        const auto refusal = add_envelope(*call, parsed.fields->find("awsRegion"));
+        auto* command = call ? std::get_if<broker::Command>(&call->what) : nullptr;
+        if (!command) return call;
+        if (auto* one = std::get_if<broker::Subscribe>(&command->action))
+            confirm_webhook(*one, one->to, parsed);
+        if (auto* one = std::get_if<broker::SetSubscription>(&command->action); one && one->to)
+            confirm_webhook(*one, *one->to, parsed);
+        if (action != "SnsPublishMessage") return call;
+        auto& publish = std::get<broker::Publish>(command->action);
+        const auto refusal = amazon::add_envelope(publish,
+                                                  {amazon::uuid_of(random_bytes(16)),
+                                                   topic_arn(publish.topic, parsed),
+                                                   origin(),
+                                                   {},
+                                                   service.clock.wall()},
+                                                  texts_);
         if (refusal) return tl::unexpected(protocol::wire_error(*refusal));
         return call;
     }
-    std::optional<broker::Refusal> add_envelope(protocol::Call& call,
-                                                std::optional<std::string_view> region) {
-        auto& publish = std::get<broker::Publish>(std::get<broker::Command>(call.what).action);
-        const amazon::Scope scope{std::string(region.value_or("us-east-1")),
-                                  api_.options_.account_id};
+    /// On a development broker, makes a webhook that asks for envelopes a confirmed subscription of
+    /// SNS. Other brokers refuse that content.
+    void confirm_webhook(auto& command, const broker::Endpoint& to,
+                         const protocol::Parsed& parsed) {
+        if (!api_.options_.development || to.protocol != broker::Protocol::http ||
+            command.content != broker::Content::envelope)
+            return;
+        const auto& key = *request->client;
+        const amazon::LinkToken token{std::string(command.name), amazon::uuid_of(random_bytes(16)),
+                                      key.id};
+        const amazon::Links links{topic_arn(command.topic, parsed),
+                                  token.signed_for(command.topic, key), origin()};
+        command.attributes.links = texts_.emplace_front(links.text());
+        command.attributes.confirmation = broker::confirmation::confirmed;
+    }
+    std::string topic_arn(std::string_view topic, const protocol::Parsed& parsed) const {
+        const std::string region(parsed.fields->find("awsRegion").value_or("us-east-1"));
+        return amazon::Scope{region, api_.options_.account_id}.arn_of("sns", topic);
+    }
+    /// Returns the broker's address as the client knows it.
+    std::string origin() const {
         const auto host = request->header("Host").substr(0, 300);  // empty over TCP
-        const auto origin = std::string(request->secure ? "https://" : "http://")
-                                .append(host.empty() ? "localhost" : host);
-        const auto id = amazon::uuid_of(random_bytes(16));
-        const auto arn = scope.arn_of("sns", publish.topic);
-        return amazon::add_envelope(publish, {id, arn, origin, {}, service.clock.wall()}, texts_);
+        return std::string(request->secure ? "https://" : "http://")
+            .append(host.empty() ? "localhost" : host);
     }
     /// Only an operator learns whether another namespace exists.
     protocol::Decoded<broker::Namespace> resolve(std::string_view named) const {

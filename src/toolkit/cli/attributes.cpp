@@ -569,8 +569,9 @@ void describe_target(Arguments& arguments, SubscribeOptions& options) {
     arguments
         .option("--content", options.content,
                 "payload format. A webhook gets an object with names and timestamps (json) or the "
-                "bare message (body). A queue gets the body, or an SNS notification (envelope). A "
-                "function gets an event; with scf, its msgTag is a comma-separated string")
+                "bare message (body). A queue gets the body, or an SNS notification (envelope), as "
+                "can a webhook of a development broker. A function gets an event; with scf, its "
+                "msgTag is a comma-separated string")
         .one_of({"json", "body", "envelope", "scf"});
     arguments
         .option("--filter-policy", options.policy,

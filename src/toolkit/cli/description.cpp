@@ -53,7 +53,11 @@ Pairs amazon_settings(const SubscriptionWish& subscription) {
     const auto& to = subscription.given.to;
     if (to.starts_with("queue:")) return {{"sns_rules", "on"}, {"content", "envelope"}};
     if (!to.starts_with("http")) return {};
-    return {{"sns_rules", "on"}, {"retry", "backoff"}, {"parallel", "4"}, {"final_4xx", "on"}};
+    return {{"sns_rules", "on"},
+            {"content", "envelope"},
+            {"retry", "backoff"},
+            {"parallel", "4"},
+            {"final_4xx", "on"}};
 }
 
 std::string option_of_key(std::string key) {
@@ -180,14 +184,8 @@ private:
 
     Status add_subscription(const std::string& topic, const Yaml::Key& key, const Yaml& map) {
         auto& its = all_.subscriptions.emplace_back(SubscriptionWish{topic, key.name, key.place});
-        CMQ_TRY(take_options(its, "subscribe", map,
-                             [](const Yaml::Key&, const Yaml&) -> Result<bool> { return false; }));
-        // The links in an envelope are signed for the client that subscribes.
-        if (has_amazon_rules_ && its.given.to.starts_with("http") && its.given.content.empty())
-            return all_.wrong(key.place,
-                              "a webhook gets envelopes only if it is subscribed through SNS; "
-                              "for raw delivery, add content: body");
-        return {};
+        return take_options(its, "subscribe", map,
+                            [](const Yaml::Key&, const Yaml&) -> Result<bool> { return false; });
     }
 
     Status add_schedule(const Yaml::Key& key, const Yaml& map) {
