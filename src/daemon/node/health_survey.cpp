@@ -92,6 +92,7 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
     for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left)
         health.links.push_back({NodeId{in.varint()}, NodeId{in.varint()}, in.u8() != 0,
                                 std::chrono::seconds{in.zigzag()}});
+    health.failed_lookups = read_refusals(in);
     return in.ok() ? std::optional(health) : std::nullopt;
 }
 
@@ -164,6 +165,7 @@ std::string health_answer(const broker::NodeHealth& own) {
         out.varint(link.from.value).varint(link.to.value);
         out.u8(link.is_up ? 1 : 0).zigzag(link.age.count());
     }
+    write_refusals(out, own.failed_lookups);
     return answer;
 }
 

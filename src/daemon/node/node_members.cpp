@@ -242,6 +242,7 @@ broker::NodeHealth Node::Parts::health() const {
     own.refusals = router->refusals.recent(clock.steady());
     own.refused_deletes =
         router->refusals.recent(clock.steady(), cluster::RefusalLog::Requests::deletes);
+    own.failed_lookups = service->failed_lookups.recent(clock.steady());
     service->key_refusals.report_to(own, clock.steady());
     if (chores.is_seeded) own.seed_conflicts = chores.seed_conflicts;
     own.settings = shared_settings(options);

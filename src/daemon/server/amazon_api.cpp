@@ -209,6 +209,8 @@ void AmazonApi::Visit::respond(amazon::Response&& response) {
     if (response.status != 200) note_refusal(conversation_);
     if (auto refusal = conversation_.own_refusal())
         service_.router.refusals.add(action, *std::move(refusal), service_.clock.steady());
+    if (const auto missing = conversation_.failed_lookup())
+        service_.note_lookup(missing->first, missing->second);
     if (loses_answer_) return answer.cut();
     auto made = net_response_of(std::move(response));
     made.known = !conversation_.key().empty();

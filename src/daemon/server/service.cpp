@@ -123,9 +123,28 @@ void add_refusals(broker::Activity& activity, const broker::ClusterView& cluster
     activity.keep_first();
 }
 
+/// Adds a row for each name that a program has looked up at any node, and that has no row yet.
+void add_lookups(broker::FlowList& list, const broker::ClusterView& cluster,
+                 broker::Namespace space, const broker::Rights& rights) {
+    if (list.is_partial) return;  // A queue may exist without a row.
+    std::map<std::string, broker::FlowCounts> missing;
+    for (const auto& node : cluster.nodes) {
+        if (!node.health) continue;
+        for (const auto& one : node.health->failed_lookups)
+            if (one.space == space.value && permits(rights, broker::Verb::inspect, one.name))
+                missing[one.name].note(broker::flow_lookup,
+                                       "a program looked up this queue, which does not exist",
+                                       one.total);
+    }
+    for (const auto& row : list.rows)
+        if (row.type != "topic") missing.erase(row.name);
+    for (const auto& [name, counts] : missing) list.add({"queue", name, counts});
+}
+
 /// Adds the requests of `space` that any node has refused, for the names that `rights` may inspect.
 void add_refusals(broker::FlowList& list, const broker::ClusterView& cluster,
                   broker::Namespace space, const broker::Rights& rights) {
+    add_lookups(list, cluster, space, rights);
     const auto add = [&](const broker::RecentRefusal& one) {
         if (one.space != space.value || one.name.empty() ||
             one.reason == broker::Reason::nobody_subscribes ||  // The state notes that.
@@ -433,6 +452,12 @@ void Exchange::answered(broker::Answer&& answer) {
     }
     if (!answer.outcome && !is_receive())
         service.note_refusal(*this, protocol::wire_error(answer.outcome.error()));
+    if (!answer.outcome && answer.outcome.error().reason == broker::Reason::queue_missing &&
+        request && request->call && !is_from_toolkit()) {
+        const auto* query = std::get_if<broker::Query>(&request->call->what);
+        if (const auto* get = query ? std::get_if<broker::GetQueue>(&query->question) : nullptr)
+            service.note_lookup(namespace_of_call(*request->call), get->queue);
+    }
     if (request && request->answers) return request->answers->add(*this, answer);
     if (loses_answer) return cut();
     auto leases = leases_in(answer);
@@ -651,6 +676,11 @@ bool Service::submit_about_shards(const Shared& exchange, const protocol::Call& 
     return true;
 }
 
+void Service::note_lookup(broker::Namespace space, std::string_view queue) {
+    if (options_.development)
+        failed_lookups.count({.space = space.value, .name = std::string(queue)}, clock.steady());
+}
+
 void Service::note_fault(const broker::Command* command, const protocol::WireError& error) {
     if (const auto* deletion =
             command ? std::get_if<broker::DeleteMessages>(&command->action) : nullptr)
@@ -784,14 +814,20 @@ void Service::note_refusal(const Exchange& exchange, const protocol::WireError& 
 
 void Service::note_refusal(RefusedRequest request) {
     using enum RefusedRequest::Access;
-    if (request.key && request.access == admitted && request.kind != Code::empty &&
-        router.objection_to(request.key, broker::Demand{broker::any_key}))
+    const auto& key = request.key;
+    if (!key) return;
+    // The state judges by its own time, so it may refuse a key that this node has just admitted.
+    const auto unknown_key = std::to_string(api::error_row(broker::Reason::key_refused).number);
+    const bool has_just_expired = request.access == admitted && key->expires && !key->is_outdated &&
+                                  request.code == unknown_key;
+    if (request.access == admitted && request.kind != Code::empty &&
+        (has_just_expired || router.objection_to(key, broker::Demand{broker::any_key})))
         request.access = locked_out;
-    if (request.key && request.access == locked_out) {
+    if (request.access == locked_out) {
         // An expired temporary key leaves the table, too, when the next key is created.
-        if (request.key->expires.value_or(Stamp::max()) <= clock.wall()) {
+        if (key->expires.value_or(Stamp::max()) <= clock.wall() || has_just_expired) {
             request.text = "the key has expired";
-        } else if (!request.key->enabled && request.key->is_outdated) {
+        } else if (!key->enabled && key->is_outdated) {
             request.text = "the key was deleted";
         }
     }

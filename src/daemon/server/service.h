@@ -171,6 +171,8 @@ public:
     /// injected faults.
     void note_refusal(const Exchange& exchange, const protocol::WireError& error);
     void note_refusal(RefusedRequest request);
+    /// Counts a program's look-up of a missing queue for DescribeFlow, on a development broker.
+    void note_lookup(broker::Namespace space, std::string_view queue);
     /// Counts an injected fault for DescribeFlow, if `command` is a delete.
     void note_fault(const broker::Command* command, const protocol::WireError& error);
     /// Counts and logs a call that was refused because its key lacks a right.
@@ -190,6 +192,7 @@ public:
     Faults faults;
     Resets resets;
     KeyRefusals key_refusals;
+    cluster::RefusalLog failed_lookups;  // apart, so that they displace no refusals
 
 private:
     std::optional<protocol::WireError> objection_to(const protocol::Call& call) const;
