@@ -92,6 +92,7 @@ const std::map<std::string, Assign>& fields() {
                                                    {"tag", to(&Expectation::tags)},
                                                    {"binding_key", to(&Expectation::bindings)},
                                                    {"count", to(&Expectation::count)},
+                                                   {"exactly", to(&Expectation::exactly)},
                                                    {"match", take_condition},
                                                    {"order_by", take_pointer},
                                                    {"unique_by", take_unique},
@@ -112,13 +113,16 @@ Status take_expectation_field(Expectation& expectation, const std::string& name,
     return {};
 }
 
-/// Also gives `ends_empty` the count 0 if nothing else is expected.
+/// Also turns `exactly: 0` into `none`, and gives `ends_empty` the count 0 if nothing else is
+/// expected.
 Status check_place(Expectation& expectation) {
     if (expectation.queue.empty() == expectation.topic.empty())
         return fail(Code::invalid, "one queue is needed, or one topic");
     if (expectation.topic.empty() && !(expectation.tags.empty() && expectation.bindings.empty()))
         return fail(Code::invalid, "tags and binding keys apply only to a topic");
-    if (expectation.is_none && expectation.count)
+    if (expectation.exactly && expectation.count)
+        return fail(Code::invalid, "count is a minimum, and cannot be combined with exactly");
+    if (expectation.is_none && (expectation.count || expectation.exactly))
         return fail(Code::invalid, "none and a count cannot both be expected");
     if (expectation.count == 0 && !expectation.no_extra && !expectation.is_none)
         return fail(Code::invalid,
@@ -126,11 +130,13 @@ Status check_place(Expectation& expectation) {
                     "use --none, or none: true in a file");
     if (expectation.is_none && !expectation.unique_by.empty())
         return fail(Code::invalid, "none and unique values cannot both be expected");
+    // With `no_extra`, other messages are forbidden, too, which `none` cannot say.
+    if (expectation.exactly == 0 && expectation.no_extra) expectation.count = 0;
+    if (expectation.exactly == 0 && !expectation.no_extra) expectation.is_none = true;
     if (!expectation.ends_empty) return {};
     if (!expectation.topic.empty()) return fail(Code::invalid, "only a queue can end empty");
-    if (!expectation.count && !expectation.is_none && !expectation.no_extra &&
-        expectation.conditions.empty() && expectation.order_by.empty() &&
-        expectation.unique_by.empty())
+    if (!expectation.count && !expectation.has_limit() && expectation.conditions.empty() &&
+        expectation.order_by.empty() && expectation.unique_by.empty())
         expectation.count = 0;
     return {};
 }
@@ -243,7 +249,7 @@ struct Expect final : Command {
 
     static void describe_headings(Arguments& arguments) {
         arguments.heading("Expected messages",
-                          {"--count", "--match", "--none", "--no-extra", "--order-by",
+                          {"--count", "--exactly", "--match", "--none", "--no-extra", "--order-by",
                            "--unique-by", "--consume", "--fail-on-warning"});
         arguments.heading("Topics", {"--topic", "--tag", "--binding-key"});
         arguments.heading("Time", {"--within", "--settle", "--advance"});
@@ -285,6 +291,8 @@ struct Expect final : Command {
         arguments.option("--topic", given.topic, "watch this topic instead of a queue");
         describe_filter(arguments, given.tags, given.bindings);
         arguments.option("--count", given.count, "minimum number of messages (default: 1)");
+        arguments.option("--exactly", given.exactly,
+                         "exact number of matching messages; other messages may arrive, too");
         arguments
             .option("--match", conditions,
                     "count only matching messages; repeat to require several conditions")
@@ -343,8 +351,8 @@ struct Expect final : Command {
                           "expect two messages within 5 seconds");
         arguments.example("cmq expect orders --match '/type == \"paid\"' --none --within 1s",
                           "expect no paid order for one second");
-        arguments.example("cmq expect orders --match '== hi' -- cmq send orders hi",
-                          "run a program, and expect its message");
+        arguments.example("cmq expect orders --match '== hi' --exactly 1 -- cmq send orders hi",
+                          "run a program, and expect its message once");
         arguments.example("cmq expect --topic news --none --within 1s",
                           "expect nothing to be published for one second");
     }
@@ -446,7 +454,7 @@ private:
     bool says_something() const {
         const Expectation usual;
         return !given.queue.empty() || !given.topic.empty() || !given.tags.empty() ||
-               !given.bindings.empty() || given.count || !conditions.empty() ||
+               !given.bindings.empty() || given.count || given.exactly || !conditions.empty() ||
                !given.order_by.empty() || given.is_none || given.no_extra ||
                given.within != usual.within || given.settle != usual.settle ||
                given.advance != usual.advance || !given.unique_by.empty() || given.ends_empty;
@@ -484,7 +492,12 @@ private:
             results.push_back(std::move(result));
             if (!consumes) tell_results();
         }
-        const auto rest = expecting.check_rest();
+        auto rest = expecting.check_rest();
+        if (rest && flow && !interrupt.happened()) {
+            const auto losses = flow->warnings(strictness.ignored);
+            for (const auto& text : losses) warnings.add(text);
+            if (!losses.empty() && rest->failure.empty()) rest.reset();  // "ok" would be untrue.
+        }
         if (done && !interrupt.happened())
             for (const auto& doubt : expecting.doubts()) warnings.add(doubt);
         const auto warned = strictness.fails_on_warning ? warnings.as_failure() : std::nullopt;
@@ -543,7 +556,8 @@ private:
         const bool is_met = outcome->failure.empty();
         if (!is_met && context.status == exit_code::done) context.status = exit_code::unmet;
         if (is_met)
-            context.out << "ok: " << outcome->name << '\n';
+            context.out << "ok: " << (outcome->success.empty() ? outcome->name : outcome->success)
+                        << '\n';
         else
             context.err << tinted(Tint::red, "cmq:", context.color_for(context.reader_of_err()))
                         << ' ' << outcome->failure << '\n';

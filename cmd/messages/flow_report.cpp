@@ -23,6 +23,12 @@ FlowReport::FlowReport(client::Client& client, const std::vector<expect::Expecta
     for (const auto& one : expectations) named_.insert(one.topic.empty() ? one.queue : one.topic);
 }
 
+std::vector<std::string> FlowReport::warnings(const std::vector<std::string>& ignored) const {
+    const auto after = before_ ? client_.admin().flow() : before_;
+    if (!after) return {};
+    return expect::flow_warnings(*before_, *after, ignored);
+}
+
 void FlowReport::add_to(std::vector<expect::Outcome>& outcomes, std::ostream& err) const {
     const auto has_failed = [](const expect::Outcome& one) { return !one.failure.empty(); };
     if (std::ranges::none_of(outcomes, has_failed)) return;

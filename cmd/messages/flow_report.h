@@ -16,6 +16,8 @@ public:
     /// Reads the broker's totals at the start of the run. `client` outlives this.
     FlowReport(client::Client& client, const std::vector<expect::Expectation>& expectations);
 
+    /// Returns the warnings of a strict test; none if the broker cannot supply the totals.
+    std::vector<std::string> warnings(const std::vector<std::string>& ignored) const;
     /// If an outcome is a failure, prints the table, and appends it to each such outcome.
     void add_to(std::vector<expect::Outcome>& outcomes, std::ostream& err) const;
 

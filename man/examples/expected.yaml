@@ -2,12 +2,12 @@ fail_on_warning: true
 expect:
   - name: every order arrives
     queue: orders
-    count: 2
+    exactly: 2
     within: 10s
   - name: an order has a customer and a price
     queue: orders
     match: ['/customer ~ ^[a-z]+$', '/price != 0', '/price != null']
-    count: 2
+    exactly: 2
     within: 1s
   - name: nothing failed
     queue: failed

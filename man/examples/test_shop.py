@@ -26,19 +26,19 @@ class Orders(unittest.TestCase):
     def test_a_busy_broker_costs_no_order(self):
         cmq("chaos", "--fail-next", "2", "--action", "SendMessage", "--code", "4420")
         shop.place("ann", 12)
-        cmq("expect", "orders", "--count", "1", "--no-extra")
+        cmq("expect", "orders", "--exactly", "1")
 
     def test_a_lost_answer_makes_no_second_order(self):
         cmq("chaos", "--lose-next", "1", "--action", "SendMessage")
         shop.place("ann", 12)
-        cmq("expect", "orders", "--count", "1", "--no-extra")
+        cmq("expect", "orders", "--exactly", "1")
 
     def test_an_order_that_nobody_finishes_is_put_aside(self):
         shop.place("ann", 12)
         for _ in range(3):
             cmq("receive", "orders", "--no-ack")
             cmq("clock", "advance", "30s")  # its visibility timeout
-        cmq("expect", "failed", "--match", '/customer == "ann"')
+        cmq("expect", "failed", "--match", '/customer == "ann"', "--exactly", "1")
 
 
 if __name__ == "__main__":

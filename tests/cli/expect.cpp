@@ -416,6 +416,55 @@ TEST_SUITE("cli") {
         CHECK(broker().cmq({"expect", "counted", "--none", "--count", "5"}).status == 2);
     }
 
+    SCENARIO("ok says how many messages were found, and the report keeps the name of the case") {
+        const TemporaryDirectory home;
+        good({"queue", "create", "thrice"});
+        good({"send", "thrice", "--lines"}, "a\na\nb\na\n");
+        const auto report = home.path() / "report.xml";
+        CHECK(
+            broker().cmq({"expect", "thrice", "--match", "== a", "--junit", report.string()}).out ==
+            "ok: 3 messages in \"thrice\" where == a (expected 1 or more)\n");
+        CHECK(has(read_file(report), "name=\"1 message in &quot;thrice&quot; where == a\""));
+        // A message beyond the count is not judged.
+        good({"queue", "create", "unsorted"});
+        good({"send", "unsorted", "--lines"}, "[1]\n[2]\n[0]\n");
+        const auto file =
+            home.write("named.yaml", "- {name: sorted, queue: unsorted, count: 2, order_by: /0}");
+        CHECK(broker().cmq({"expect", "--file", file.string()}).out ==
+              "ok: sorted (found 3 messages, expected 2 or more)\n");
+        std::string backlog;
+        for (int at = 0; at < 1'100; ++at) backlog += "c\n";
+        good({"send", "thrice", "--lines"}, backlog);
+        CHECK(broker().cmq({"expect", "thrice"}).out.starts_with("ok: at least 1001 messages"));
+    }
+
+    SCENARIO("--exactly requires a number of matches among other messages") {
+        const TemporaryDirectory home;
+        good({"queue", "create", "exact"});
+        good({"send", "exact", "--lines"}, "a1\nb\na2\n");
+        const auto exactly = [](const std::string& number, std::vector<std::string> words = {}) {
+            words.insert(words.begin(), {"expect", "exact", "--within", "0s", "--exactly", number});
+            return broker().cmq(words);
+        };
+        CHECK(exactly("2", {"--match", "~ a"}).out ==
+              "ok: exactly 2 messages in \"exact\" where ~ a\n");
+        for (const auto* number : {"0", "1", "3"}) {
+            const auto wrong = exactly(number, {"--match", "~ a"});
+            CHECK(wrong.status == exit_unmet);
+            for (const auto* text : {"found 2 messages", ": a1\n", ": a2\n"})
+                CHECK_MESSAGE(has(wrong.err, text), wrong.err);
+        }
+        CHECK(exactly("0", {"--match", "~ c"}).out == "ok: no message in \"exact\" where ~ c\n");
+        CHECK(exactly("0", {"--match", "~ c", "--no-extra"}).status == exit_unmet);
+        CHECK(exactly("2", {"--match", "~ a", "--no-extra"}).status == exit_unmet);
+        CHECK(exactly("3", {"--count", "3"}).status == 2);
+        CHECK(exactly("3", {"--none"}).status == 2);
+        const auto file = home.write("exact.yaml", "- {queue: exact, match: ~ a, exactly: 2}");
+        CHECK(broker().cmq({"expect", "--file", file.string(), "--exactly", "2"}).status == 2);
+        good({"expect", "--file", file.string(), "--consume"});
+        CHECK(broker().cmq({"queue", "peek", "exact"}).out == "b\n");
+    }
+
     SCENARIO("a named pipe that nobody reads is waited for no longer than the messages") {
         const TemporaryDirectory home;
         const auto pipe = home.path() / "ready";

@@ -91,7 +91,9 @@ TEST_SUITE("cli") {
             "MessageAttributes.entry.1.Value.StringValue=";
         const std::string filter = R"( did not match filter policy {"type": ["paid"]})";
         check_rows(test.failure(publish + "payed", {"billing"}),
-                   {"topic shop 1 1 0\n", "subscription shop.paid 0 1 0 0 0 0 0" + filter,
+                   {"topic shop 1 1 0\n",
+                    "subscription shop.paid 0 1 0 0 0 0 0" + filter +
+                        "; the last rejected message had type=\"payed\"\n",
                     "queue billing 0 0 0 0 0 0 0\n"});
         check_rows(test.failure(publish + "paid; " + publish + "Paid; cmq subscribe shop late",
                                 {"billing", "--count", "2", "--strict", "--quiet-period", "1ms"}),
@@ -103,6 +105,29 @@ TEST_SUITE("cli") {
         CHECK_FALSE(has(totals, "shop.late"));
         const auto watched = test.failure(publish + "x", {"--topic", "shop", "--count", "2"});
         CHECK_FALSE(std::regex_search(watched, std::regex("subscription shop\\.(?!paid|late)")));
+    }
+
+    SCENARIO("a failure shows what each filter rejected, to a key that may peek at the topic") {
+        const FlowTest test;
+        test.prepare(
+            R"(cmq topic create news; cmq subscribe news a --tag a; cmq subscribe news b --tag b
+            cmq subscribe news big --filter-policy '{"n":[6,7,9]}' --filter-scope body)");
+        const auto output = test.failure(
+            R"(printf '{"n":%s}\n' 6 2 7 | cmq publish news --lines --tag b; cmq publish news '{"n":9}' --tag a)",
+            {"--topic", "news", "--tag", "a", "--count", "2"});
+        const std::string had = "; the last rejected message had ";
+        for (const auto& text :
+             {"did not match tag a" + had + "tag b\n", "did not match tag b" + had + "tag a\n",
+              had + "the body {\"n\":2}\n", std::string("\n watcher of news 1 3 ")})
+            CHECK_MESSAGE(has(output, text), text, " in\n", output);
+        CHECK_FALSE(has(output, "live-"));
+        const auto narrow = run(
+            test.program("set -- $(cmq key create narrow --allow peek:out --allow inspect:news "
+                         "-o 'template={secret_id} {secret_key}'); "
+                         "unset CMQ_SECRET_KEY_FILE; export CMQ_SECRET_ID=$1 CMQ_SECRET_KEY=$2; "
+                         "cmq expect out --within 0s"),
+            test.broker.options());
+        CHECK_MESSAGE(has(narrow.err, "did not match tag a\n"), narrow.err);
     }
 
     SCENARIO("a failure names a deduplication id that was reused") {
@@ -146,7 +171,7 @@ TEST_SUITE("cli") {
                                              "[1-9]\\d* 0 0 1 answered with HTTP status 404\n")),
                       output);
         check_rows(output, {"subscription news.final 1 0 0 1 0 0 0 answered with HTTP status 404; "
-                            "dropped: final_answer"});
+                            "dropped: its last attempt failed"});
     }
 
     SCENARIO("a failure shows failed jobs, refusals, and what was there before") {

@@ -156,6 +156,21 @@ TEST_SUITE("cli") {
             11, {"too late: jobs", "raise --lease-grace"});
     }
 
+    SCENARIO("a failure names --lease-grace only if the consumer has not come back") {
+        const StrictTest test;
+        const auto command =
+            test.strict(
+                "{queue: failed, exactly: 1, advance: 1h, within: 0s}, {queue: out, within: 0s}") +
+            " --lease-grace 1ms";
+        const std::string take = "cmq receive jobs --no-ack; ";
+        test.check("cmq send jobs a; " + take + command, 11,
+                   {"if that job was only slow, raise --lease-grace"});
+        const auto expected = test.shell(take + command);
+        CHECK(expected.status == 11);
+        CHECK(has(expected.out, "ok: exactly 1 message in \"failed\""));
+        CHECK_FALSE_MESSAGE(has(expected.err, "--lease-grace"), expected.err);
+    }
+
     SCENARIO("a failed message is left over even in a queue that an expectation names") {
         const StrictTest test;
         const auto command = test.strict("{queue: jobs, within: 0s}");
@@ -262,7 +277,7 @@ TEST_SUITE("cli") {
                             "expect: [{queue: out, advance: 1h, within: 1m}]}"),
             11,
             {"ticks: a message was received 5 times and never deleted; without max_receives",
-             "1m\n     ticks: the clock passed a lease", "of 1h, until a warning ended"});
+             "left over: ticks", "of 1h, until a warning ended"});
     }
 
     SCENARIO("--fail-on-warning covers the warnings outside strict mode, and consumes nothing") {

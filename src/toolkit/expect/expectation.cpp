@@ -12,9 +12,19 @@ namespace {
 using Json = nlohmann::json;
 
 constexpr std::size_t shown_bytes_max = 200;  // of a body
+constexpr std::size_t samples_max = 5;
 
 std::string messages(std::uint64_t count) {
     return std::to_string(count) + (count == 1 ? " message" : " messages");
+}
+
+/// The start of an SNS envelope says nothing about the message, so its payload is shown.
+void add_sample(std::vector<std::string>& samples, const std::string& id, const std::string& body,
+                const Json& json) {
+    if (samples.size() == samples_max) return;
+    const auto* payload = payload_in(json);
+    samples.push_back(id + (payload ? ": an SNS envelope with " : ": ") +
+                      (payload ? *payload : body).substr(0, shown_bytes_max));
 }
 
 std::string seconds(std::chrono::milliseconds time) {
@@ -52,8 +62,8 @@ std::string escaped(const std::string& text) {
 
 std::string Expectation::text() const {
     if (ends_empty && count == 0 && !no_extra) return "nothing left in \"" + queue + '"';
-    std::string all = is_none ? "no message" : no_extra ? "exactly " : "";
-    if (!is_none) all += messages(count.value_or(1));
+    std::string all = is_none ? "no message" : has_limit() ? "exactly " : "";
+    if (!is_none) all += messages(wanted());
     all += topic.empty() ? " in \"" + queue + '"' : " of topic \"" + topic + '"';
     for (const auto* choice : {&tags, &bindings})
         for (const auto& one : *choice) all += (&one == &choice->front() ? " with " : " or ") + one;
@@ -66,8 +76,8 @@ std::string Expectation::text() const {
 }
 
 bool Judge::take(const std::string& id, const std::string& body, Time now, Attributes attributes,
-                 Attributes origin) {
-    const auto [known, is_new] = known_.emplace(id, false);
+                 Attributes origin, std::uint64_t copy) {
+    const auto [known, is_new] = known_.emplace(std::pair(id, copy), false);
     if (!is_new) return known->second;
     const auto json = json_of(body);
     std::string faults;
@@ -86,7 +96,8 @@ bool Judge::take(const std::string& id, const std::string& body, Time now, Attri
     // A message that may or may not match counts against the expectation, whichever way that is.
     if (expectation_.is_none ? !is_ruled_out : faults.empty()) {
         ++counted_;
-        const auto wanted = expectation_.is_none ? 0 : expectation_.count.value_or(1);
+        add_sample(first_matches_, id, body, json);
+        const auto wanted = expectation_.wanted();
         if (counted_ == wanted) complete_ = now;
         if (counted_ == wanted + 1)
             surplus_ = faults.empty() ? shown : shown + " (" + faults.substr(1) + ')';
@@ -95,11 +106,19 @@ bool Judge::take(const std::string& id, const std::string& body, Time now, Attri
         check_unique(id, body, json);
         return known->second = counted_ <= wanted;
     }
+    add_sample(first_others_, id, body, json);
     if (others_ == 0) unwanted_ = shown;
     if (others_++ > 0 && distance >= nearest_distance_) return false;
     nearest_distance_ = distance;
     nearest_ = id + ':' + faults;
     return false;
+}
+
+void Judge::count_surplus(const std::string& id, const std::string& body, Attributes attributes,
+                          Attributes origin, std::uint64_t copy) {
+    if (known_.emplace(std::pair(id, copy), false).second &&
+        fulfils(body, expectation_.conditions, attributes, origin))
+        ++counted_;
 }
 
 void Judge::note_envelope(const std::string& written, const std::string& meant) {
@@ -168,11 +187,11 @@ Judge::Verdict Judge::verdict(Time now) {
 
 Judge::Verdict Judge::verdict_so_far() const {
     if (expectation_.is_none) return counted_ > 0 ? Verdict::failed : Verdict::open;
-    const auto wanted = expectation_.count.value_or(1);
-    const bool has_extra = expectation_.no_extra && (counted_ > wanted || others_ > 0);
+    const bool has_extra = (expectation_.has_limit() && counted_ > expectation_.wanted()) ||
+                           (expectation_.no_extra && others_ > 0);
     if (has_extra || !disorder_.empty() || !repeated_.empty()) return Verdict::failed;
-    const bool is_certain = complete_ && !expectation_.no_extra && expectation_.unique_by.empty() &&
-                            expectation_.settle == Time{0};
+    const bool is_certain = complete_ && !expectation_.has_limit() &&
+                            expectation_.unique_by.empty() && expectation_.settle == Time{0};
     return is_certain ? Verdict::met : Verdict::open;
 }
 
@@ -193,14 +212,22 @@ std::vector<std::string> Judge::difference() const {
         (others_ == 0 ? "" : ", and " + std::to_string(others_) + " that did not match")};
     if (!disorder_.empty()) lines.push_back("out of order: " + disorder_);
     if (!repeated_.empty()) lines.push_back("not unique: " + repeated_);
-    const bool has_limit = expectation_.no_extra || expectation_.is_none;
-    if (has_limit && !surplus_.empty()) lines.push_back("too many: " + surplus_);
-    const bool has_all = counted_ >= expectation_.count.value_or(1);
-    if (expectation_.no_extra && has_all && others_ > 0)
+    if (expectation_.has_limit() && !surplus_.empty()) lines.push_back("too many: " + surplus_);
+    if (expectation_.no_extra && !needs_more() && others_ > 0)
         lines.push_back("not expected: " + unwanted_);
-    else if (others_ > 0 && !expectation_.is_none)
+    else if (others_ > 0 && needs_more())
         lines.push_back("nearest: " + nearest_);
     for (auto& line : lines) line = printable(line);  // bodies come from others
+    return lines;
+}
+
+std::vector<std::string> Judge::samples() const {
+    if (expectation_.wanted() == 0 && counted_ <= 1) return {};  // `difference` shows it.
+    std::vector<std::string> lines;
+    for (const auto& one : counted_ > 0 ? first_matches_ : first_others_)
+        lines.push_back((counted_ > 0 ? "matched: " : "arrived: ") + printable(one));
+    if (const auto all = counted_ > 0 ? counted_ : others_; all > lines.size())
+        lines.push_back("and " + std::to_string(all - lines.size()) + " more");
     return lines;
 }
 
@@ -211,7 +238,7 @@ std::string junit_report(const std::vector<Outcome>& outcomes) {
     });
     std::chrono::milliseconds all{0};
     std::string cases;
-    for (const auto& [name, failure, took, is_error] : outcomes) {
+    for (const auto& [name, failure, took, is_error, success] : outcomes) {
         all += took;
         cases += "  <testcase classname=\"cmq.expect\" name=\"" + escaped(name) + "\" time=\"" +
                  seconds(took) + '"';

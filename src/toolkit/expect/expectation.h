@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "expect/condition.h"
@@ -30,7 +31,12 @@ struct Expectation {
     std::string unique_by{};  // JSON pointer or "body": no two matching messages share its value
     bool ends_empty = false;  // the queue; not for the Judge
     bool has_within = false;  // the user has set `within`
+    std::optional<std::uint64_t> exactly{};  // in place of `count`; other messages may arrive, too
 
+    /// Returns how many messages must match.
+    std::uint64_t wanted() const { return is_none ? 0 : exactly.value_or(count.value_or(1)); }
+    /// Returns whether one more match than `wanted` is a failure.
+    bool has_limit() const { return is_none || no_extra || exactly; }
     std::string text() const;  // `3 messages in "orders" where /type == "paid"`
 };
 
@@ -42,13 +48,15 @@ public:
     explicit Judge(Expectation expectation) : expectation_(std::move(expectation)) {}
 
     /// Takes a message; one that was taken before changes nothing. Returns whether it is one of the
-    /// `count` that are expected.
+    /// `count` that are expected. `copy` tells apart the copies of one publish, which share an id.
     bool take(const std::string& id, const std::string& body, Time now, Attributes attributes = {},
-              Attributes origin = {});
+              Attributes origin = {}, std::uint64_t copy = 0);
+    /// Counts a message that arrives after the expectation is met for good, without judging it.
+    void count_surplus(const std::string& id, const std::string& body, Attributes attributes,
+                       Attributes origin, std::uint64_t copy);
+    std::uint64_t matches() const { return counted_; }
     /// Whether fewer than `count` messages have matched.
-    bool needs_more() const {
-        return !expectation_.is_none && counted_ < expectation_.count.value_or(1);
-    }
+    bool needs_more() const { return counted_ < expectation_.wanted(); }
     /// The verdict if no later message can change it, else `open`.
     Verdict verdict_so_far() const;
     /// To be called once all messages that are there were taken. The verdict stays once it is met
@@ -57,6 +65,8 @@ public:
     bool is_met_at_end() const { return verdict_so_far() != Verdict::failed && !needs_more(); }
     /// Says what came instead, in lines.
     std::vector<std::string> difference() const;
+    /// Returns lines with the first matching messages or, if there are none, the first others.
+    std::vector<std::string> samples() const;
     /// Warnings about what the payload of an SNS envelope would have decided otherwise.
     const std::set<std::string>& envelope_warnings() const { return envelope_warnings_; }
 
@@ -68,7 +78,9 @@ private:
     void check_unique(const std::string& id, const std::string& body, const nlohmann::json& json);
 
     const Expectation expectation_;
-    std::map<std::string, bool> known_;  // by id: whether it is one of those that are expected
+    /// By id and copy: whether the message is one of those that are expected.
+    std::map<std::pair<std::string, std::uint64_t>, bool> known_;
+    std::vector<std::string> first_matches_, first_others_;
     std::uint64_t counted_ = 0, others_ = 0;
     std::optional<Time> complete_;  // when the last that was needed came
     std::string unwanted_;          // the first of the others
@@ -89,6 +101,7 @@ struct Outcome {
     std::string name, failure;  // empty: it was met
     std::chrono::milliseconds took{};
     bool is_error = false;  // it could not be judged
+    std::string success{};  // what follows "ok:"; empty: `name`
 };
 std::string junit_report(const std::vector<Outcome>& outcomes);
 

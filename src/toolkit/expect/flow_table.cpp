@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/activity.h"
 #include "base/text.h"
 
 namespace cmq::expect {
@@ -72,19 +73,34 @@ std::vector<FlowChange> changes_between(const broker::FlowList& before,
     return changes;
 }
 
+/// A temporary subscription has a random name, which would mean nothing to the reader.
+std::string row_title(const FlowRow& row) {
+    const auto dot = row.name.rfind('.');
+    if (row.type == "subscription" && broker::is_watcher_name(row.name.substr(dot + 1)))
+        return "watcher of " + row.name.substr(0, dot);
+    return row.type + ' ' + row.name;
+}
+
+std::string error_text(const broker::FlowError& error) {
+    constexpr std::string_view start = "dropped: ";
+    if (!error.text.starts_with(start) || error.kind != "drop") return error.text;
+    return std::string(start) + drop_in_words(error.text.substr(start.size()));
+}
+
 FlowCells cells_of(const FlowChange& change) {
     const auto& [type, name, counts, left] = change.row;
     const auto number = [](bool is_known, std::uint64_t value) {
         return is_known ? std::to_string(value) : "-";
     };
-    FlowCells cells{type + ' ' + printable(name), number(change.is_known, change.before)};
+    FlowCells cells{printable(row_title(change.row)), number(change.is_known, change.before)};
     for (const auto counter : flow_counters)
         cells.push_back(number(change.is_known, counts.*counter));
     cells.push_back(number(change.exists(), left));
     if (type == "topic")  // It holds no messages.
         for (const std::size_t column : {1U, 5U, 6U, 7U, 8U}) cells[column].clear();
     auto errors = change.earlier.empty() ? "" : "before the run: " + change.earlier;
-    for (const auto& error : counts.errors) errors += (errors.empty() ? "" : "; ") + error.text;
+    for (const auto& error : counts.errors)
+        errors += (errors.empty() ? "" : "; ") + error_text(error);
     cells.push_back(printable(errors));
     return cells;
 }
@@ -109,6 +125,12 @@ std::string aligned_flow(const std::vector<FlowCells>& lines) {
 }
 
 }  // namespace
+
+std::string drop_in_words(std::string reason) {
+    if (reason == "final_answer") return "its last attempt failed, with no dead-letter queue";
+    std::ranges::replace(reason, '_', ' ');
+    return reason;
+}
 
 std::string flow_table(const broker::FlowList& before, const broker::FlowList& after,
                        const std::set<std::string>& named) {
@@ -144,6 +166,19 @@ std::string flow_table(const broker::FlowList& before, const broker::FlowList& a
     if (omitted > 0) text += "\n     and " + std::to_string(omitted) + " more";
     if (after.is_partial) text += "\n     rows may be missing: the broker's list is incomplete";
     return text;
+}
+
+std::vector<std::string> flow_warnings(const broker::FlowList& before,
+                                       const broker::FlowList& after,
+                                       const std::vector<std::string>& ignored) {
+    std::vector<std::string> all;
+    for (const auto& change : changes_between(before, after)) {
+        if (std::ranges::count(ignored, change.row.name) > 0) continue;
+        for (const auto& error : change.row.counts.errors)
+            if (error.kind == broker::flow_lookup || error.kind == broker::flow_unconfirmed)
+                all.push_back(printable(change.row.name + ": " + error.text));
+    }
+    return all;
 }
 
 }  // namespace cmq::expect

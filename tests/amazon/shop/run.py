@@ -23,7 +23,7 @@ ORDERS = """printf '{"customer":"%s","number":%s}\\n' ann 1 bob 2 eve 3 | cmq se
 # The exit status, and patterns that the output must have.
 SOUND = (0, "ok: each order is billed once", "ok: nothing fails", "cannot charge bob")
 BUGS = {
-    "drops": (11, "found 2 messages"),
+    "drops": (11, "found 2 messages", 'matched: .*"ann"', 'matched: .*"eve"'),
     "doubles": (11, "found 4 messages", "not unique: .*/number is 3"),
     "drops-and-doubles": (11, "not unique: .*/number is 3"),
     "reorders": (11, "out of order: .*/number is 2"),
@@ -33,6 +33,18 @@ BUGS = {
     "never-starts": (11, "found 0 messages", "left over: orders.fifo: .*no consumer"),
     "starts-late-and-fails": (11, "found 0 messages", "cmq: nothing fails"),
     "wrong-queue": (11, "found 2 messages", "left over: refunds: 1 message"),
+}
+# Advice, and lines that point at a cause. A report may have each only once, and only for the bugs that it concerns.
+HINTS = {
+    "--lease-grace": [],
+    "advance lets time pass": [],
+    "raise within": [],
+    "--strict": [],
+    "waiting: .*report": [],
+    "the clock is frozen": [],
+    "(invoices|failed.fifo|reports): [^;\\n]*no consumer": [],
+    " {5}waiting: ": ["never-starts", "starts-late-and-fails", "wrong-queue"],
+    r"final_answer|\(copy \d|\.live-\d": [],
 }
 SLOW = [("receive", "slow")]  # Only `cmq receive` is waited for beyond --lease-grace.
 SAMPLE = [("receive", "drops-and-doubles"), ("boto3", "doubles"), ("sqs-consumer", "sound")]
@@ -54,6 +66,9 @@ def check(cmq, shop, bug):
                               text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     status, *patterns = SOUND if bug in ("sound", "slow") else BUGS[bug]
     wrong = [f"the output lacks {pattern!r}" for pattern in patterns if not re.search(pattern, done.stdout)]
+    for hint, concerned in HINTS.items():
+        if len(re.findall(hint, done.stdout)) > (bug in concerned):
+            wrong.append(f"the output has too much of {hint!r}")
     if done.returncode != status:
         wrong.append(f"the exit status is {done.returncode}, not {status}")
     if "cmq: warning: the command left" in done.stdout:

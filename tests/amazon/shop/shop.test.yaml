@@ -3,8 +3,7 @@ fail_on_warning: true
 expect:
   - name: each order is billed once, in order
     queue: invoices
-    count: 3
-    no_extra: true
+    exactly: 3
     unique_by: /number
     order_by: /number
     advance: 1h

@@ -4,6 +4,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/text.h"
+
 using namespace cmq;
 using namespace cmq::expect;
 using namespace std::chrono_literals;
@@ -146,6 +148,18 @@ TEST_SUITE("unit/expect") {
         judge.take("2", "hello", 2ms);
         CHECK(judge.verdict(2ms) == failed);
         CHECK(judge.difference().back() == "not expected: 2: hello");
+    }
+
+    TEST_CASE("the first five matches are shown, or else the first other messages") {
+        Judge judge(paid(9));
+        judge.take("1", "hello\n", 0ms);
+        CHECK(judge.samples() ==
+              std::vector<std::string>{"arrived: 1: " + cmq::printable("hello\n")});
+        for (std::uint64_t copy = 0; copy < 7; ++copy)
+            judge.take("2", R"({"type":"paid"})", 0ms, {}, {}, copy);
+        std::vector<std::string> lines(5, R"(matched: 2: {"type":"paid"})");
+        lines.emplace_back("and 2 more");
+        CHECK(judge.samples() == lines);
     }
 
     TEST_CASE("what settles must stay so") {

@@ -67,7 +67,8 @@ struct Script {
             if (index == 0 || !settings.is_strict) run_turn(record, index, report.took);
             if (!settings.is_strict) decide_entry(record);
             report.met.push_back(is_met(record, index));
-            if (!report.met.back()) report.failures += describe_failure(record, index, "") + '\n';
+            if (!report.met.back())
+                report.failures += describe_failure(record, index, "", record.last.activity) + '\n';
         }
         if (settings.is_strict) report.failures += failure_of_rest(record);
         for (const auto& text : doubts_of(record)) report.warnings += text + '\n';
@@ -184,6 +185,7 @@ public:
         one.no_extra = shape == 1;
         if (shape == 2) one.count = 2;
         if (shape == 3) one.unique_by = "body";
+        if (shape == 4) one.exactly = 1 + below(2);
         return one;
     }
 
@@ -219,7 +221,7 @@ bool expects_dead_letters(const Entries& entries, const std::vector<Event>& even
         for (std::size_t at = 0; at < entries.size() && event.kind == Event::dead_letter; ++at)
             if (const auto& one = entries[at];
                 one.queue == "dlq" && !one.is_none && (one.conditions.empty() || event.body == "a"))
-                is_expected |= ++matched[at] <= one.count.value_or(1);
+                is_expected |= ++matched[at] <= one.wanted();
         return is_expected;
     });
 }
@@ -288,6 +290,48 @@ TEST_SUITE("unit/flow") {
         if (is_whole) CHECK(covered.size() == 6);
     }
 
+    SCENARIO(
+        "test engine: exactly counts the matches, lies between count and no_extra, and waits "
+        "alike") {
+        std::set<int> outcomes;
+        const bool is_whole = for_each_seed([&](RandomTest& test) {
+            const Script script{test.events(1h)};
+            auto minimum = entry_for(test.below(2) ? "out" : "dlq", test.below(5) * 10min);
+            const bool is_selective = test.below(2);
+            if (is_selective) minimum.conditions.push_back(*expect::Condition::parse("== a"));
+            auto exact = minimum;
+            minimum.count = exact.exactly = 1 + test.below(2);
+            auto alone = minimum;
+            alone.no_extra = true;
+            std::uint64_t matches = 0, others = 0;
+            for (const auto& event : script.events)
+                if (event.name == exact.queue && event.at <= exact.advance)
+                    ++(is_selective && event.body != "a" ? others : matches);
+            for (const auto& settings : {Settings{}, strict_mode()}) {
+                const auto report = script.run({exact}, settings);
+                const auto stricter = script.run({alone}, settings);
+                INFO(exact.text(), report.failures);
+                CHECK(report.met[0] == (matches == exact.exactly));
+                CHECK(report.met[0] <= script.run({minimum}, settings).met[0]);
+                CHECK(report.met[0] >= stricter.met[0]);
+                if (others == 0) CHECK(report.took == stricter.took);
+            }
+            if (matches != exact.exactly) outcomes.insert(matches < exact.exactly ? -1 : 1);
+            if (matches == exact.exactly && others > 0) outcomes.insert(0);
+        });
+        if (is_whole) CHECK(outcomes.size() == 3);
+    }
+
+    SCENARIO("test engine: a hint about the clock appears once, and only if something is missing") {
+        const std::string text = "the clock stood still";
+        const auto both = Script{}.run({entry_for("a"), entry_for("b")}, strict_mode()).failures;
+        CHECK(has(both, text));
+        CHECK(both.find(text) == both.rfind(text));
+        const auto surplus = Script{{{Event::arrival, "a"}}}.run({none_in("a")}, strict_mode());
+        CHECK(has(surplus.failures, "too many"));
+        CHECK_FALSE(has(surplus.failures, text));
+    }
+
     SCENARIO("test engine: an arrival is late only after the sum of advance up to its entry") {
         const Entries entries{none_in("a", 10min), entry_for("out", 10min), none_in("b", 1h)};
         CHECK(Script{{{Event::arrival, "out", 20min}}}.run(entries, strict_mode()).warnings == "");
@@ -296,11 +340,20 @@ TEST_SUITE("unit/flow") {
         CHECK(late.run({entry_for("out"), none_in("b", 1h)}, strict_mode()).warnings == "");
     }
 
-    SCENARIO("test engine: a step passes an untouched lease after the grace, and says so first") {
-        const auto report = one_job(5s, 30s, false).run({entry_for("out", 1h)}, strict_mode());
-        CHECK(has(report.failures, "within 200ms\n     jobs: the clock passed a lease"));
+    SCENARIO("test engine: a step passes an untouched lease after the grace") {
+        const Entries entries{entry_for("out", 1h), entry_for("other")};
+        const auto job = one_job(5s, 30s, false);
+        const auto report = job.run(entries, strict_mode());
+        CHECK(has(report.failures, "found 0 messages"));
+        CHECK_FALSE(has(report.failures, "--lease-grace"));
         CHECK(report.took >= 3s);
         CHECK(report.took < 4s);
+
+        // The consumer does not come back for the message, so its job may still be running.
+        const Script absent{{{Event::abandonment, "jobs", 30s}}, job.amend};
+        const auto failures = absent.run(entries, strict_mode()).failures;
+        CHECK(has(failures, "no consumer\n     jobs: the clock passed a lease"));
+        CHECK(failures.find("--lease-grace") == failures.rfind("--lease-grace"));
     }
 
     SCENARIO("test engine: a running job is waited for, up to the limit for a busy broker") {

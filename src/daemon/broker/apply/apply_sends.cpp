@@ -522,6 +522,10 @@ struct Copy {
     std::uint16_t number = 0;  // as Delivery::copy
 };
 
+Presence presence_for(const Subscription& subscription) {
+    return subscription.attributes.sns_rules ? Presence::as_in_sns : Presence::any_value;
+}
+
 /// Returns the copies to make, by subscription, then by place.
 tl::expected<std::vector<Copy>, Refusal> plan_copies(Topic& topic, const Publish& publish,
                                                      std::span<const std::string_view> messages,
@@ -534,8 +538,7 @@ tl::expected<std::vector<Copy>, Refusal> plan_copies(Topic& topic, const Publish
     for (std::uint16_t number = 0; const auto id : chosen) {
         auto& subscription = topic.subscriptions.at(id);
         if (confirmation::is_missing(subscription.attributes.confirmation)) continue;
-        const auto presence =
-            subscription.attributes.sns_rules ? Presence::as_in_sns : Presence::any_value;
+        const auto presence = presence_for(subscription);
         for (std::uint32_t at = 0; at < messages.size(); ++at)
             if (!subscription.policy || candidates.passes(at, *subscription.policy, presence))
                 copies.push_back({&subscription, at, number});
@@ -593,6 +596,44 @@ void count_routed(Queue& topic, std::size_t messages, const std::vector<Copy>& c
         if (std::ranges::find(copies, at, &Copy::place) == copies.end()) ++topic.flow.filtered;
 }
 
+/// Returns what filters look at: `tag paid, type="payed", price=12`. Only strings have quotes.
+std::string filtered_properties(const Properties& properties) {
+    std::string all;
+    for (const auto tag : properties.tags) all.append(", tag ").append(tag);
+    if (!properties.routing_key.empty())
+        all.append(", routing key ").append(properties.routing_key);
+    for (const auto& [name, value] : properties.attributes) {
+        if (name.starts_with(note_prefix)) continue;
+        const auto type = properties.find(std::string(type_note).append(name));
+        const std::string shown(value.substr(0, flow_text_bytes_max));
+        const bool is_string = type.empty() || type == "String";
+        all.append(", ").append(name).append(is_string ? "=\"" + shown + '"' : '=' + shown);
+    }
+    return all.empty() ? "no tag, routing key or attribute" : all.substr(2);
+}
+
+/// Notes in Queue::flow of each subscription what its filter has rejected. A large topic is left
+/// out, because its publishes must not visit every subscription.
+void note_rejections(Core& core, const Topic& topic, const Properties& properties,
+                     std::span<const std::string_view> messages, std::span<const Copy> copies) {
+    constexpr std::size_t noted_subscriptions_max = 32;
+    const auto count = topic.subscriptions.size();
+    if (count > noted_subscriptions_max || copies.size() == count * messages.size()) return;
+    const std::string start = "the last rejected message had ";
+    const auto text = start + filtered_properties(properties);
+    for (const auto& [id, subscription] : topic.subscriptions) {
+        if (confirmation::is_missing(subscription.attributes.confirmation)) continue;
+        std::size_t place = 0;  // of the first message without a copy
+        for (const auto& copy : copies) place += copy.to == &subscription && copy.place == place;
+        if (place == messages.size()) continue;
+        auto& flow = core.queues.at(id.value).flow;
+        if (subscription.filter.policy_of_body)
+            flow.note("rejected", (start + "the body ").append(messages[place].substr(0, 200)));
+        else
+            flow.note("rejected", text);
+    }
+}
+
 /// Returns `refusal`, which says why a publish has no copies.
 Outcome count_unrouted(Queue& topic, std::size_t messages, const Refusal& refusal) {
     if (refusal.reason != Reason::out_of_range) count_routed(topic, messages, {});
@@ -601,13 +642,37 @@ Outcome count_unrouted(Queue& topic, std::size_t messages, const Refusal& refusa
     return tl::unexpected(refusal);
 }
 
+bool is_watcher(const Core& core, const Queue& topic, QueueId subscription) {
+    const std::string_view name = core.queues.at(subscription.value).name;
+    return is_watcher_name(name.substr(topic.name.size() + 1));
+}
+
 /// Without its watchers, such a topic would refuse a publish, whatever their filters are.
 bool has_only_watchers(const Core& core, const Queue& queue, const Topic& topic) {
-    const auto is_watcher = [&](const auto& entry) {
-        const std::string_view name = core.queues.at(entry.first.value).name;
-        return is_watcher_name(name.substr(queue.name.size() + 1));
-    };
-    return !topic.subscriptions.empty() && std::ranges::all_of(topic.subscriptions, is_watcher);
+    const auto watches = [&](const auto& entry) { return is_watcher(core, queue, entry.first); };
+    return !topic.subscriptions.empty() && std::ranges::all_of(topic.subscriptions, watches);
+}
+
+/// Notes in Queue::flow of the topic each message that, watchers aside, passes only the filters of
+/// pending subscriptions. It has a budget for filters of its own, so it cannot refuse the publish.
+void note_unconfirmed(const Core& core, Queue& queue, Topic& topic, const Publish& publish,
+                      std::span<const std::string_view> messages) {
+    Candidates candidates(publish.properties, messages, core.format);
+    const auto chosen = topic.routes.match(publish.properties);
+    for (std::uint32_t at = 0; at < messages.size(); ++at) {
+        std::string pending;
+        bool is_taken = false;
+        for (const auto id : chosen) {
+            const auto& one = topic.subscriptions.at(id);
+            if (one.policy && !candidates.passes(at, *one.policy, presence_for(one))) continue;
+            const auto& state = one.attributes.confirmation;
+            if (state == confirmation::pending) pending = core.queues.at(id.value).name;
+            is_taken |= !confirmation::is_missing(state) && !is_watcher(core, queue, id);
+        }
+        if (!pending.empty() && !is_taken)
+            queue.flow.note(flow_unconfirmed, "a message was lost: its only subscriber, " +
+                                                  pending + ", had not confirmed");
+    }
 }
 
 /// Checks a message that an edit makes larger by `growth` bytes. The API that sent it is not known,
@@ -832,9 +897,13 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         return count_duplicate(queue, publish, *std::move(answer));
     if (core.hold && has_only_watchers(core, queue, *topic))
         core.hold->watched_only[queue.id()] += messages.size();
+    if (core.hold) note_unconfirmed(core, queue, *topic, publish, messages);
     const auto planned = topic->subscriptions.empty()
                              ? refuse(Reason::nobody_subscribes)
                              : plan_copies(*topic, publish, messages, core.format);
+    if (planned || planned.error().reason == Reason::nothing_matches)
+        note_rejections(core, *topic, publish.properties, messages,
+                        planned ? std::span<const Copy>(*planned) : std::span<const Copy>());
     if (!planned) return count_unrouted(queue, messages.size(), planned.error());
     const auto& copies = *planned;
     if (auto refusal = check_quotas(core, queue.space, publish, copies))

@@ -2,6 +2,7 @@
 // nodes have refused (server/service.cpp).
 #include "api/flow.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -39,11 +40,14 @@ FlowRow flow_row_of(Core& core, const Queue& queue, const Rights& rights) {
             counts.filtered = topic->published - queue.published;
         if (counts.filtered > 0)
             counts.note("filter", why_filtered(*subscription), counts.filtered);
+        // The rejected message comes after the filter that it failed.
+        std::ranges::stable_partition(
+            counts.errors, [](const FlowError& error) { return error.kind != "rejected"; });
     }
     // Consumers and producers write these texts, so they may quote a message.
     if (!permits(rights, Verb::browse, queue.name))
         std::erase_if(counts.errors, [](const FlowError& error) {
-            return error.kind == "attempt" || error.kind == "duplicate";
+            return error.kind == "attempt" || error.kind == "duplicate" || error.kind == "rejected";
         });
     if (!permits(rights, Verb::manage, queue.name))
         for (auto& error : counts.errors) error.text = redact_url(std::move(error.text));
@@ -69,6 +73,12 @@ FlowList flow_of(Core& core, Namespace space, const Rights& rights) {
             permits(rights, Verb::inspect, queue.name))
             list.add(flow_row_of(core, queue, rights));
     }
+    // A queue that has existed during a strict test keeps a row, so that look-ups do not count.
+    if (core.hold)
+        for (const auto& [its_space, name] : core.hold->deleted)
+            if (its_space == space && !core.find(space, name) &&
+                permits(rights, Verb::inspect, name))
+                list.add({"queue", name});
     return list;
 }
 

@@ -18,6 +18,7 @@ namespace {
 constexpr std::string_view warning_prefix = "cmq: warning: ";
 constexpr std::chrono::seconds clock_hold_time{10}, clock_hold_renewal{2}, progress_interval{10};
 constexpr std::chrono::milliseconds sampling_interval{200};
+constexpr std::uint64_t surplus_max = 1'000;  // A long backlog must not delay an "ok".
 
 /// The commands that receive one message tell no process id, so that a shell loop is one consumer.
 /// One of them runs a job if there are more on this machine than the broker has waiting receives.
@@ -149,13 +150,19 @@ bool Expecting::is_listening(const Source& source) const {
         source.cases, [this](std::size_t index) { return record_.entries[index].is_listening(); });
 }
 
+bool Expecting::is_counting(const Source& source) const {
+    const auto counts = [this](std::size_t index) { return record_.entries[index].is_counting(); };
+    return !source.is_cut && std::ranges::any_of(source.cases, counts);
+}
+
 void Expecting::poll() {
     renew_hold();
     for (auto& one : cases_)
         if (one.live) one.live->renew(client_);
     for (auto& [queue, source] : sources_) {
         const bool may_retry = !source.health && !source.watch.is_started();
-        if ((!source.health && !may_retry) || !is_listening(source)) continue;
+        if (!source.health && !may_retry) continue;
+        if (!is_listening(source) && !is_counting(source)) continue;
         source.health = poll(queue, source);
         if (!source.health && is_silence(source.health.error().code)) {
             for (auto& other : sources_) other.second.health = source.health;
@@ -167,10 +174,16 @@ void Expecting::poll() {
 
 Status Expecting::poll(const std::string& queue, Source& source) {
     if (!source.watch.is_started()) CMQ_TRY(source.watch.start());
-    CMQ_TRY(source.watch.read([&](const client::PeekedMessage& message) -> Result<bool> {
+    const auto read = source.watch.read([&](const client::PeekedMessage& message) -> Result<bool> {
         dispatch(source, message, 0);
-        return is_listening(source) && !interrupt_.happened();
-    }));
+        source.is_cut = !is_listening(source) && source.surplus++ == surplus_max;
+        return !source.is_cut && !interrupt_.happened();
+    });
+    if (!is_listening(source)) {  // An error can only make a count too low.
+        source.is_cut |= !read;
+        return {};
+    }
+    CMQ_TRY(read);
     return retry_deferred(queue, source);
 }
 
@@ -203,9 +216,15 @@ void Expecting::dispatch(Source& source, const client::PeekedMessage& message,
             claim->second = message.sequence;  // a redrive gives it a new one
             return;
         }
-        if (index < first_index || !entry.is_listening()) continue;
+        if (index < first_index) continue;
+        if (!entry.is_listening()) {
+            if (entry.is_counting())
+                entry.judge.count_surplus(testing::message_name(message), message.body,
+                                          message.attributes, origin_fields(message), message.copy);
+            continue;
+        }
         if (message.phase == "damaged" && !expectation.conditions.empty()) {
-            if (expectation.is_none || expectation.no_extra)
+            if (expectation.has_limit())
                 entry.health = fail(Code::corrupt, "no node can read the body of message " +
                                                        message.id + ", which may match");
             continue;
@@ -314,7 +333,7 @@ Status Expecting::run_turn(std::size_t index) {
         if (next.kind == testing::Step::Kind::end) break;
         if (reads_activity && now() - reported >= progress_interval) {
             reported = now();
-            const auto waiting = describe_activity(record_.last.activity);
+            const auto waiting = testing::describe_pending(record_, record_.last.activity);
             notices_ << "cmq: still testing after " << rounded_duration(reported - turn.began)
                      << "; " << testing::describe_steps(turn) << (waiting.empty() ? "" : "; ")
                      << waiting << '\n'
@@ -345,19 +364,24 @@ Result<expect::Outcome> Expecting::check(std::size_t index) {
         if (!testing::decide_entry(record_)) CMQ_TRY(ran);
     }
     expect::Outcome outcome{testing::name_of(entry.expectation), {}, now() - began};
-    if (testing::is_met(record_, index)) return outcome;
-    const auto busy =
-        std::ranges::count(sources_.at(entry.queue).deferred, index, &Deferred::index);
+    const auto& source = sources_.at(entry.queue);
+    if (testing::is_met(record_, index)) {
+        outcome.success = testing::describe_success(entry, !source.is_cut);
+        return outcome;
+    }
+    const auto busy = std::ranges::count(source.deferred, index, &Deferred::index);
     std::string details;
     if (busy > 0)
         details = "\n     in flight or delayed, so that --consume cannot delete them: " +
                   std::to_string(busy);
-    if (ran && !interrupt_.happened()) details += describe_waiting();
-    outcome.failure = testing::describe_failure(record_, index, details);
+    broker::Activity
+        activity;  // The verdict stands with an older broker, or a key with few rights.
+    if (ran && !interrupt_.happened()) activity = client_.admin().activity().value_or(activity);
+    outcome.failure = testing::describe_failure(record_, index, details, std::move(activity));
     return outcome;
 }
 
-std::optional<expect::Outcome> Expecting::check_rest() const {
+std::optional<expect::Outcome> Expecting::check_rest() {
     if (!ended_ || !*ended_) return std::nullopt;
     return expect::Outcome{testing::rest_name, testing::failure_of_rest(record_)};
 }
@@ -388,17 +412,6 @@ std::vector<std::string> Expecting::doubts() {
         }
     for (auto& text : testing::doubts_of(record_)) all.push_back(std::move(text));
     return all;
-}
-
-/// Leaves out the ready messages of watched queues, which are reported as found.
-std::string Expecting::describe_waiting() const {
-    auto activity = client_.admin().activity();
-    if (!activity) return {};  // The verdict stands with an older broker, or a key with few rights.
-    std::erase_if(activity->items, [this](const broker::ActivityItem& item) {
-        return item.kind == broker::ActivityKind::ready && sources_.contains(item.name);
-    });
-    const auto text = describe_activity(*activity);
-    return text.empty() ? "" : "\n     waiting: " + text;
 }
 
 Status Expecting::consume(std::size_t index) {

@@ -58,7 +58,7 @@ public:
     Result<expect::Outcome> check(std::size_t index);
     /// In strict mode, after `check`: returns the verdict on what no expectation covers; nothing:
     /// `check` has returned an error instead.
-    std::optional<expect::Outcome> check_rest() const;
+    std::optional<expect::Outcome> check_rest();
     /// After the last `check`: returns why expectations that were met may prove too little.
     std::vector<std::string> doubts();
     /// Deletes the messages that met this expectation. errors  as cmd::consume.
@@ -85,6 +85,8 @@ private:
         std::vector<std::size_t> cases;  // rising
         Status health;
         std::vector<Deferred> deferred;
+        std::uint64_t surplus = 0;  // the messages that were read only to be counted
+        bool is_cut = false;        // The counting has stopped early.
     };
 
     struct Scheduled {
@@ -103,11 +105,11 @@ private:
     Status run_turn(std::size_t index);
     Status move_clock(Time by, bool passes_leases);
     Status health_of(const testing::Entry& entry) const;
-    std::string describe_waiting() const;
     Status poll(const std::string& queue, Source& source);
     Status retry_deferred(const std::string& queue, Source& source);
     void dispatch(Source& source, const client::PeekedMessage& message, std::size_t first_index);
     bool is_listening(const Source& source) const;
+    bool is_counting(const Source& source) const;
 
     client::Client& client_;
     const Interrupt& interrupt_;

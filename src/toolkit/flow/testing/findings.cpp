@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "cli/print.h"
 #include "config/values.h"
+#include "expect/flow_table.h"
 #include "flow/testing/stepping.h"
 
 namespace cmq::cmd::testing {
@@ -14,14 +15,18 @@ using config::format_duration;
 
 std::string detail(const std::string& text) { return "\n     " + printable(text); }
 
+std::string hint(Record& record, const std::string& text) {
+    return record.hints.insert(text).second ? detail(text) : "";
+}
+
 std::string incident_text(const broker::Incident& incident) {
     const auto& [name, kind, reason, count] = incident;
     if (kind == "late")
         return "too late: " + name + ": a consumer deleted or extended " +
-               counted(count, "message") +
-               " after a step had passed the lease; raise --lease-grace";
+               counted(count, "message") + " after a step had passed the lease";
     return kind + ": " + (name.empty() ? "" : name + ": ") +
-           counted(count, kind == "refused" ? "send" : "message") + " (" + reason + ')';
+           counted(count, kind == "refused" ? "send" : "message") + " (" +
+           (kind == "dropped" ? expect::drop_in_words(reason) : reason) + ')';
 }
 
 std::string failed_text(const broker::Incident& remark) {
@@ -36,18 +41,43 @@ std::string left_for(const Record& record, const Entry& entry) {
     return describe_activity(left);
 }
 
-std::string grace_lines(const Record& record) {
-    std::string text;
-    for (const auto& queue : record.past_grace)
-        text += detail(queue + ": the clock passed a lease that nobody deleted or extended for " +
-                       format_duration(record.lease_grace()) +
-                       "; if that job was only slow, raise --lease-grace");
-    return text;
+/// Most SQS consumers fail by letting a lease pass, so that alone is no sign of a slow job. The
+/// signs are a late use of the lease, and a consumer that has not come back for the message.
+std::string grace_hint(const Record& record) {
+    const auto grace = format_duration(record.lease_grace());
+    if (std::ranges::count(record.faults(), "late", &broker::Incident::kind) > 0)
+        return detail("raise --lease-grace from " + grace + " to more than the slowest job takes");
+    const auto left = record.unreceived().items;
+    for (const auto& one : record.last.activity.remarks)
+        if (one.kind == broker::remarks::undeleted && record.past_grace.contains(one.name) &&
+            !record.has_abandoned &&
+            std::ranges::count(left, one.name, &broker::ActivityItem::name) > 0)
+            return detail(one.name +
+                          ": the clock passed a lease that nobody deleted or extended for " +
+                          grace + "; if that job was only slow, raise --lease-grace");
+    return {};
 }
 
-std::string closing_lines(const Record& record) {
+/// Returns what may yet lead to a message for the entry.
+broker::Activity ahead_of(const Record& record, const Entry& entry, broker::Activity activity) {
+    if (!entry.judge.needs_more() && !record.turn.was_too_busy) return {};
+    std::erase_if(activity.items, [&](const broker::ActivityItem& item) {
+        return item.kind == broker::ActivityKind::schedule &&
+               record.ever_fired.contains(item.name) && !entry.schedules.contains(item.name);
+    });
+    return activity;
+}
+
+/// `pending` has the work that the failure may be waiting for.
+std::string closing_lines(Record& record, const broker::Activity& pending) {
     const auto& turn = record.turn;
-    if (turn.advance.count() == 0) return detail("the clock stood still; advance lets time pass");
+    const auto waits_for_time = [](const broker::ActivityItem& item) {
+        return item.due_in && item.kind != broker::ActivityKind::expiry;
+    };
+    if (turn.advance.count() == 0)
+        return std::ranges::any_of(pending.items, waits_for_time)
+                   ? hint(record, "the clock stood still; advance lets time pass")
+                   : "";
     return detail(describe_steps(turn) +
                   (turn.has_ended_at_warning ? ", until a warning ended the run" : ""));
 }
@@ -115,8 +145,21 @@ std::string name_of(const expect::Expectation& expectation) {
 }
 
 std::string describe_steps(const Turn& turn) {
-    return "advanced the clock by " + format_duration(turn.advanced) + " of " +
+    return "advanced the clock by " + rounded_duration(turn.advanced) + " of " +
            format_duration(turn.advance);
+}
+
+std::string describe_pending(const Record& record, broker::Activity activity) {
+    std::erase_if(activity.items, [&record](const broker::ActivityItem& item) {
+        const auto& name = item.name;
+        if (const auto dot = name.rfind('.');
+            dot != std::string::npos && broker::is_watcher_name(name.substr(dot + 1)))
+            return true;
+        return item.kind == broker::ActivityKind::ready && !record.ending_empty.contains(name) &&
+               (record.named.contains(name) || record.is_exempt(name));
+    });
+    if (record.settings.is_strict) activity.is_frozen = false;  // The test itself holds the clock.
+    return describe_activity(activity);
 }
 
 bool is_met(const Record& record, std::size_t index) {
@@ -125,28 +168,46 @@ bool is_met(const Record& record, std::size_t index) {
     return entry.judge.is_met_at_end() && left_for(record, entry).empty();
 }
 
-std::string describe_failure(const Record& record, std::size_t index, const std::string& details) {
+std::string describe_success(const Entry& entry, bool is_whole) {
+    auto found = entry.expectation;
+    const auto wanted = found.wanted();
+    if (wanted == 0 || entry.judge.matches() == wanted) return {};
+    found.count = entry.judge.matches();
+    const std::string bound = is_whole ? "" : "at least ";
+    const auto expected = "expected " + std::to_string(wanted) + " or more)";
+    if (found.name.empty()) return bound + name_of(found) + " (" + expected;
+    return name_of(found) + " (found " + bound + counted(*found.count, "message") + ", " + expected;
+}
+
+std::string describe_failure(Record& record, std::size_t index, const std::string& details,
+                             broker::Activity activity) {
     const auto& entry = record.entries[index];
     const auto& expectation = entry.expectation;
     const auto& turn = record.turn;
     auto text = expectation.name.empty() ? "" : printable(expectation.name) + ": ";
     text += "expected " + printable(expectation.text()) + ", within " +
-            format_duration(expectation.within) + grace_lines(record);
-    for (const auto& line : entry.judge.difference()) text += "\n     " + line;
-    if (!turn.entry) {
-        const auto left = left_for(record, entry);
-        return text + (left.empty() ? details : detail("left over: " + left)) +
-               closing_lines(record);
-    }
+            format_duration(expectation.within);
+    if (turn.entry || !entry.judge.is_met_at_end())  // Otherwise only `ends_empty` has failed.
+        for (const auto& lines : {entry.judge.difference(), entry.judge.samples()})
+            for (const auto& line : lines) text += "\n     " + line;
+    const auto left = left_for(record, entry);
+    if (!left.empty()) return text + detail("left over: " + left) + closing_lines(record, {});
+    const auto ahead = ahead_of(record, entry, std::move(activity));
+    const auto pending = describe_pending(record, ahead);
+    const auto waiting = details + (pending.empty() ? "" : hint(record, "waiting: " + pending));
+    if (!turn.entry) return text + waiting + closing_lines(record, ahead);
     if (turn.advance.count() > 0) text += detail(describe_steps(turn));
-    if (!turn.was_too_busy) return text + details;
-    return text + detail("the broker was busy for " + format_duration(turn.busy_limit)) + details +
-           detail(
-               "if a consumer fails by not deleting its message, use --strict, which passes a "
-               "lease after --lease-grace");
+    if (!turn.was_too_busy) return text + waiting;
+    text += detail("the broker was busy for " + format_duration(turn.busy_limit)) + waiting;
+    if (std::ranges::count(record.last.activity.items, broker::ActivityKind::in_flight,
+                           &broker::ActivityItem::kind) == 0)
+        return text;
+    return text + hint(record,
+                       "if a consumer fails by not deleting its message, use --strict, which "
+                       "passes a lease after --lease-grace");
 }
 
-std::string failure_of_rest(const Record& record) {
+std::string failure_of_rest(Record& record) {
     std::string text;
     if (record.turn.was_too_busy)
         text += detail("the broker was busy for " + format_duration(record.turn.busy_limit) +
@@ -161,8 +222,8 @@ std::string failure_of_rest(const Record& record) {
         text += detail("left over: " + one.name + ": " + counted(one.count, "message") +
                        " neither committed nor rolled back");
     if (text.empty()) return text;
-    return std::string("expected that ") + rest_name + grace_lines(record) + text +
-           closing_lines(record);
+    return std::string("expected that ") + rest_name + text + grace_hint(record) +
+           closing_lines(record, record.unfinished());
 }
 
 std::vector<std::string> doubts_of(const Record& record) {

@@ -25,11 +25,12 @@ std::vector<broker::ActiveLease> leases_in(const broker::Activity& activity) {
 
 }  // namespace
 
+std::string message_name(const client::PeekedMessage& message) {
+    return message.origin ? message.id + " from " + message.origin->queue : message.id;
+}
+
 std::string message_label(const client::PeekedMessage& message) {
-    auto label = message.id;
-    if (message.origin) label += " from " + message.origin->queue;
-    if (message.copy != 0) label += " (copy " + std::to_string(message.copy) + ')';
-    return label;
+    return message_name(message) + ' ' + std::to_string(message.copy);
 }
 
 bool Entry::is_listening() const {
@@ -52,9 +53,9 @@ bool Record::add_arrival(std::size_t index, const client::PeekedMessage& message
     const auto label = message_label(message);
     const bool is_timed = entry.began && entry.expectation.settle.count() > 0;
     const bool needed_more = entry.judge.needs_more();
-    const bool is_needed =
-        entry.judge.take(label, message.body, is_timed ? now - *entry.began : Time{0},
-                         message.attributes, origin_fields(message));
+    const bool is_needed = entry.judge.take(
+        message_name(message), message.body, is_timed ? now - *entry.began : Time{0},
+        message.attributes, origin_fields(message), message.copy);
     ++arrivals;
     if (is_needed && needed_more) entry.needed = advanced;
     entry.schedules.insert(fired.begin(), fired.end());

@@ -47,6 +47,8 @@ struct Entry {
         : expectation(its), judge(its), queue(its.queue), deadline(latest) {}
     /// Whether a message can still change its verdict, or its report.
     bool is_listening() const;
+    /// Whether its "ok" will say how many messages were found.
+    bool is_counting() const { return health && !is_decided; }
     bool has_failed() const { return judge.verdict_so_far() == expect::Judge::Verdict::failed; }
 
     expect::Expectation expectation;
@@ -126,6 +128,8 @@ struct Record {
     std::set<std::string> past_grace;   // the queues in which a step has passed an untouched lease
     std::set<std::string> unscheduled;  // the queues that at some step held more than a schedule's
     std::set<std::string> fired;        // the schedules that the last step has reached
+    std::set<std::string> ever_fired;   // the schedules that any step has reached
+    std::set<std::string> hints;        // those that a failure has shown
     std::map<std::string, std::string> warnings;  // by kind and name
     bool has_abandoned = false;                   // a message, again and again
 
@@ -141,8 +145,9 @@ private:
     bool has_observed_ = false;
 };
 
-/// The id, which the copies of one publish share. A blank and what distinguishes them follow: the
-/// source of a dead letter, and the number of the copy.
+/// Returns what a report calls the message: its id, and the source of a dead letter.
+std::string message_name(const client::PeekedMessage& message);
+/// Returns the name, a blank, and the number that tells apart the copies of one publish.
 std::string message_label(const client::PeekedMessage& message);
 
 }  // namespace cmq::cmd::testing

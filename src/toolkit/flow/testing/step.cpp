@@ -76,6 +76,7 @@ Step advance_clock(Record& record) {
     for (const auto& item : seen.activity.items)
         if (item.kind == ActivityKind::schedule && item.due_in == next.time)
             record.fired.insert(item.name);
+    record.ever_fired.insert(record.fired.begin(), record.fired.end());
     turn.advanced += next.time;
     record.advanced += next.time;
     turn.has_stepped = true;
