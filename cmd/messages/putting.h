@@ -1,0 +1,94 @@
+// cmd/messages/putting.h: what the commands that send and publish messages share.
+#pragma once
+
+#include "cli/cli.h"
+#include "cli/input.h"
+#include "cli/interrupt.h"
+#include "cli/replace/csv_file.h"
+#include "flow/send/outgoing.h"
+#include "flow/send/results.h"
+
+namespace cmq::cmd {
+
+/// Turns NAME:TYPE into the attribute NAME and the note with its type.
+Status split_types(client::MessageAttributes& attributes);
+
+/// The common part of `send` and `publish`: reads messages from arguments, files and the input.
+struct Putting : Command {
+    Putting(std::string path_, std::string summary_, std::string object)
+        : Command(std::move(path_), std::move(summary_)), object_(std::move(object)) {}
+    std::string target;  // a queue or topic
+    std::optional<std::string> body;
+    std::optional<std::filesystem::path> file;
+    client::SendOptions common;  // of all; a line of --ndjson may have its own
+    bool has_lines = false, has_nuls = false, has_objects = false, is_base64 = false;
+    bool is_exact = false;
+    bool has_rows = false;  // --csv
+    CsvRules csv;
+
+    virtual Outbox::Target to() const = 0;
+    /// errors  not_found: there is no such target.
+    virtual Status find(client::Client& client) const = 0;
+    /// The pace for a stream of messages.
+    virtual Outbox::Pace pace(Context&, client::Client&) { return Outbox::Pace::ahead; }
+    /// Called with each message of a stream before it is sent.
+    virtual void adapt(Context&, OutgoingMessage&) {}
+    /// Called once, with the first message that is stored.
+    virtual void review(Context&, client::Client&, const OutgoingMessage&) const {}
+    /// Sends the input, once the options are checked, and prints the ids.
+    virtual Status deliver(Context& context, Form form);
+
+    void describe_input(Arguments& arguments, Words keys = {"id"});
+    Status run(Context& context) override;
+
+protected:
+    struct Sent {
+        std::uint64_t count = 0;
+        Status finished;
+    };
+
+    ResultCollector* results_ = nullptr;  // while jobs are being sent
+
+    bool is_stream() const { return has_lines || has_nuls || has_objects || has_rows; }
+    /// errors  those before the first message is read.
+    Result<Sent> put(Context& context, Progress::Where where, Outbox::Stored stored);
+    Result<client::Client> connect(const Context& context);
+    Outbox open_outbox(Context& context, client::Client& client, Outbox::Stored stored);
+    void say_reading(const Context& context) const;
+    Result<std::string> read_single(const Context& context) const;
+    /// Reads and checks a whole table at once, so that a bad one sends nothing.
+    Result<RecordReader> open_records(const Context& context) const;
+    Status put_single(Context& context, Outbox& outbox) const;
+    /// After a signal no more is read, and the ids of what is stored are printed.
+    Status put_stream(Context& context, client::Client& client, Progress::Where where,
+                      Outbox& outbox, const Interrupt& interrupt);
+    /// Refuses, or warns of, a JSON document that is read line by line.
+    Status check_first_record(const Context& context, std::string_view record) const;
+    /// Returns an empty message with the number and line of the last record.
+    static OutgoingMessage position(std::uint64_t number, const RecordReader& records);
+    /// Fills in the body and options of `message`.
+    Result<OutgoingMessage> message_of(Context& context, std::string record,
+                                       OutgoingMessage message);
+    void say_skipped(const Context& context, const RecordReader& records) const;
+
+private:
+    const std::string object_;  // of --ndjson
+    Deadline deadline_;
+    bool has_warned_of_base64_ = false;
+
+    bool takes_bytes() const { return is_exact || is_base64; }
+    /// Without BODY the input must not be a terminal: a person has probably forgotten it.
+    Status check(const Context& context) const;
+    /// Adds the W3C trace context of the program that runs this command.
+    void add_trace();
+    /// Bytes that are not UTF-8 are more often text in another encoding than binary data.
+    Status check_text(std::string_view text) const;
+    Records kind_of_records() const;
+    /// Sends a batch when it is full, or when no further input is available yet.
+    /// errors  the one that ended the stream; the outbox counts it, too, if it is about messages.
+    Status send_stream(Context& context, client::Client& client, Progress::Where where,
+                       RecordReader& records, Outbox& outbox, const Interrupt& interrupt);
+    Result<OutgoingMessage> parse_record(std::string record) const;
+};
+
+}  // namespace cmq::cmd
