@@ -284,6 +284,10 @@ std::string rounded_size(std::uint64_t bytes) {
     return digits.data() + std::string(units[unit]);
 }
 
+std::string counted(std::uint64_t count, std::string_view thing) {
+    return std::to_string(count) + ' ' + std::string(thing) + (count == 1 ? "" : "s");
+}
+
 bool is_trace_parent(std::string_view text) {
     constexpr std::string_view shape = "vv-tttttttttttttttttttttttttttttttt-pppppppppppppppp-ff";
     if (text.size() != shape.size() || text.starts_with("ff")) return false;

@@ -36,6 +36,7 @@ std::optional<double> parse_decimal(std::string_view text);
 
 /// For people, who need no more than three digits: "1.5 GiB", "12 MiB", "0 bytes".
 std::string rounded_size(std::uint64_t bytes);
+std::string counted(std::uint64_t count, std::string_view thing);  // "1 message", "2 messages"
 
 /// A W3C trace context: 00-<32 hex digits>-<16>-<2>.
 bool is_trace_parent(std::string_view text);

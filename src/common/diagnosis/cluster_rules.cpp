@@ -121,7 +121,7 @@ Finding full_shard(Report& report, const ShardSummary& shard) {
         finding.why = "it cannot split, as " + title_of(*queues.front()) + " holds nearly all";
     } else if (lacking > 0 && shard.stored_bytes >= notable_bytes) {
         finding.why = "it cannot split by itself without " +
-                      amount(static_cast<std::uint64_t>(lacking), "more spare");
+                      counted(static_cast<std::uint64_t>(lacking), "more spare");
         finding.remedy = join_remedy;
     }
     return finding;
@@ -142,7 +142,7 @@ void check_shard(Report& report, const ShardSummary& shard) {
         add(full_shard(report, shard));
     if (shard.outbox_messages >= outbox_backlog_from)
         add({"outbox-backlog",
-             amount(shard.outbox_messages, "message") + " of " + shard_title(shard) +
+             counted(shard.outbox_messages, "message") + " of " + shard_title(shard) +
                  " wait for queues in other shards",
              "a target is full, missing or unavailable",
              "cmq cluster outboxes   # then make room in the targets that it lists"});
@@ -203,7 +203,7 @@ void check_health(Report& report, const NodeView& node, const broker::NodeHealth
              "no delay or lease ends, and nothing expires", "cmq clock resume"});
     const bool is_alone = report.facts.cluster.nodes.size() == 1;
     if (health.pending_faults > 0)
-        add({"faults-pending", name + " has " + amount(health.pending_faults, "pending fault"),
+        add({"faults-pending", name + " has " + counted(health.pending_faults, "pending fault"),
              "requests fail, are delayed or are repeated on purpose",
              "cmq chaos --clear" + (is_alone ? "" : " --endpoint " + shell_word(node.endpoint))});
     if (!report.facts.asked.is_for_operator()) return;
@@ -343,7 +343,7 @@ void check_keys(Report& report, const broker::ShardFacts& shard) {
     if (operators.size() < 2) return;
     report.add(about("key", operators.back(),
                      {"keys-too-wide",
-                      "suggestion: " + amount(operators.size(), "key") +
+                      "suggestion: " + counted(operators.size(), "key") +
                           " from a file are operators, such as " + operators.back(),
                       "a key that is declared without a namespace controls the cluster, and can "
                       "read every namespace",
@@ -425,7 +425,7 @@ void check_cluster(Report& report) {
         report.add(
             about("cluster", "",
                   {"replicas-unset",
-                   "each of the " + amount(members, "node") + " holds a copy of all messages",
+                   "each of the " + counted(members, "node") + " holds a copy of all messages",
                    "more nodes add no capacity, and slow the leader down",
                    "cmq cluster set --replicas 3"}));
     if (cluster.settings.replicas != 0 && spares_up(cluster) == 0)

@@ -78,7 +78,7 @@ void check_quotas(Report& report, ShardId shard, const broker::NamespaceView& vi
             const auto* unit = is_control ? "control request" : "message";
             report.add(
                 view.number,
-                {"quota-exhausted", reached + amount(refusal.size, unit) + " per second",
+                {"quota-exhausted", reached + counted(refusal.size, unit) + " per second",
                  "requests beyond it are refused", report.set_quota(view.number, option + raised)});
         }
     }
@@ -213,7 +213,7 @@ void check_refusal(Report& report, const RecentRefusal& refusal) {
     const auto* noun = refusal.is_receive ? "receive"
                        : refusal.is_topic ? "publish request"
                                           : "send";
-    const auto counted = amount(refusal.count, noun) + " in the last hour";
+    const auto recent = counted(refusal.count, noun) + " in the last hour";
     if (reason == Reason::nobody_subscribes && refusal.may_warn() && queue &&
         queue->subscriptions == 0)
         report.add(named, {"no-subscriber", "nobody subscribes to " + title_of(named),
@@ -223,13 +223,13 @@ void check_refusal(Report& report, const RecentRefusal& refusal) {
         report.add(named,
                    {"messages-refused", "requests to " + title_of(named) + " fail: " + advice.cause,
                     "a client was refused within the last " + rounded_time(broker::refusal_window) +
-                        (refusal.count > 0 ? "; " + counted : ""),
+                        (refusal.count > 0 ? "; " + recent : ""),
                     advice.remedy});
     } else if (refusal.count > 0 && !refusal.code.empty()) {
         report.add(
             named,
             {"requests-refused",
-             title_of(named) + " refused " + counted + ": " + advice.cause + " (" + refusal.code +
+             title_of(named) + " refused " + recent + ": " + advice.cause + " (" + refusal.code +
                  ')',
              "the last was " + rounded_time(refusal.ago) + " ago, and automatic retries count too" +
                  (refusal.is_receive ? ""
@@ -261,13 +261,13 @@ void check_key(Report& report, const RecentRefusal& refusal) {
     const auto key = "key " + refusal.name;
     const auto list = report.command("key list", {.space = space});
     Finding finding{"requests-refused",
-                    key + " was refused " + amount(refusal.count, "time") + " in the last hour (" +
+                    key + " was refused " + counted(refusal.count, "time") + " in the last hour (" +
                         refusal.code + ')',
                     "the last was " + rounded_time(refusal.ago) + " ago: " + refusal.detail,
                     list + "   # then correct the key, or its client"};
     if (refusal.code.empty()) {
         finding.kind = "wrong-signatures";
-        finding.what = amount(refusal.count, "request") + " in the last hour named " + key +
+        finding.what = counted(refusal.count, "request") + " in the last hour named " + key +
                        " with a wrong signature";
         finding.remedy = list + "   # if the client is yours, give it the right secret";
     }

@@ -178,8 +178,8 @@ bool check_link(Report& report, const QueueFacts& link) {
                           "its messages are held, and dropped once the limit is reached", remedy});
     } else if (link.messages > 0) {
         report.add(link, {"outbox-blocked", what,
-                          "it holds " + amount(link.messages, "message") + " for \"" + link.target +
-                              "\" in another shard",
+                          "it holds " + counted(link.messages, "message") + " for \"" +
+                              link.target + "\" in another shard",
                           remedy});
     }
     return true;
@@ -226,16 +226,17 @@ Advice advice_on_drop(const Report& report, const QueueFacts& queue, const std::
 void check_losses(Report& report, const QueueFacts& queue) {
     for (const auto& drop : queue.drops) {
         const auto [why, remedy] = advice_on_drop(report, queue, drop.reason);
-        report.add(queue, {"messages-dropped",
-                           title_of(queue) + " dropped " + amount(drop.messages, "message") + " (" +
-                               drop.reason + "), the last " + rounded_time(drop.ago) + " ago",
-                           why + "; a drop is reported for an hour", remedy});
+        report.add(queue,
+                   {"messages-dropped",
+                    title_of(queue) + " dropped " + counted(drop.messages, "message") + " (" +
+                        drop.reason + "), the last " + rounded_time(drop.ago) + " ago",
+                    why + "; a drop is reported for an hour", remedy});
     }
     if (queue.damaged.empty()) return;
     std::string ids;
     for (const auto id : queue.damaged) ids += " --id " + std::to_string(id);
     report.add(queue, {"messages-damaged",
-                       title_of(queue) + " holds " + amount(queue.damaged.size(), "message") +
+                       title_of(queue) + " holds " + counted(queue.damaged.size(), "message") +
                            " that no node can read",
                        "nobody can receive them, and backups lack them",
                        report.command("delete", queue, ids.substr(1)) + "   # gives them up"});
@@ -249,7 +250,7 @@ void check_failing_message(Report& report, const QueueFacts& queue) {
     const auto id = std::to_string(queue.most_received);
     report.add(queue, {queue.blocks_group ? "group-blocked" : "message-fails",
                        "message " + id + " of " + title_of(queue) + " was received " +
-                           amount(queue.receives, "time"),
+                           counted(queue.receives, "time"),
                        queue.blocks_group ? "it blocks the later messages of its group"
                                           : "consumers keep getting it until it expires",
                        add_dead_letter_queue(report, queue) + "; or give the message up: " +
@@ -286,7 +287,7 @@ void check_consumers(Report& report, const QueueFacts& queue) {
     if (queue.ready == 0) return;
     const bool has_consumer =
         queue.in_flight + queue.parked > 0 || queue.consumer_seen.value_or(idle) < idle;
-    const auto ready = amount(queue.ready, "message");
+    const auto ready = counted(queue.ready, "message");
     const auto backlog = ready + ", the oldest ready for " + rounded_time(queue.waited);
     if (report.takes_dead_letters(queue) && !has_busy_worker(queue)) {
         report.add(queue, {"dead-letters", "dead-letter " + title_of(queue) + " holds " + ready,
@@ -322,11 +323,11 @@ void check_progress(Report& report, const QueueFacts& queue) {
     };
     const auto id = std::to_string(attempt.id);
     const auto message = "message " + id + " of " + title_of(queue) + " was received " +
-                         amount(attempt.receives, "time");
+                         counted(attempt.receives, "time");
     const auto peek = report.command("queue peek", queue, "--id " + id);
     if (queue.type == Type::transactions) {
         add(std::max(queue.waited, attempt.age),
-            title_of(queue) + " waits for a decision on " + amount(queue.messages, "transaction"),
+            title_of(queue) + " waits for a decision on " + counted(queue.messages, "transaction"),
             "nobody can receive a message until its producer commits it",
             report.command("transaction list", queue) + "   # then commit or roll back each");
     } else if (queue.type == Type::outbox) {
@@ -385,7 +386,7 @@ void check_expiry(Report& report, const QueueFacts& queue) {
     if (first == queue.expiry.end()) return;
     const auto& worst = *std::ranges::max_element(queue.expiry, {}, lost);
     const auto count = lost(worst);
-    auto what = amount(count, "message") + " of " + title_of(queue) +
+    auto what = counted(count, "message") + " of " + title_of(queue) +
                 (count == 1 ? " expires in " : " expire in ") + rounded_time(worst.in);
     if (rounded_time(first->in) != rounded_time(worst.in))
         what += ", the first in " + rounded_time(first->in);
@@ -401,7 +402,7 @@ void check_room(Report& report, const QueueFacts& queue) {
                            "messages that keep failing stay, or are dropped",
                            report.create(queue.space, queue.dead_letters)});
     if (queue.type != Type::queue || !is_full(queue)) return;
-    const auto what = title_of(queue) + " is full, with " + amount(queue.messages, "message");
+    const auto what = title_of(queue) + " is full, with " + counted(queue.messages, "message");
     if (report.takes_dead_letters(queue)) {
         report.add(queue, {"dead-letter-queue-full", "dead-letter " + what,
                            "messages that keep failing stay in their queues, and may block others",

@@ -130,15 +130,11 @@ std::string title_of(const QueueFacts& queue) {
            '"';
 }
 
-std::string amount(std::uint64_t count, const std::string& thing) {
-    return std::to_string(count) + ' ' + thing + (count == 1 ? "" : "s");
-}
-
 std::string rounded_time(std::chrono::seconds time) {
     const auto whole = static_cast<std::uint64_t>(std::chrono::abs(time).count());
     for (const auto& [unit, name] : {std::pair{86'400U, "day"}, {3'600U, "hour"}, {60U, "minute"}})
-        if (whole / unit >= 2) return amount(whole / unit, name);
-    return amount(whole, "second");
+        if (whole / unit >= 2) return counted(whole / unit, name);
+    return counted(whole, "second");
 }
 
 Finding about(std::string type, std::string subject, Finding finding) {

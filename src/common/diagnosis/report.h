@@ -59,9 +59,8 @@ private:
 /// Returns whether consumers make progress, so that a sender that waits for room gets it.
 bool is_consumed(const QueueFacts& queue);
 
-std::string title_of(const QueueFacts& queue);                      // queue "orders"
-std::string amount(std::uint64_t count, const std::string& thing);  // 2 messages
-std::string rounded_time(std::chrono::seconds time);                // 5 minutes
+std::string title_of(const QueueFacts& queue);        // queue "orders"
+std::string rounded_time(std::chrono::seconds time);  // 5 minutes
 Finding about(std::string type, std::string subject, Finding finding);
 
 void check_backups(Report& report);  // backup_rules.cpp

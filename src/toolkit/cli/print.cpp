@@ -195,10 +195,6 @@ std::string text_of(const Json& value, Template::Shape shape) {
 
 }  // namespace
 
-std::string counted(std::uint64_t count, std::string_view thing) {
-    return std::to_string(count) + ' ' + std::string(thing) + (count == 1 ? "" : "s");
-}
-
 std::string to_text(const Value& value) { return std::visit(ToText{}, value); }
 
 std::string to_table_text(const Value& value) {

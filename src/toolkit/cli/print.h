@@ -74,7 +74,6 @@ std::vector<std::string> keys_of(const nlohmann::ordered_json& object);
 /// By form.pattern, else as JSON.
 void print(std::ostream& out, const nlohmann::ordered_json& object, const Form& form);
 
-std::string counted(std::uint64_t count, std::string_view thing);  // "1 message", "2 messages"
 std::string to_text(const Value& value);
 std::string to_table_text(const Value& value);  // leaves out the fraction of whole seconds
 

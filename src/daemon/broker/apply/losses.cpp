@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/push_status.h"
+#include "base/text.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_results.h"
 #include "broker/apply/steering.h"
@@ -25,10 +26,6 @@ using std::chrono::seconds;
 
 constexpr int sized_blocks_max = 1'024;  // searched for oversized messages, in each backlog
 constexpr int expiry_steps = 64;         // of a backlog, by position and again by age
-
-std::string how_many(std::uint64_t count, const std::string& noun) {
-    return std::to_string(count) + ' ' + noun + (count == 1 ? "" : "s");
-}
 
 std::uint64_t excess_of(std::uint64_t count, std::uint64_t over) {
     return count - std::min(count, over);
@@ -469,9 +466,9 @@ public:
     LossPeeked judge_removal(std::string_view action, const Risk& risk) {
         risks_ = {{action, risk.kinds()}};
         answer_.dropped = answer_.stored;
-        add(Loss::removal, certain, answer_.stored, how_many(answer_.stored, "message"));
+        add(Loss::removal, certain, answer_.stored, counted(answer_.stored, "message"));
         const auto undecided = stock_.undecided();
-        add(Loss::removal, certain, undecided, how_many(undecided, "pending transaction"));
+        add(Loss::removal, certain, undecided, counted(undecided, "pending transaction"));
         after_.queue.rewind = 0;
         after_.queue.results = false;
         count_history();
@@ -479,7 +476,7 @@ public:
         std::uint64_t sources = 0;
         for (const auto& source : stock_.sources()) sources += source.waiting();
         add(Loss::late, possible, sources,
-            "up to " + how_many(sources, "message") + " bound for it");
+            "up to " + counted(sources, "message") + " bound for it");
         return answer_;
     }
 
@@ -502,9 +499,9 @@ private:
         if (count > 0) announce(kind, certainty, count, std::move(text));
     }
     std::string share(std::uint64_t count) const {
-        return std::to_string(count) + " of " + how_many(answer_.stored, "message");
+        return std::to_string(count) + " of " + counted(answer_.stored, "message");
     }
-    std::string up_to_all() const { return "up to " + how_many(stock_.waiting(), "message"); }
+    std::string up_to_all() const { return "up to " + counted(stock_.waiting(), "message"); }
 
     /// A topic's sizes do harm in the other direction than a queue's: when they rise.
     LossPeeked judge_topic(const AttributeChanges& changes) {
@@ -530,7 +527,7 @@ private:
         if (count > 0)
             announce(
                 Loss::undeliverable, possible, 0,
-                "messages that are too large for the queue of " + how_many(count, "subscription"));
+                "messages that are too large for the queue of " + counted(count, "subscription"));
         return answer_;
     }
 
@@ -597,7 +594,7 @@ private:
         answer_.dropped += more;
         if (answer_.dropped == 0 && is_reached)
             add(Loss::overflow, possible, stock_.waiting(),
-                "the oldest of " + how_many(stock_.waiting(), "message") + " at the next publish");
+                "the oldest of " + counted(stock_.waiting(), "message") + " at the next publish");
     }
 
     void count_history() {
@@ -608,7 +605,7 @@ private:
         const auto count = count_in(stock_.core.store, stock_.queue, floor, kept_from).done;
         answer_.rewindable = count;
         add(Loss::history, certain, count,
-            how_many(count, "deleted message") + " that a rewind could restore");
+            counted(count, "deleted message") + " that a rewind could restore");
     }
 
     /// Under a shorter retention the count is an upper bound, as a ticket's last change renews it.
@@ -617,7 +614,7 @@ private:
         const auto tickets = tickets_of(stock_.core, stock_.queue);
         if (!after_.queue.results)
             return add(Loss::tickets, certain, tickets.size(),
-                       "the results of " + how_many(tickets.size(), "ticket"));
+                       "the results of " + counted(tickets.size(), "ticket"));
         if (after_.queue.retention >= before_.queue.retention) return;
         std::uint64_t count = 0;
         for (const auto* ticket : tickets)
@@ -625,7 +622,7 @@ private:
                 ticket->created + seconds{after_.queue.retention} <= stock_.now)
                 ++count;
         add(Loss::tickets, certain, count,
-            "the results of up to " + how_many(count, "named ticket"));
+            "the results of up to " + counted(count, "named ticket"));
     }
 
     /// Counts the messages of the queue's subscriptions that only the change makes expire.
@@ -644,7 +641,7 @@ private:
         add(Loss::late, certain, sure, share(sure) + " that cannot be delivered in time");
         const auto shut_out = count_shut_out();
         add(Loss::late, certain, shut_out,
-            how_many(shut_out, "waiting message") +
+            counted(shut_out, "waiting message") +
                 " of its subscriptions, for which it has no room in time");
         if (sure + shut_out + answer_.dropped > 0 || answer_.outlasted > 0) return;
         const auto sources = stock_.sources();
@@ -661,7 +658,7 @@ private:
             count = std::max(count, std::min(stock_.waiting(), at_risk));
         }
         add(Loss::late, possible, count,
-            "up to " + how_many(count, "message") + " that could expire before delivery");
+            "up to " + counted(count, "message") + " that could expire before delivery");
     }
 
     void count_transactions() {
@@ -672,17 +669,17 @@ private:
             if (sequence >= waiting->floors.retention && held.phase != HeldPhase::leased &&
                 std::cmp_greater_equal(held.receives, after_.transactions.max_queries))
                 ++spent;
-        add(Loss::transactions, certain, spent, how_many(spent, "pending transaction"));
+        add(Loss::transactions, certain, spent, counted(spent, "pending transaction"));
         const auto others = excess_of(stock_.undecided(), spent);
         add(Loss::transactions, possible, others,
-            "up to " + how_many(others, "transaction") + " left undecided");
+            "up to " + counted(others, "transaction") + " left undecided");
     }
 
     void count_failing_jobs() {
         if (after_.queue.results && after_.queue.dead_letters.empty() &&
             !tickets_of(stock_.core, stock_.queue).empty())
             add(Loss::given_up, possible, stock_.waiting(),
-                "up to " + how_many(stock_.waiting(), "job") + " after the last attempt");
+                "up to " + counted(stock_.waiting(), "job") + " after the last attempt");
     }
 
     void count_failing_pushes() {
@@ -728,7 +725,7 @@ private:
         }
         const auto limit = " larger than " + std::to_string(most) + " bytes";
         add(Loss::undeliverable, certain, count,
-            how_many(count, "waiting message") + " of its subscriptions," + limit);
+            counted(count, "waiting message") + " of its subscriptions," + limit);
         if (count == 0 && can_come)
             announce(Loss::undeliverable, possible, 0, "messages of its subscriptions" + limit);
         else if (owners_of(stock_.core.shards.owners(), stock_.queue.space).size() > 1)
@@ -744,7 +741,7 @@ private:
         if (!sources.empty() && after_.queue.max_messages < before_.queue.max_messages &&
             std::cmp_greater_equal(stock_.waiting() + count, after_.queue.max_messages))
             announce(Loss::late, possible, count,
-                     "the dead letters of " + how_many(sources.size(), "subscription") +
+                     "the dead letters of " + counted(sources.size(), "subscription") +
                          " while it is full");
     }
 
@@ -766,7 +763,7 @@ private:
         if (after_.protocol == Protocol::queue && after_.address != before_.address &&
             stock_.is_in_other_shard(after_.address))
             add(Loss::undeliverable, possible, answer_.stored,
-                "up to " + how_many(answer_.stored, "message") +
+                "up to " + counted(answer_.stored, "message") +
                     " if the subscribed queue, in another shard, is full or refuses their size");
     }
 
