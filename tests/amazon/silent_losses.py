@@ -21,7 +21,7 @@ from web_server import WebServer, visit
 
 ALL_CLEAR = "ok: nothing is dropped, refused or left over"
 MISSING = "a program looked up this queue, which does not exist"
-LOST = r"a message was lost: its only subscriber, news\.\S+, had not confirmed"
+LOST = r"a message was lost: the subscriber news\.\S+ had not confirmed, and no other took it"
 NO_ORDERS = ("orders", "--none")
 
 

@@ -432,6 +432,9 @@ TEST_SUITE("cli") {
             home.write("named.yaml", "- {name: sorted, queue: unsorted, count: 2, order_by: /0}");
         CHECK(broker().cmq({"expect", "--file", file.string()}).out ==
               "ok: sorted (found 3 messages, expected 2 or more)\n");
+        CHECK(broker().cmq({"expect", "unsorted", "--count", "2", "--order-by", "/0"}).out ==
+              "ok: 2 messages in \"unsorted\", in the order of /0 (found 3 messages, expected 2 or "
+              "more)\n");
         std::string backlog;
         for (int at = 0; at < 1'100; ++at) backlog += "c\n";
         good({"send", "thrice", "--lines"}, backlog);

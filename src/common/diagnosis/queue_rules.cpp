@@ -174,8 +174,10 @@ bool check_link(Report& report, const QueueFacts& link) {
     if (link.type == Type::schedule) {
         report.add(link, {"schedule-fails", what, "its messages are not sent", remedy});
     } else if (link.type == Type::subscription) {
-        report.add(link, {"subscription-fails", what,
-                          "its messages are held, and dropped once the limit is reached", remedy});
+        std::string why = "its messages are held, and dropped once the limit is reached";
+        if (report.lacks_queue(link.space, link.target))
+            why += "; with SNS they are dropped at once";
+        report.add(link, {"subscription-fails", what, why, remedy});
     } else if (link.messages > 0) {
         report.add(link, {"outbox-blocked", what,
                           "it holds " + counted(link.messages, "message") + " for \"" +

@@ -670,8 +670,8 @@ void note_unconfirmed(const Core& core, Queue& queue, Topic& topic, const Publis
             is_taken |= !confirmation::is_missing(state) && !is_watcher(core, queue, id);
         }
         if (!pending.empty() && !is_taken)
-            queue.flow.note(flow_unconfirmed, "a message was lost: its only subscriber, " +
-                                                  pending + ", had not confirmed");
+            queue.flow.note(flow_unconfirmed, "a message was lost: the subscriber " + pending +
+                                                  " had not confirmed, and no other took it");
     }
 }
 

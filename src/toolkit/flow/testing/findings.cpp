@@ -175,8 +175,11 @@ std::string describe_success(const Entry& entry, bool is_whole) {
     found.count = entry.judge.matches();
     const std::string bound = is_whole ? "" : "at least ";
     const auto expected = "expected " + std::to_string(wanted) + " or more)";
-    if (found.name.empty()) return bound + name_of(found) + " (" + expected;
-    return name_of(found) + " (found " + bound + counted(*found.count, "message") + ", " + expected;
+    // Order and uniqueness may have been checked for the wanted messages only.
+    if (found.name.empty() && found.order_by.empty() && found.unique_by.empty())
+        return bound + name_of(found) + " (" + expected;
+    return name_of(entry.expectation) + " (found " + bound + counted(*found.count, "message") +
+           ", " + expected;
 }
 
 std::string describe_failure(Record& record, std::size_t index, const std::string& details,
