@@ -210,4 +210,9 @@ private:
     ReportedReads reported_reads_;
 };
 
+/// Returns the namespace of a command or query; for other calls, that of the client.
+broker::Namespace namespace_of_call(const cluster::Call& call);
+/// Returns the audit record of a call that changes the cluster without a command; else null.
+std::unique_ptr<broker::RecordCall> audit_record_of(const protocol::Call& request);
+
 }  // namespace cmq::server

@@ -1,5 +1,5 @@
 // Answers DescribeFlow as far as the state knows. A development broker adds the requests that its
-// nodes have refused (server/service.cpp).
+// nodes have refused (server/service_refusals.cpp).
 #include "api/flow.h"
 
 #include <algorithm>
