@@ -43,7 +43,7 @@ Result<Inventory> look(client::Client& client) {
         const auto listed = client.topics().all_subscriptions("");
         if (listed) {
             for (const auto& each : *listed) view.subscriptions[each.id] = each;
-        } else if (listed.error().code != Code::invalid) {  // An older broker has no such list.
+        } else if (!lacks(feature::subscription_counts, listed)) {
             return tl::unexpected(listed.error());
         }
     }

@@ -126,11 +126,9 @@ private:
     /// An older leader could not read the request, and so could not say why it fails.
     Status check_releases(const client::ClusterDetails& cluster) const {
         for (const auto& node : cluster.nodes)
-            if (node.shard == broker::first_shard.value && node.role == "leader" &&
-                node.newest_format < broker::ledger_format.value)
-                return fail(Code::exists, "node " + std::to_string(node.number) +
-                                              " runs an older release; upgrade it to remove " +
-                                              subject());
+            if (node.shard == broker::first_shard.value && node.role == "leader")
+                CMQ_TRY(require(feature::shard_removal, node.newest_format,
+                                {std::to_string(node.number), subject()}));
         return {};
     }
 
@@ -180,8 +178,7 @@ private:
                                   : cluster.error().message);
             if (cluster) continue;
             const auto code = cluster.error().code;
-            if (code != Code::unavailable && code != Code::throttled &&
-                code != Code::unknown_outcome)
+            if (ends_watching(cluster.error()) || code == Code::unreachable)
                 return fail(code, "the cluster is still removing " + subject() +
                                       "; see: cmq cluster status");
         }

@@ -94,10 +94,7 @@ public:
         view.seconds = std::chrono::duration<double>(now - looked_at_).count();
         std::map<std::string, client::QueueCounts> counts;
         for (const auto& queue : queues) {
-            if (!queue.counts)
-                return fail(Code::unavailable,
-                            "the broker is older than this command, and does "
-                            "not count what goes through its queues");
+            CMQ_TRY(require(feature::queue_counts, queue.counts.has_value()));
             view.queues.push_back(traffic_of(queue, view, client.broker_time()));
             add(view.all, view.queues.back());
             counts[queue.id] = *queue.counts;
@@ -114,13 +111,10 @@ private:
     Status add_subscriptions(client::Client& client, View& view) {
         const auto listed = client.topics().all_subscriptions(search_);
         if (!listed) {
-            const auto code = listed.error().code;
+            if (subjects_ != Subjects::both) CMQ_TRY(require(feature::subscription_counts, listed));
             const bool is_optional =
-                subjects_ == Subjects::both && (code == Code::invalid || code == Code::throttled);
-            if (!is_optional && code == Code::invalid)
-                return fail(Code::unavailable,
-                            "the broker is older than this command, and does not count what goes "
-                            "through its subscriptions");
+                subjects_ == Subjects::both && (lacks(feature::subscription_counts, listed) ||
+                                                listed.error().code == Code::throttled);
             if (!is_optional) return tl::unexpected(listed.error());
             delivered_.reset();
             return {};

@@ -35,7 +35,7 @@ void FlowReport::add_to(std::vector<expect::Outcome>& outcomes, std::ostream& er
     auto after = before_ ? client_.admin().flow() : before_;
     if (!after) {
         // The verdict stands without the table, which an older broker cannot supply.
-        if (!is_unknown_action(after.error()) && !is_format_too_old(after.error()))
+        if (!lacks(feature::flow_counts, after))
             err << "cmq: cannot show the flow of messages: " << printable(after.error().message)
                 << '\n';
         return;

@@ -432,8 +432,7 @@ struct EditBody final : Command {
         const auto old = CMQ_TRY(find(client));
         auto done = client::edit_message(client, queue, {old.sequence, old.id},
                                          old_sha256.value_or(hex_sha256(old.body)), body);
-        if (!done && is_unknown_action(done.error()))
-            return fail(Code::invalid, "edits need a broker of release 0.4.0 or later");
+        CMQ_TRY(require(feature::edits, done));
         CMQ_TRY(explain(client, "edit a message of", queue, std::move(done)));
         print(context.out, "edited " + old.id, messages_record(queue, old.id), form);
         return {};

@@ -247,7 +247,7 @@ Result<bool> is_one_namespace(Ends& ends) {
     const auto &ours = ends.here.signer, &theirs = ends.there.signer;
     if (ours.secret_id == theirs.secret_id && ours.space == theirs.space) return true;
     const auto source = ends.source.tenants().name_space({});
-    if (!source && is_unknown_action(source.error())) return true;  // It cannot tell.
+    if (lacks(feature::namespace_views, source)) return true;  // It cannot tell.
     if (!source) return tl::unexpected(source.error());
     return CMQ_TRY(ends.target.tenants().name_space({})).number == source->number;
 }

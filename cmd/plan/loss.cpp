@@ -14,10 +14,6 @@ namespace {
 
 constexpr std::string_view uncounted_loss = "may drop messages, which cannot be counted";
 
-bool is_too_old_to_judge(const Error& error) {
-    return is_unknown_action(error) || is_format_too_old(error);
-}
-
 bool is_unanswered(const Error& error) {
     return error.code == Code::forbidden || error.code == Code::throttled ||
            error.code == Code::timed_out;
@@ -94,8 +90,8 @@ Result<LossForecast> older_forecast(client::Client& client, const std::string& n
     if (!loss) {
         const auto& error = loss.error();
         const std::string unknown(uncounted_loss);
-        if (is_too_old_to_judge(error) || is_unanswered(error)) {
-            const bool is_old = is_too_old_to_judge(error);
+        const bool is_old = lacks(feature::loss_forecasts, error);
+        if (is_old || is_unanswered(error)) {
             if (is_old && is_harmless_change(client, name, changes)) return LossForecast{};
             return LossForecast{
                 unknown + (is_old ? " until all nodes are upgraded" : ": " + error.message), {}, 1};
@@ -142,7 +138,7 @@ Result<LossForecast> forecast_of(const Result<broker::LossPeeked>& verdict, clie
                                  const std::string& name, const auto& table, const auto& changes) {
     if (verdict) return forecast_of(*verdict);
     const auto& error = verdict.error();
-    if (is_too_old_to_judge(error)) return older_forecast(client, name, table, changes);
+    if (lacks(feature::loss_forecasts, error)) return older_forecast(client, name, table, changes);
     // The change itself fails for the same reason, with a better explanation.
     if (error.code == Code::not_found || error.code == Code::invalid) return LossForecast{};
     if (!is_unanswered(error)) return explained(client, attempt_of(changes), name, error);

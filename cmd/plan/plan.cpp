@@ -16,10 +16,6 @@
 namespace cmq::cmd {
 namespace {
 
-bool lacks_tenants(const Error& error) {
-    return is_unknown_action(error) || is_format_too_old(error);
-}
-
 broker::Quotas changed_quotas(broker::Quotas quotas, const broker::Quotas& given) {
     for (const auto& row : broker::quota_rows)
         if (const auto& limit = given.*row.limit)
@@ -86,9 +82,7 @@ private:
     Status read_cluster() {
         if (context_.caller.rights.role != broker::Role::cluster_operator) return {};
         const auto cluster = CMQ_TRY(context_.home.admin().cluster());
-        if (cluster.format_version < broker::ledger_format.value)
-            return fail(Code::exists,
-                        "a file with namespaces needs format 16; upgrade all nodes first");
+        CMQ_TRY(require(feature::namespace_files, cluster.format_version));
         for (const auto& shard : cluster.shards)
             if (shard.stage == "live") shards_.insert(shard.id);
         defaults_ = CMQ_TRY(context_.home.tenants().namespace_defaults());
@@ -250,7 +244,7 @@ private:
 
     Status add_top_level() {
         const auto view = context_.home.tenants().name_space();
-        if (!view && !lacks_tenants(view.error())) return tl::unexpected(view.error());
+        if (!view && !lacks(feature::tenants, view)) return tl::unexpected(view.error());
         if (view && names_.contains(lower(view->name)))
             return fail(Code::invalid,
                         wanted_.file +
@@ -283,7 +277,7 @@ Result<client::Client> connect_to(client::Options options, const std::string& sp
 Result<broker::KeyDefinition> caller_of(client::Client& client, const std::string& id) {
     const auto view = client.tenants().key();
     if (view) return view->key;
-    if (view.error().code != Code::not_found && !lacks_tenants(view.error()))
+    if (view.error().code != Code::not_found && !lacks(feature::tenants, view))
         return tl::unexpected(view.error());
     return broker::KeyDefinition{.id = id, .rights = {broker::Role::cluster_operator}};
 }

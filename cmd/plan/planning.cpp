@@ -54,7 +54,7 @@ auto create_with_sizes(const broker::AttributeChanges& given, Create create) {
     auto all = given;
     all.sqs_sizes = true;
     auto created = create(all);
-    if (!created && is_format_too_old(created.error())) created = create(given);
+    if (lacks(feature::sqs_sizes, created)) created = create(given);
     return created;
 }
 
@@ -704,7 +704,8 @@ private:
         if (options.secret.empty() || options.secret == before.secret) return {};
         if (wish.keep_old_secret && before.to.starts_with("http") &&
             before.secret != broker::redacted) {
-            if (!CMQ_TRY(client_.queue(wish.full_name())).drops)  // It would ignore the setting.
+            // An older broker would ignore the setting.
+            if (lacks(feature::old_secrets, CMQ_TRY(client_.queue(wish.full_name()))))
                 return wanted_.wrong(wish.place, "keep_old_secret needs a newer broker");
             options.keep_old_secret = wish.keep_old_secret;
         }

@@ -315,8 +315,7 @@ struct QueueConsumers final : Command {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         auto listed = client.admin().consumers(queue);
-        if (!listed && is_unknown_action(listed.error()))
-            return fail(Code::invalid, "this broker is too old to list consumers; upgrade it");
+        CMQ_TRY(require(feature::consumers, listed));
         const auto list =
             CMQ_TRY(explain(client, "list the consumers of", queue, std::move(listed)));
         Table table{"consumers", consumer_columns, {}, consumer_columns.size()};

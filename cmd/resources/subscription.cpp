@@ -176,11 +176,8 @@ private:
     Result<std::string> secret_to_send(client::Client& client, const std::string& secret) const {
         const auto present = CMQ_TRY(client.topics().subscription(topic, name));
         const auto backlog = CMQ_TRY(client.queue(full_name()));
-        if (!backlog.drops)  // An older broker would drop the old secret at once.
-            return fail(
-                Code::exists,
-                "--keep-old-secret needs a newer broker; upgrade all its nodes. This one runs " +
-                    client.admin().older_release());
+        // An older broker would drop the old secret at once.
+        CMQ_TRY(require(feature::old_secrets, backlog, {}, &client.session()));
         if (secret.empty() && !present.old_secret_expires &&
             keep_old_secret != std::chrono::seconds{0})
             return fail(Code::invalid, "it has no old secret; give the new one with --secret-file");
@@ -332,10 +329,8 @@ private:
 
     Status change(client::Client& client) const {
         // An older broker would ignore the request. Other errors recur below.
-        if (const auto present = client.queue(queue); present && !present->drops)
-            return fail(Code::exists,
-                        "pauses need a newer broker; upgrade all its nodes. This one runs " +
-                            client.admin().older_release());
+        if (const auto present = client.queue(queue))
+            CMQ_TRY(require(feature::pauses, *present, {}, &client.session()));
         client::SubscribeOptions options;
         options.attributes.pause = seconds();
         if (!is_queue) return client.topics().set_subscription(topic, name, options);

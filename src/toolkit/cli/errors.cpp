@@ -93,6 +93,4 @@ bool is_format_too_old(const Error& error) {
     return api::is(error, broker::Reason::format_too_old);
 }
 
-bool is_unknown_action(const Error& error) { return api::is(error, api::Row::unknown_action); }
-
 }  // namespace cmq::cmd

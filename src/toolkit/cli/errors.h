@@ -7,6 +7,7 @@
 
 #include "base/result.h"
 #include "client/client.h"
+#include "client/features.h"
 #include "client/retry.h"
 
 namespace cmq::cmd {
@@ -97,7 +98,8 @@ tl::unexpected<Error> explained(client::Client& client, std::string_view attempt
 /// If the error is that there is no leader, adds what the broker knows about the reason.
 Error with_reason(client::Client& client, Error error);
 
-using client::may_pass;
+namespace feature = client::feature;
+using client::lacks, client::may_pass, client::require;
 
 /// Whether a command that polls the broker must stop: --timeout is over, or the error is permanent.
 inline bool ends_watching(const Error& error) {
@@ -114,7 +116,6 @@ bool is_silence(Code code);
 
 bool is_queue_missing(const Error& error);
 bool is_format_too_old(const Error& error);  // the cluster is still being upgraded
-bool is_unknown_action(const Error& error);  // the broker is of an earlier release
 
 /// The value, or the explained error.
 template <class T>

@@ -186,6 +186,4 @@ Status Admin::reset_topic(const std::string& topic) {
 
 Status Admin::ready() { return session_.ready(); }
 
-std::string Admin::older_release() { return session_.older_release(); }
-
 }  // namespace cmq::client

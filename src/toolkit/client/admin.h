@@ -111,7 +111,6 @@ public:
 
     /// Whether the broker can acknowledge a durable send. errors  unavailable: it cannot.
     Status ready();
-    std::string older_release();  // as in Session
 
 private:
     Result<broker::LossPeeked> preview(const char* action,

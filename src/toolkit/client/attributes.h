@@ -9,6 +9,7 @@
 #include "api/attributes.h"
 #include "client/answer.h"
 #include "client/calls.h"
+#include "client/features.h"
 #include "client/session.h"
 
 namespace cmq::client {
@@ -52,9 +53,7 @@ Status check_attributes_known(Session& session, const Table& table,
     for (const auto& [name, option] : expected)
         if (answer && lacks_member(*answer, name))
             ignored.append(ignored.empty() ? "" : ", ").append(option);
-    if (ignored.empty()) return {};
-    return fail(Code::invalid, "the broker runs " + session.older_release() + ", which ignored " +
-                                   ignored + " and did the rest; upgrade the broker");
+    return require(feature::tagged_attributes, ignored.empty(), {ignored}, &session);
 }
 
 /// Seeds turn `sqs_sizes` on for whatever they create, and must also work with a broker that lacks

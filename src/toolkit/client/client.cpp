@@ -3,6 +3,7 @@
 #include "api/attributes.h"
 #include "client/answer.h"
 #include "client/attributes.h"
+#include "client/features.h"
 #include "client/session.h"
 #include "wire/form.h"
 #include "wire/form_content.h"
@@ -68,7 +69,7 @@ void add_report(auth::Parameters& parameters, const std::optional<RunReport>& re
 
 /// A cluster that is being upgraded takes a report only without its last parameter, `outputOpen`.
 bool refuses_open_output(const Error& error, const std::optional<RunReport>& report) {
-    return report && report->is_open && api::is(error, broker::Reason::format_too_old);
+    return report && report->is_open && lacks(feature::open_output, error);
 }
 
 auth::Parameters with_selected(std::string_view queue, std::span<const Selected> messages) {
@@ -133,7 +134,7 @@ Result<broker::LossPeeked> Admin::preview(const char* action, auth::Parameters p
     all.emplace_back("change", action);
     add_list(all, "declaredQueue", declared);
     auto loss = decode_loss(CMQ_TRY(session_.preview("PeekChange", all)));
-    if (!loss && !declared.empty() && api::is(loss.error(), broker::Reason::format_too_old))
+    if (!declared.empty() && lacks(feature::declared_queues, loss))
         return preview(action, std::move(parameters), {});
     return loss;
 }
@@ -282,7 +283,7 @@ Result<LeaseOutcome> Client::release(std::string_view queue, std::string_view ha
         explained.pop_back();
         released = settle_release(*session_, explained);
     }
-    const bool is_too_new = !released && api::is(released.error(), broker::Reason::format_too_old);
+    const bool is_too_new = lacks(feature::failure_reasons, released);
     if (!is_too_new || failure.dead_letter || failure.reason.empty()) return released;
     return settle_release(*session_, parameters);
 }

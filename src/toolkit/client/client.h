@@ -204,6 +204,7 @@ public:
     Topics topics() { return Topics(*session_); }
     Tenants tenants() { return Tenants(*session_); }
     Admin admin() { return Admin(*session_); }
+    Session& session() { return *session_; }
 
 private:
     friend class SkippingFaults;

@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include "client/answer.h"
+#include "client/features.h"
 #include "client/session.h"
 
 namespace cmq::client {
@@ -26,15 +27,10 @@ void add_quotas(auth::Parameters& parameters, const broker::Quotas& quotas) {
 /// An older broker ignores the parameters that it does not know.
 Result<broker::NamespaceView> namespace_with(Session& session, const broker::Quotas& wanted,
                                              std::string_view answer) {
-    auto view = decode_namespace_changed(answer);
-    if (!view || view->quotas.needs_ledger_format() ||
-        !broker::without_new_defaults(wanted).needs_ledger_format())
-        return view;
-    return fail(
-        Code::exists,
-        "the broker runs " + session.older_release() +
-            ", which cannot suspend a namespace, and has no --quota-scope, --max-subscriptions, "
-            "--max-schedules or --max-delayed; upgrade it. All other changes were applied");
+    auto view = CMQ_TRY(decode_namespace_changed(answer));
+    if (broker::without_new_defaults(wanted).needs_ledger_format())
+        CMQ_TRY(require(feature::scoped_quotas, view.quotas.needs_ledger_format(), {}, &session));
+    return view;
 }
 
 void add_rights(auth::Parameters& parameters, const broker::Rights& rights) {
@@ -62,10 +58,6 @@ auth::Parameters parameters_of_key(const NewKey& key) {
     if (key.lifetime) parameters.emplace_back("ttlSeconds", std::to_string(key.lifetime->count()));
     if (key.for_console) parameters.emplace_back("console", "true");
     return parameters;
-}
-
-std::string names_unsupported(Session& session) {
-    return "key names need a newer broker; this one runs " + session.older_release();
 }
 
 template <class Item>
@@ -117,7 +109,7 @@ Result<broker::NamespaceView> Tenants::name_space(const std::optional<std::strin
 Result<broker::Quotas> Tenants::namespace_defaults() {
     const auto view = name_space(std::string(broker::quota_defaults_name));
     if (view) return view->quotas;
-    if (view.error().code == Code::not_found) return broker::Quotas{};  // An older broker has none.
+    if (lacks(feature::quota_defaults, view)) return broker::Quotas{};
     return tl::unexpected(view.error());
 }
 
@@ -155,8 +147,8 @@ Result<broker::KeyChanged> Tenants::set_key(const broker::SetKey& command) {
     if (command.force) parameters.emplace_back("force", "true");
     add_if_given(parameters, "keyName", command.name);
     auto changed = decode_key_changed(CMQ_TRY(session_.call("SetKey", parameters)));
-    if (changed && command.name && changed->view.key.name != *command.name)
-        return fail(Code::invalid, names_unsupported(session_));
+    if (changed && command.name)
+        CMQ_TRY(require(feature::key_names, changed->view.key.name == command.name, {}, &session_));
     return changed;
 }
 
@@ -191,7 +183,7 @@ Result<std::optional<broker::KeyView>> Tenants::key_named(const std::string& nam
     if (!found && found.error().code == Code::not_found) return std::nullopt;
     if (!found) return tl::unexpected(found.error());
     auto view = CMQ_TRY(only_item(std::move(found->keys)));
-    if (view.key.name.empty()) return fail(Code::invalid, names_unsupported(session_));
+    CMQ_TRY(require(feature::key_names, !view.key.name.empty(), {}, &session_));
     return std::optional(std::move(view));
 }
 
@@ -202,7 +194,7 @@ Result<broker::KeyView> Tenants::key_history(const std::string& text,
     auto found =
         decode_keys(CMQ_TRY(session_.call("GetKey", parameters, Session::Repeat::elsewhere)));
     if (found) return only_item(std::move(found->keys));
-    if (found.error().code == Code::not_found) return broker::KeyView{};  // An older broker.
+    if (lacks(feature::key_history, found)) return broker::KeyView{};
     return tl::unexpected(found.error());
 }
 

@@ -9,14 +9,6 @@
 #include "expect/condition.h"
 
 namespace cmq::cmd {
-namespace {
-
-/// Whether the node that was asked, or another one of its cluster, runs an earlier release.
-bool cannot_watch(const Error& error) {
-    return is_unknown_action(error) || is_format_too_old(error);
-}
-
-}  // namespace
 
 Status QueueWatch::start() {
     auto page = fetch();
@@ -24,7 +16,7 @@ Status QueueWatch::start() {
         first_page_ = *std::move(page);
         return {};
     }
-    is_sampling_ = cannot_watch(page.error());
+    is_sampling_ = lacks(feature::watches, page);
     if (is_sampling_) return {};
     if (is_queue_missing(page.error())) options_.since_creation = true;
     return tl::unexpected(page.error());

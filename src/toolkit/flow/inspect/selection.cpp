@@ -17,7 +17,7 @@ namespace cmq::cmd {
 namespace {
 
 Error with_upgrade_advice(Error error) {
-    if (is_unknown_action(error))
+    if (lacks(feature::selection, error))
         error.message += ". The broker is too old to select single messages; upgrade it";
     return error;
 }

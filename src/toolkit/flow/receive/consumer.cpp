@@ -45,10 +45,8 @@ Result<Consumer> Consumer::open(Options options) {
 Status Consumer::check_queue(const client::QueueDetails& queue) const {
     const bool dead_letters = options_.rules.dead_letter_exit.has_value();
     // Both came with the count of retries. An earlier release would ignore "dead-letter it".
-    if (!queue.retrying && (dead_letters || options_.end.empty_for))
-        return fail(Code::exists,
-                    std::string(dead_letters ? "--dead-letter-exit" : "--until-empty") +
-                        " needs a newer broker; upgrade all its nodes");
+    if (dead_letters) CMQ_TRY(require(feature::retry_counts, queue, {"--dead-letter-exit"}));
+    if (options_.end.empty_for) CMQ_TRY(require(feature::retry_counts, queue, {"--until-empty"}));
     if (!dead_letters || !queue.attributes.dead_letters.empty()) return {};
     const auto parts = broker::subscription_in(options_.queue);
     const auto command =

@@ -118,17 +118,15 @@ Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
                                                        std::string_view attempt,
                                                        const std::string& features) {
     auto tickets = client::Ticket::list(client, queue);
-    if (!tickets && is_unknown_action(tickets.error()))
-        return fail(Code::invalid, features + " need a broker of release 0.4.0 or later");
+    CMQ_TRY(require(feature::tickets, tickets, {features}));
     return explain(client, attempt, queue, std::move(tickets));
 }
 
 Status check_broker_halts(client::Client& client, const std::string& queue,
                           const std::string& feature) {
     const auto can = client::Ticket::can_halt(client, queue);
-    if (can.value_or(false)) return {};
-    if (!can && !is_unknown_action(can.error())) return tl::unexpected(can.error());
-    return fail(Code::invalid, feature + " needs a broker of release 0.5.0 or later on all nodes");
+    if (!can && !lacks(feature::tickets, can)) return tl::unexpected(can.error());
+    return require(feature::halts, can.value_or(false), {feature});
 }
 
 std::string results_command(const Context& context, const std::string& queue,
@@ -264,8 +262,7 @@ void ResultCollector::explain_stall() {
 Result<client::ResultPage> ResultCollector::read_page() {
     if (window_.empty() && !is_named_ && !unread_.empty()) {
         auto page = ticket_.results_after(through_);
-        if (page || !(is_unknown_action(page.error()) || is_format_too_old(page.error())))
-            return page;
+        if (!lacks(feature::result_pages, page)) return page;
         CMQ_TRY(await_reader());  // An older broker has the next page only after the delete.
         CMQ_TRY(acknowledge());
     }

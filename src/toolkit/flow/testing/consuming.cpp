@@ -56,13 +56,10 @@ Status delete_ready(client::Client& client, const std::string& queue,
     while (!messages.empty()) {
         const auto some = messages.first(std::min(messages.size(), broker::selected_max));
         const auto deleted = client.delete_selected(queue, some, client::Client::Deletion::consume);
-        if (!deleted) {
-            const auto& error = deleted.error();
-            if (is_unknown_action(error) || is_format_too_old(error))
-                return receive_and_delete(client, queue, messages);
-            if (error.code != Code::unknown_outcome)
-                return explained(client, "delete from", queue, error);
-        }
+        if (lacks(feature::consuming_deletes, deleted))
+            return receive_and_delete(client, queue, messages);
+        if (!deleted && deleted.error().code != Code::unknown_outcome)
+            return explained(client, "delete from", queue, deleted.error());
         messages = messages.subspan(some.size());
     }
     return {};

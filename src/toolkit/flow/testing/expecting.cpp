@@ -96,8 +96,7 @@ Status Expecting::start_hold() {
     CMQ_TRY(client_.admin().hold_clock(clock_hold_time));
     held_ = now();
     record_.add_observation(CMQ_TRY(observe()));
-    if (record_.last.activity.is_held) return {};
-    return fail(Code::invalid, "this broker is too old for --strict; upgrade it");
+    return require(feature::clock_holds, record_.last.activity.is_held);
 }
 
 /// After a failure the next call tries again, and a lasting error also fails the next round.
