@@ -155,8 +155,7 @@ Result<bool> await_growth(Context& context, client::Client& client,
         const auto cluster = client.admin().cluster();
         if (!cluster) {
             const auto code = cluster.error().code;
-            if (code != Code::unavailable && code != Code::throttled &&
-                code != Code::unknown_outcome)
+            if (ends_watching(cluster.error()) || code == Code::unreachable)
                 return fail(code, cluster.error().message + "; the cluster is still creating " +
                                       name + ", see: cmq cluster status");
             progress.say_news(cluster.error().message);

@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "client/connection.h"
+#include "client/retry.h"
 
 namespace cmq::client {
 namespace {
@@ -43,9 +44,9 @@ Error refusal(const Connection::Answer& answer, const std::string& url) {
     return {code_of(answer.status), message->get<std::string>()};
 }
 
-/// Whether another node, or a later attempt, may succeed.
-bool is_transient(Code code) {
-    return code == Code::unreachable || code == Code::unavailable || code == Code::unknown_outcome;
+/// Whether to try another node, or again later. A timeout or throttling ends the join.
+bool is_transient(const Error& error) {
+    return may_pass(error) && error.code != Code::timed_out && error.code != Code::throttled;
 }
 
 /// One join request, repeated until its outcome is known.
@@ -58,7 +59,7 @@ public:
 
 private:
     Result<std::string> ask_each();
-    bool is_worth_asking_again(Code code) const;
+    bool is_worth_asking_again(const Error& error) const;
     Error last_word(Error last) const;
 
     const JoinCall& call_;
@@ -88,19 +89,19 @@ Result<std::string> Asking::ask_each() {
                                      : std::move(answer).error());
         const auto code = last.error().code;
         may_be_done_ |= code == Code::unknown_outcome || code == Code::timed_out;
-        if (!is_transient(code)) break;
+        if (!is_transient(last.error())) break;
     }
     return last;
 }
 
 /// If no attempt can have been executed, an unreachable cluster is reported at once.
-bool Asking::is_worth_asking_again(Code code) const {
-    return may_be_done_ ? is_transient(code) : code == Code::unavailable;
+bool Asking::is_worth_asking_again(const Error& error) const {
+    return may_be_done_ ? is_transient(error) : error.code == Code::unavailable;
 }
 
 /// After a lost answer the outcome stays unknown until a node answers.
 Error Asking::last_word(Error last) const {
-    const bool is_answer = !is_transient(last.code) && last.code != Code::timed_out;
+    const bool is_answer = !is_transient(last) && last.code != Code::timed_out;
     if (last.code == Code::unreachable && !may_be_done_)
         last.message += "; to join, use the node's HTTPS port, the same one that clients use";
     if (!may_be_done_ || is_answer) return last;
@@ -116,7 +117,7 @@ Result<std::string> Asking::until_answered() {
     while (true) {
         auto answer = ask_each();
         if (answer) return answer;
-        if (is_worth_asking_again(answer.error().code) && Time::clock::now() + pause <= end &&
+        if (is_worth_asking_again(answer.error()) && Time::clock::now() + pause <= end &&
             waiting.pause(pause))
             continue;
         return tl::unexpected(last_word(std::move(answer).error()));
