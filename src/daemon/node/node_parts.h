@@ -1,7 +1,9 @@
 // node/node_parts.h: the parts of a node, shared by the sources of Node:
 //
-//     node.cpp          starts and stops the modules
-//     node_members.cpp  join tokens, and nodes that join
+//     node.cpp               starts and stops the modules
+//     node_listeners.cpp     the APIs and listeners, and where each request goes
+//     node_certificates.cpp  reloads and renews certificates
+//     node_members.cpp       join tokens, and nodes that join
 #pragma once
 
 #include <array>
