@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "cmd/commands.h"
+#include "cmd/server/join.h"
 #include "config/files.h"
 #include "config/yaml.h"
 #include "net/addresses.h"
@@ -17,7 +18,6 @@
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
 #include "node/place.h"
-#include "recovery/joining.h"
 #include "recovery/server_file.h"
 
 namespace cmq::cmd {

@@ -1,11 +1,30 @@
 // `cmq backup` and `cmq restore`.
+#include <sys/stat.h>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "cli/errors.h"
+#include "cli/print.h"
+#include "cli/text.h"
 #include "cmd/commands.h"
-#include "recovery/backup.h"
+#include "cmd/server/join.h"
+#include "config/times.h"
+#include "node/identity/restored_access.h"
+#include "node/identity/setup.h"
 #include "recovery/backup_files.h"
+#include "recovery/backup_follow.h"
 #include "recovery/restore.h"
 
 namespace cmq::cmd {
 namespace {
+
+namespace fs = std::filesystem;
+
+Record backup_record(const fs::path& backup, std::uint64_t messages, std::uint64_t bytes) {
+    return {{{{"backup", "BACKUP"}, backup.string()},
+             {{"messages", "MESSAGES"}, messages},
+             {{"bytes", "BYTES"}, bytes}}};
+}
 
 Bounds shard_numbers() {
     return {1, static_cast<std::int64_t>(broker::shard_max.value),
@@ -88,12 +107,48 @@ struct Backup final : Command, BackupOptions {
     Status run(Context& context) override {
         if (!listen.empty()) address.listen = listen;
         address.port = port.value_or(0);
-        return back_up(context, *this);
+        umask(077);
+        const auto form = CMQ_TRY(context.form());
+        auto options = CMQ_TRY(context.client_options());
+        const auto deadline = std::exchange(options.deadline, {});  // leaving must not time out
+        const Interrupt interrupt([] {});
+        log::set_level(log::Level::error);
+        auto client = CMQ_TRY(client::Client::open(options));
+        const auto files = store::system_files();
+        const auto lock = CMQ_TRY(lock_for_backup(*files, *this));
+        Progress progress(context.err, context.progress(), "MiB copied");
+        const BackupContext with{*files,    client,   options.endpoints,      deadline,
+                                 interrupt, progress, notices_on(context.err)};
+        if (follows) return follow(context, with, form);
+        const auto [path, moment, messages, lacking] = CMQ_TRY(back_up(*this, with));
+        if (interrupt.happened()) context.status = exit_code::interrupted;
+        if (path.empty()) return {};
+        print(context.out, path.string(), backup_record(path, messages, bytes_in(path)), form);
+        if (lacking.empty()) return write_backup_metrics(metrics_file, directory, moment);
+        return fail(Code::partial, "the backup lacks " + joined(lacking, ", and "));
+    }
+
+    Status follow(Context& context, const BackupContext& with, const Form& form) const {
+        const auto client_options = [&context] { return context.client_options(); };
+        const auto report = [&](Stamp as_of, std::chrono::milliseconds lag) {
+            const Record record{{{{"backup", "BACKUP"}, directory.string()},
+                                 {{"as_of", "AS OF"}, to_rfc3339(as_of)},
+                                 {{"lag_ms", "LAG"}, static_cast<std::uint64_t>(lag.count())}}};
+            print(context.out,
+                  "current as of " + to_rfc3339(as_of) + ", lag " + in_tenths(lag) + 's', record,
+                  form);
+            context.out.flush();
+        };
+        return follow_backup(
+            *this, with, {directory, metrics_file, address, client_options, with.notify, report});
     }
 };
 
 struct Restore final : Command, RestoreOptions {
     Restore() : Command("restore", "Create a new broker from a backup") {}
+    fs::path directory;
+    std::string until;
+    bool is_sure = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -138,7 +193,7 @@ struct Restore final : Command, RestoreOptions {
                        "restore a backup without secrets when the cluster secrets are lost; keeps "
                        "all messages, but discards all keys and subscription secrets");
         describe_shards(arguments);
-        joining.describe_place(arguments);
+        describe_place(arguments, joining);
         arguments.flag("--with-settings", joining.copies_settings,
                        "apply the settings that the backup has kept, such as cluster.copies");
         arguments.output({Format::plain, Format::json}, keys_of(backup_record({}, 0, 0)));
@@ -169,7 +224,141 @@ struct Restore final : Command, RestoreOptions {
                        "that cluster");
     }
 
-    Status run(Context& context) override { return restore_backup(context, *this); }
+    Status run(Context& context) override {
+        umask(077);
+        notify = notices_on(context.err);
+        new_progress = [&context] {
+            return std::make_unique<Progress>(context.err, context.progress(), "MiB copied");
+        };
+        const auto form = CMQ_TRY(context.form());
+        const auto files = store::system_files();
+        if (joining.data.empty())
+            return fail(Code::invalid, "--data is missing: the directory of the new broker");
+        auto latest = Stamp::max();
+        if (!until.empty()) {
+            latest = CMQ_TRY(config::parse_time("--to-time", until, context.err));
+            if (until.find(':') == std::string::npos && !config::parse_absolute_time(until))
+                return fail(Code::invalid,
+                            "--to-time: a date alone leaves out the backups of the day itself; add "
+                            "a time of day, such as " +
+                                shell_quoted(until + " 23:59"));
+        }
+        CMQ_TRY(check_followed(*files));
+        const auto backup = CMQ_TRY(backup_in(*files, directory, latest));
+        for (const auto& other : backups_of_other_clusters(*files, directory, backup))
+            notify("warning: " + directory.string() +
+                   " also has backups of another cluster; the newest is " + other.string());
+        if (only_shard) return run_for_shard(context, *files, ShardId{*only_shard}, latest, form);
+        const auto restored = CMQ_TRY(restore_cluster(*files, *this, backup));
+        report_contents(context, backup, restored.contents, form);
+        for (const auto& note : restored.configured.front().notes) notify(note);
+        if (restored.first.names.empty() && restored.first.saved_names.empty())
+            notify(
+                "warning: the backup lacks the names in the broker's certificate; if "
+                "clients use a host name, add it: cmq certificate reissue " +
+                shell_word(restored.first.data.string()) + " --name NAME");
+        warn_of_age(context, backup);
+        return say_next_steps(context, *files, restored);
+    }
+
+    Status run_for_shard(Context& context, store::Files& files, ShardId shard, Stamp latest,
+                         const Form& form) const {
+        if (new_secrets || is_partial)
+            return fail(Code::invalid,
+                        "--new-secrets and --partial make a new cluster, so they cannot be used "
+                        "with --shard");
+        auto there = joining;
+        there.copies = shard;
+        CMQ_TRY(detect_address(there));
+        const auto source = CMQ_TRY(shard_backup_in(files, directory, latest, there, secrets));
+        if (!is_sure)
+            CMQ_TRY(context.confirm("Shard " + std::to_string(shard.value) +
+                                    " loses all changes made after " + source.string() +
+                                    ", and its nodes are removed permanently. Nodes that are only "
+                                    "disconnected keep serving old data. Restore it?"));
+        const auto restored = CMQ_TRY(restore_shard(files, *this, source, there));
+        const auto saved = restored.saved;
+        const auto& [file, access, notes] = restored.configured.front();
+        for (const auto& note : notes) notify(note);
+        report_contents(context, source, restored.contents, form);
+        warn_of_age(context,
+                    source.filename() == shard_folder(saved) ? source.parent_path() : source);
+        if (saved != shard)
+            context.err << "cmq: the backup is of shard " << saved.value
+                        << ", from before the split; the node keeps only what shard " << shard.value
+                        << " owns\n";
+        context.err << "cmq: this is now the only node of shard " << shard.value
+                    << "; start it with: cmq serve --config "
+                    << printable(shell_word(file.string())) << '\n';
+        return {};
+    }
+
+    Status check_followed(store::Files& files) const {
+        const auto as_of = CMQ_TRY(followed_until(files, directory));
+        if (!as_of) return {};
+        if (!until.empty())
+            return fail(Code::invalid,
+                        "--to-time needs dated backups; --follow keeps only the latest state");
+        if (*as_of == Stamp{})
+            notify("warning: cmq backup --follow found this copy damaged");
+        else
+            notify("the copy is current as of " + to_rfc3339(*as_of));
+        return {};
+    }
+
+    void report_contents(Context& context, const fs::path& backup,
+                         const engine::StateReport& contents, const Form& form) const {
+        print(context.out, "restored " + backup.string(),
+              backup_record(backup, contents.messages, bytes_in(joining.data)), form);
+        notify("the copy's last checkpoint has " + counted(contents.queues, "queue") + " and " +
+               counted(contents.messages, "message"));
+    }
+
+    static void warn_of_age(Context& context, const fs::path& backup) {
+        const auto moment = parse_rfc3339(backup.filename().string());
+        if (!moment || SystemClock().wall() - *moment >= std::chrono::days{1})
+            context.err
+                << "cmq: messages that are older than their queue's retention expire ten minutes "
+                   "after the start; to keep them: cmq queue set QUEUE --retention forever\n";
+    }
+
+    Status say_next_steps(Context& context, store::Files& files, const Restored& restored) const {
+        const auto& configured = restored.configured;
+        for (const auto shard : restored.missing)
+            context.err << "cmq: warning: the backup lacks shard " << shard.value
+                        << "; after the start, give it up: cmq cluster remove-shard " << shard.value
+                        << " --lost\n";
+        context.err
+            << (new_secrets
+                    ? "cmq: the broker has a new CA and one new operator key; make all other "
+                      "keys again, and set the secrets of subscriptions again\n"
+                    : "cmq: warning: keys that were revoked or narrowed after the backup work "
+                      "again as they did then; after the start, check: cmq key list\n");
+        auto access = configured.front().access;
+        if (!new_secrets) CMQ_TRY(choose_key(context, files, restored.first.data, access));
+        context.err << "cmq: to connect cmq commands to this broker, run:\n"
+                    << context_command(joining.data, access) << '\n';
+        for (const auto& one : configured)
+            context.err << "cmq: start " << (configured.size() > 1 ? "each shard" : "it")
+                        << " with: cmq serve --config " << printable(shell_word(one.file.string()))
+                        << '\n';
+        return {};
+    }
+
+    /// The first key is that of the day when the backup node joined.
+    static Status choose_key(Context& context, store::Files& files, const fs::path& data,
+                             Access& access) {
+        const auto end = CMQ_TRY(node::look_at_shard(files, data));
+        const auto secret = CMQ_TRY(
+            node::owner_secret_if_needed(files, data, end.directory.tenants, SystemClock().wall()));
+        if (!secret) return {};
+        context.err << "cmq: the first key, " << printable(access.secret_id)
+                    << ", was revoked or changed, so the context below has the owner key; use it "
+                       "to create a key of your own: cmq key create NAME --role operator\n";
+        access.secret_id = broker::owner_key_id;
+        access.secret_key_file = data / "identity" / "owner_secret_key";
+        return node::write_whole(files, access.secret_key_file, *secret + '\n');
+    }
 };
 
 }  // namespace

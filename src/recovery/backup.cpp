@@ -8,18 +8,14 @@
 // (engine/members/membership.h), or the next backup to the same directory does.
 //
 // With shards, one node joins for each (backup_shards.cpp).
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 
 #include "api/cluster.h"
-#include "base/log.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/interrupt.h"
-#include "cli/print.h"
-#include "cli/text.h"
 #include "cluster/join/lost_identity.h"
 #include "net/addresses.h"
 #include "node/identity/backup_secrets.h"
@@ -109,71 +105,28 @@ Status leave_all(store::Files& files, client::Client& client, const fs::path& pl
 }
 
 struct BackupRun : BackupOptions {
-    Status check_options(store::Files& files) const {
-        if (follows && (without_secrets || is_partial || only_shard))
-            return fail(Code::invalid,
-                        "--follow copies everything, so it cannot be used with --without-secrets, "
-                        "--partial or --shard");
-        if (!follows && files.exists(directory / following_name).value_or(false))
-            return fail(
-                Code::exists,
-                directory.string() +
-                    " belongs to cmq backup --follow; dated backups need another directory");
-        CMQ_TRY(plan_backup_node(address, 0, {{}, 0, 1}));
-        return check_metrics_file(metrics_file);
-    }
-
-    Status run(Context& context) const {
-        umask(077);
-        const auto form = CMQ_TRY(context.form());
-        auto options = CMQ_TRY(context.client_options());
-        const auto deadline = std::exchange(options.deadline, {});  // leaving must not time out
-        const Interrupt interrupt([] {});
-        log::set_level(log::Level::error);
-        auto client = CMQ_TRY(client::Client::open(options));
-        const auto files = store::system_files();
-        CMQ_TRY(check_options(*files));
-        const auto lock = cluster::DirectoryLock::take(*files, directory, ::getpid());
-        if (!lock && lock.error().code == Code::busy)
-            return fail(Code::busy, directory.string() +
-                                        ": another backup is being made there; wait for it, or "
-                                        "choose another directory");
-        if (!lock) return tl::unexpected(lock.error());
+    Result<BackupReport> run(const BackupContext& with) const {
         const auto place = directory / unfinished;
-        Progress progress(context.err, context.progress(), "MiB copied");
-        const Copying copying{*files, client, options.endpoints, deadline, interrupt, progress};
-        if (follows) return follow(context, copying);
-        CMQ_TRY(discard_last(*files, client, place));
-        const auto taken = copy(copying, place);
-        CMQ_TRY(leave_all(*files, client, place));  // if this fails, the next backup does it first
-        const auto kept = taken ? keep(context, copying, place, *taken, form)
-                                : Status(tl::unexpected(taken.error()));
-        if (!kept || interrupt.happened()) (void)discard(place);
-        if (interrupt.happened()) context.status = exit_code::interrupted;
+        CMQ_TRY(discard_last(with.files, with.client, place));
+        const auto taken = copy(with, place);
+        CMQ_TRY(leave_all(with.files, with.client, place));  // else the next backup does it first
+        auto kept =
+            taken ? keep(with, place, *taken) : Result<BackupReport>(tl::unexpected(taken.error()));
+        if (!kept || with.interrupt.happened()) (void)discard(place);
         return kept;
     }
 
-    struct Copying {
-        store::Files& files;
-        client::Client& client;
-        const std::string& endpoints;
-        std::optional<Steady> deadline;
-        const Interrupt& interrupt;
-        Progress& progress;
-    };
-
-    Status follow(Context& context, const Copying& with) const {
-        FollowOptions options{directory, metrics_file, address};
+    Status follow(const BackupContext& with, FollowOptions options) const {
         options.join = [&](client::Client& client, const client::ClusterDetails& cluster,
                            const fs::path& place, ShardId shard) -> Status {
-            const Copying now{with.files, client,         with.endpoints,
-                              {},         with.interrupt, with.progress};
+            const BackupContext now{with.files,     client,        with.endpoints, {},
+                                    with.interrupt, with.progress, with.notify};
             CMQ_TRY(join(now, cluster, place, cluster.settings.replicas == 0 ? ShardId{} : shard,
                          shard.value - 1));
             return {};
         };
         options.leave = std::bind_front(leave_cluster, std::ref(with.files));
-        return follow_cluster(context, options, with.interrupt);
+        return follow_cluster(options, with.interrupt);
     }
 
     Status discard_last(store::Files& files, client::Client& client, const fs::path& place) const {
@@ -187,13 +140,10 @@ struct BackupRun : BackupOptions {
         std::vector<ShardId> missing{};
     };
 
-    Result<Taken> copy(const Copying& with, const fs::path& place) const {
+    Result<Taken> copy(const BackupContext& with, const fs::path& place) const {
         const auto cluster = CMQ_TRY(with.client.admin().cluster());
         if (cluster.groups.empty()) return fail(Code::unavailable, "no node leads");
-        if (without_secrets && cluster.format_version < broker::tenant_format.value)
-            return fail(Code::exists,
-                        "--without-secrets needs a broker that encrypts its secrets; finish the "
-                        "upgrade of all nodes first");
+        if (without_secrets) CMQ_TRY(require(feature::sealed_secrets, cluster.format_version));
         if (only_shard && std::ranges::count(cluster.groups, std::uint64_t{*only_shard},
                                              &client::ClusterGroup::id) == 0)
             return fail(Code::not_found, "there is no shard " + std::to_string(*only_shard) +
@@ -217,7 +167,7 @@ struct BackupRun : BackupOptions {
     }
 
     /// Repeats the last step while a shard is splitting or has no leader.
-    Status copy_shards(const Copying& with, const fs::path& place, Copies& copies) const {
+    Status copy_shards(const BackupContext& with, const fs::path& place, Copies& copies) const {
         constexpr int attempts_max = 40;
         for (int attempt = 1;; ++attempt) {
             const auto token = random_number() | 1;
@@ -248,7 +198,7 @@ struct BackupRun : BackupOptions {
 
     /// Starts a copier for each chosen shard that has none, and waits until all have caught up.
     /// Returns false if a shard has gone down meanwhile.
-    Result<bool> catch_up(const Copying& with, const client::ClusterDetails& cluster,
+    Result<bool> catch_up(const BackupContext& with, const client::ClusterDetails& cluster,
                           const fs::path& place, Copies& copies) const {
         auto& copiers = copies.copiers;
         auto groups = cluster.groups;
@@ -274,7 +224,7 @@ struct BackupRun : BackupOptions {
     }
 
     /// `earlier`: how many copiers have a port already.
-    Result<Copier> join(const Copying& with, const client::ClusterDetails& cluster,
+    Result<Copier> join(const BackupContext& with, const client::ClusterDetails& cluster,
                         const fs::path& place, ShardId shard, std::size_t earlier) const {
         node::Options options;
         options.data = place;
@@ -314,7 +264,8 @@ struct BackupRun : BackupOptions {
 
     /// Waits until the node has all that was there when the command began. Returns false if its
     /// shard is down.
-    static Result<bool> await(const Copying& with, const Copier& copier, std::uint64_t entries) {
+    static Result<bool> await(const BackupContext& with, const Copier& copier,
+                              std::uint64_t entries) {
         const auto& node = *copier.running;
         const auto& options = copier.options;
         constexpr std::chrono::milliseconds glance{20};
@@ -359,18 +310,20 @@ struct BackupRun : BackupOptions {
         return true;
     }
 
-    Status keep_or_remove_secrets(Context& context, store::Files& files,
+    Status keep_or_remove_secrets(const BackupContext& with,
                                   const std::vector<fs::path>& places) const {
         if (!without_secrets) {
-            context.err << "cmq: the backup contains the cluster secrets, so whoever can read it "
-                           "controls the broker; --without-secrets leaves them out\n";
+            with.notify(
+                "the backup contains the cluster secrets, so whoever can read it "
+                "controls the broker; --without-secrets leaves them out");
             return {};
         }
-        if (CMQ_TRY(node::read_secrets_in_use(files, places.front())).old_tokens_until >
+        if (CMQ_TRY(node::read_secrets_in_use(with.files, places.front())).old_tokens_until >
             SystemClock().wall())
-            context.err << "cmq: warning: for a day after the upgrade, the backup can be used to "
-                           "make a join token\n";
-        for (const auto& place : places) CMQ_TRY(node::remove_secrets(files, place));
+            with.notify(
+                "warning: for a day after the upgrade, the backup can be used to make a join "
+                "token");
+        for (const auto& place : places) CMQ_TRY(node::remove_secrets(with.files, place));
         return {};
     }
 
@@ -392,19 +345,19 @@ struct BackupRun : BackupOptions {
                                        ". Try again; if the damage recurs, use another disk");
     }
 
-    void warn_of_other_cluster(Context& context, store::Files& files, const fs::path& copy) const {
-        const auto latest = backup_in(files, directory, Stamp::max());
-        const auto theirs = latest ? cluster_of_backup(files, *latest) : "";
-        if (theirs.empty() || theirs == cluster_of_backup(files, copy)) return;
-        context.err << "cmq: warning: the previous backup, " << printable(latest->string())
-                    << ", is of another cluster; cmq restore now takes the new one. Unless the "
-                       "broker was restored or repaired since, check that it has its data\n";
+    void warn_of_other_cluster(const BackupContext& with, const fs::path& copy) const {
+        const auto latest = backup_in(with.files, directory, Stamp::max());
+        const auto theirs = latest ? cluster_of_backup(with.files, *latest) : "";
+        if (theirs.empty() || theirs == cluster_of_backup(with.files, copy)) return;
+        with.notify("warning: the previous backup, " + latest->string() +
+                    ", is of another cluster; cmq restore now takes the new one. Unless the "
+                    "broker was restored or repaired since, check that it has its data");
     }
 
     /// Verifies the copy and gives it its name. Does nothing if the command was interrupted.
-    Status keep(Context& context, const Copying& with, const fs::path& place, const Taken& taken,
-                const Form& form) const {
-        if (with.interrupt.happened()) return {};
+    Result<BackupReport> keep(const BackupContext& with, const fs::path& place,
+                              const Taken& taken) const {
+        if (with.interrupt.happened()) return BackupReport{};
         with.progress.show(bytes_in(place) / MiB, std::nullopt, "reading them back");
         auto copies = CMQ_TRY(shard_folders_in(with.files, place));
         if (copies.empty()) copies.push_back(place);
@@ -413,34 +366,54 @@ struct BackupRun : BackupOptions {
         for (const auto& one : copies) {
             const auto read = read_back(with.files, one, unreadable);
             with.progress.clear();
-            if (with.interrupt.happened()) return {};
-            if (!read) return tl::unexpected(read.error());
-            count += *read;
+            if (with.interrupt.happened()) return BackupReport{};
+            count += CMQ_TRY(read);
         }
-        CMQ_TRY(keep_or_remove_secrets(context, with.files, copies));
+        CMQ_TRY(keep_or_remove_secrets(with, copies));
         const auto backup = directory / to_rfc3339(taken.moment);
         const bool has_manifest = copies.size() + taken.missing.size() > 1;
         if (has_manifest) CMQ_TRY(write_manifest(with.files, place, taken.missing));
-        warn_of_other_cluster(context, with.files, copies.front());
+        warn_of_other_cluster(with, copies.front());
         CMQ_TRY(with.files.rename(has_manifest ? place : copies.front(), backup));
         CMQ_TRY(discard(place));
         CMQ_TRY(with.files.sync_directory(directory));
-        print(context.out, backup.string(), backup_record(backup, count, bytes_in(backup)), form);
         std::string all;
         for (const auto& [queue, messages] : unreadable)
             all += (all.empty() ? "" : "; ") + ranges(messages) + " of queue " + queue;
         std::vector<std::string> lacking;
         if (!only_shard && !taken.missing.empty()) lacking.push_back(shard_names(taken.missing));
         if (!all.empty()) lacking.push_back("messages that no node can read: " + all);
-        if (lacking.empty()) return write_backup_metrics(metrics_file, directory, taken.moment);
-        return fail(Code::partial, "the backup lacks " + joined(lacking, ", and "));
+        return BackupReport{backup, taken.moment, count, lacking};
     }
 };
 
 }  // namespace
 
-Status back_up(Context& context, const BackupOptions& options) {
-    return BackupRun{options}.run(context);
+Result<cluster::DirectoryLock> lock_for_backup(store::Files& files, const BackupOptions& options) {
+    if (options.follows && (options.without_secrets || options.is_partial || options.only_shard))
+        return fail(Code::invalid,
+                    "--follow copies everything, so it cannot be used with --without-secrets, "
+                    "--partial or --shard");
+    if (!options.follows && files.exists(options.directory / following_name).value_or(false))
+        return fail(Code::exists,
+                    options.directory.string() +
+                        " belongs to cmq backup --follow; dated backups need another directory");
+    CMQ_TRY(plan_backup_node(options.address, 0, {{}, 0, 1}));
+    CMQ_TRY(check_metrics_file(options.metrics_file));
+    auto lock = cluster::DirectoryLock::take(files, options.directory, ::getpid());
+    if (lock || lock.error().code != Code::busy) return lock;
+    return fail(Code::busy, options.directory.string() +
+                                ": another backup is being made there; wait for it, or "
+                                "choose another directory");
+}
+
+Result<BackupReport> back_up(const BackupOptions& options, const BackupContext& with) {
+    return BackupRun{options}.run(with);
+}
+
+Status follow_backup(const BackupOptions& options, const BackupContext& with,
+                     FollowOptions following) {
+    return BackupRun{options}.follow(with, std::move(following));
 }
 
 }  // namespace cmq::cmd

@@ -11,6 +11,9 @@
 #include "base/result.h"
 #include "broker/rows/record.h"
 #include "cli/interrupt.h"
+#include "cli/progress.h"
+#include "client/client.h"
+#include "cluster/join/identity.h"
 #include "node/node.h"
 #include "recovery/joining.h"
 #include "store/files.h"
@@ -27,8 +30,28 @@ struct BackupOptions {
     std::filesystem::path metrics_file;
 };
 
-/// Makes a dated backup, or follows until the command is stopped.
-Status back_up(Context& context, const BackupOptions& options);
+/// What the command provides to a backup while it runs.
+struct BackupContext {
+    store::Files& files;
+    client::Client& client;
+    const std::string& endpoints;
+    std::optional<Steady> deadline;
+    const Interrupt& interrupt;
+    Progress& progress;
+    Notify notify;
+};
+
+struct BackupReport {
+    std::filesystem::path path;  // empty: the command was interrupted
+    Stamp moment;
+    std::uint64_t messages = 0;
+    Words lacking;  // shards and messages, for people
+};
+
+/// Checks the options, and locks their directory. errors  invalid, exists, busy, io.
+Result<cluster::DirectoryLock> lock_for_backup(store::Files& files, const BackupOptions& options);
+/// Makes a dated backup in the locked directory.
+Result<BackupReport> back_up(const BackupOptions& options, const BackupContext& with);
 
 /// The latest backup in `directory` that is not later than `until`, or `directory` if it is one.
 /// errors  not_found.
@@ -68,7 +91,7 @@ Result<std::filesystem::path> shard_backup_in(store::Files& files,
 /// Makes the verified copy in `joining.data` the only node of shard `joining.copies` in its running
 /// cluster. Returns the shard that it was a copy of. Changes `joining` as ask_from_here does.
 Result<ShardId> restore_into_cluster(store::Files& files, Joining& joining,
-                                     const std::filesystem::path& secrets, std::ostream& err);
+                                     const std::filesystem::path& secrets, const Notify& notify);
 
 /// A node that has joined a cluster to copy it.
 struct Copier {

@@ -70,12 +70,6 @@ std::vector<fs::path> backups_of_other_clusters(store::Files& files, const fs::p
     return newest;
 }
 
-Record backup_record(const fs::path& backup, std::uint64_t messages, std::uint64_t bytes) {
-    return {{{{"backup", "BACKUP"}, backup.string()},
-             {{"messages", "MESSAGES"}, messages},
-             {{"bytes", "BYTES"}, bytes}}};
-}
-
 Result<fs::path> backup_in(store::Files& files, const fs::path& directory, Stamp until) {
     if (!CMQ_TRY(files.exists(directory)))
         return fail(Code::not_found, directory.string() + ": does not exist");

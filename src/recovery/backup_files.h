@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "base/result.h"
-#include "cli/print.h"
 #include "node/offline.h"
 
 namespace cmq::cmd {
@@ -29,7 +28,5 @@ std::vector<std::filesystem::path> backups_of_other_clusters(store::Files& files
                                                              const std::filesystem::path& backup);
 /// Returns the id of the cluster that `backup` was made of; empty if it cannot be read.
 std::string cluster_of_backup(store::Files& files, const std::filesystem::path& backup);
-Record backup_record(const std::filesystem::path& backup, std::uint64_t messages,
-                     std::uint64_t bytes);
 
 }  // namespace cmq::cmd

@@ -11,6 +11,7 @@
 
 #include "base/text.h"
 #include "broker/shards/owners.h"
+#include "cli/errors.h"
 #include "cluster/join/lost_identity.h"
 #include "net/addresses.h"
 #include "node/config/server.h"
@@ -20,6 +21,7 @@
 #include "node/identity/setup.h"
 #include "node/offline.h"
 #include "node/place.h"
+#include "recovery/backup_files.h"
 #include "recovery/own_address.h"
 #include "store/inspecting_files.h"
 
@@ -36,13 +38,6 @@ constexpr std::chrono::seconds follow_request_timeout{15};
 /// How long a node may get nothing from a shard that has a leader.
 constexpr std::chrono::seconds follow_stall_timeout{30};
 
-Status remove_tree(const fs::path& directory) {
-    std::error_code failed;
-    fs::remove_all(directory, failed);
-    if (!failed) return {};
-    return fail(Code::io, directory.string() + ": cannot be removed: " + failed.message());
-}
-
 Status swap_directories(const fs::path& one, const fs::path& other) {
     constexpr unsigned exchange = 2;  // RENAME_EXCHANGE, which not every C library has
     if (::syscall(SYS_renameat2, AT_FDCWD, one.c_str(), AT_FDCWD, other.c_str(), exchange) == 0)
@@ -50,10 +45,6 @@ Status swap_directories(const fs::path& one, const fs::path& other) {
     const auto cause = std::generic_category().message(errno);
     return fail(Code::io, other.string() + ": cannot be replaced atomically (" + cause +
                               "); --follow needs a local file system");
-}
-
-std::string in_tenths(std::chrono::milliseconds time) {
-    return std::to_string(time.count() / 1'000) + '.' + std::to_string(time.count() % 1'000 / 100);
 }
 
 std::string backup_gauge(const std::string& name, const std::string& help,
@@ -122,12 +113,11 @@ bool is_being_fed(const FollowedShard& shard) {
 
 class BackupFollower {
 public:
-    BackupFollower(Context& context, const FollowOptions& options)
-        : context_(context), options_(options), directory_(options.directory) {}
+    explicit BackupFollower(const FollowOptions& options)
+        : options_(options), directory_(options.directory) {}
 
     Status run(const StopSignal& stop) {
-        const auto form = CMQ_TRY(context_.form());
-        const auto deadline = CMQ_TRY(context_.client_options()).deadline;
+        const auto deadline = CMQ_TRY(options_.client_options()).deadline;
         CMQ_TRY(claim_directory());
         CMQ_TRY(resume());
         Steady ask_at{};
@@ -138,7 +128,7 @@ public:
                 return fail(Code::timed_out, "--timeout expired while following the cluster");
             for (auto& [id, shard] : shards_) CMQ_TRY(advance(id, shard));
             CMQ_TRY(list_new_copies());
-            if (std::exchange(has_asked, false)) CMQ_TRY(report(form));
+            if (std::exchange(has_asked, false)) CMQ_TRY(report());
             if (now < ask_at) continue;
             CMQ_TRY(tolerate(reconnect()));
             for (auto& [id, shard] : shards_) {
@@ -159,8 +149,7 @@ private:
     bool is_listed(ShardId id) const { return shards_.contains(id) && shards_.at(id).is_listed; }
 
     void say(const std::string& text) {
-        if (std::exchange(said_, text) != text)
-            context_.err << "cmq: " << printable(text) << '\n' << std::flush;
+        if (std::exchange(said_, text) != text) options_.notify(text);
     }
 
     /// Once there is a copy, an outage is no reason to stop.
@@ -186,7 +175,7 @@ private:
         const auto probe = new_folder({});
         for (const auto* name : {"a", "b"}) CMQ_TRY(files_->make_directory(probe / name));
         CMQ_TRY(swap_directories(probe / "a", probe / "b"));
-        return remove_tree(probe);
+        return discard(probe);
     }
 
     Status note_time(Stamp as_of) {
@@ -272,7 +261,7 @@ private:
     Status reconnect() {
         if (std::ranges::all_of(shards_, [](const auto& one) { return is_being_fed(one.second); }))
             return {};
-        auto settings = CMQ_TRY(context_.client_options());
+        auto settings = CMQ_TRY(options_.client_options());
         settings.deadline = clock_.steady() + follow_request_timeout;
         auto client = CMQ_TRY(client::Client::open(settings));
         const auto cluster = client.admin().cluster();
@@ -280,8 +269,7 @@ private:
             for (auto& [id, shard] : shards_) shard.stalled_since.reset();
             return tl::unexpected(cluster.error());
         }
-        if (cluster->format_version < broker::shard_format.value)
-            return fail(Code::exists, "--follow needs a newer broker; upgrade all nodes first");
+        CMQ_TRY(require(feature::following, cluster->format_version));
         for (const auto& one : cluster->shards)
             if (one.stage == "live") shards_.try_emplace(ShardId{one.id});
         for (auto& [id, shard] : shards_)
@@ -343,7 +331,7 @@ private:
                     return tl::unexpected(left.error());
             }
         shard.lost_node.clear();
-        CMQ_TRY(remove_tree(folder));
+        CMQ_TRY(discard(folder));
         CMQ_TRY(files_->make_directory(folder));
         CMQ_TRY(options_.join(client, cluster, folder, id));
         if (auto same = check_cluster(folder); !same) {
@@ -481,7 +469,7 @@ private:
                 replaced.push_back(id);
                 continue;
             }
-            CMQ_TRY(remove_tree(listed_folder(id)));
+            CMQ_TRY(discard(listed_folder(id)));
             CMQ_TRY(files_->rename(new_folder(id), listed_folder(id)));
         }
         CMQ_TRY(write_list());
@@ -489,7 +477,7 @@ private:
             CMQ_TRY(files_->make_directory(listed_folder(id)));  // It may have been deleted.
             CMQ_TRY(swap_directories(new_folder(id), listed_folder(id)));
             CMQ_TRY(files_->sync_directory(directory_));
-            CMQ_TRY(remove_tree(new_folder(id)));
+            CMQ_TRY(discard(new_folder(id)));
         }
         return note_time(current_as_of());
     }
@@ -522,7 +510,7 @@ private:
         return as_of;
     }
 
-    Status report(const Form& form) {
+    Status report() {
         const auto as_of = current_as_of();
         const auto lag = std::max(clock_.wall(), as_of) - as_of;
         const auto written = replace_metrics_file(
@@ -537,16 +525,10 @@ private:
         CMQ_TRY(keep_own_files());
         CMQ_TRY(note_time(as_of));
         if (as_of == Stamp{}) return {};  // A copy cannot be restored, so there is no lag to tell.
-        const Record record{{{{"backup", "BACKUP"}, directory_.string()},
-                             {{"as_of", "AS OF"}, to_rfc3339(as_of)},
-                             {{"lag_ms", "LAG"}, static_cast<std::uint64_t>(lag.count())}}};
-        print(context_.out, "current as of " + to_rfc3339(as_of) + ", lag " + in_tenths(lag) + 's',
-              record, form);
-        context_.out.flush();
+        options_.report(as_of, lag);
         return {};
     }
 
-    Context& context_;
     const FollowOptions& options_;
     fs::path directory_;
     SystemClock clock_;
@@ -559,8 +541,12 @@ private:
 
 }  // namespace
 
-Status follow_cluster(Context& context, const FollowOptions& options, const StopSignal& stop) {
-    return BackupFollower(context, options).run(stop);
+std::string in_tenths(std::chrono::milliseconds time) {
+    return std::to_string(time.count() / 1'000) + '.' + std::to_string(time.count() % 1'000 / 100);
+}
+
+Status follow_cluster(const FollowOptions& options, const StopSignal& stop) {
+    return BackupFollower(options).run(stop);
 }
 
 Result<std::optional<Stamp>> followed_until(store::Files& files, const fs::path& directory) {

@@ -9,8 +9,6 @@
 #include <functional>
 #include <optional>
 
-#include "cli/cli.h"
-#include "cli/print.h"
 #include "recovery/backup.h"
 
 namespace cmq::cmd {
@@ -20,6 +18,10 @@ inline constexpr auto following_name = "following";
 struct FollowOptions {
     std::filesystem::path directory{}, metrics_file{};
     BackupAddress address{};
+    std::function<Result<client::Options>()> client_options{};  // read again for each connection
+    Notify notify{};
+    /// Gets the time up to which the copy is current, and its lag, about once a second.
+    std::function<void(Stamp, std::chrono::milliseconds)> report{};
     /// Has a new node for the shard join, in that directory. It must not be running afterwards.
     std::function<Status(client::Client&, const client::ClusterDetails&,
                          const std::filesystem::path&, ShardId)>
@@ -29,7 +31,12 @@ struct FollowOptions {
 };
 
 /// Runs until `stop`, or an error that waiting would not cure. The caller has locked the directory.
-Status follow_cluster(Context& context, const FollowOptions& options, const StopSignal& stop);
+Status follow_cluster(const FollowOptions& options, const StopSignal& stop);
+/// Calls follow_cluster, with a `join` and a `leave` that work as those of a dated backup do.
+Status follow_backup(const BackupOptions& options, const BackupContext& with,
+                     FollowOptions following);
+/// Returns seconds with one decimal, such as "1.5".
+std::string in_tenths(std::chrono::milliseconds time);
 
 /// Returns the time up to which `directory` is current; nothing if it is no follower's.
 /// errors  busy: the follower is running; not_found: it has no whole copy yet.

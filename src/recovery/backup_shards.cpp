@@ -246,7 +246,7 @@ Result<std::filesystem::path> shard_backup_in(store::Files& files,
 }
 
 Result<ShardId> restore_into_cluster(store::Files& files, Joining& joining,
-                                     const std::filesystem::path& secrets, std::ostream& err) {
+                                     const std::filesystem::path& secrets, const Notify& notify) {
     const auto end = CMQ_TRY(node::look_at_shard(files, joining.data));
     if (end.shard != joining.copies) {
         const auto lineage = CMQ_TRY(ask_lineage(files, joining.data, joining, secrets));
@@ -258,7 +258,7 @@ Result<ShardId> restore_into_cluster(store::Files& files, Joining& joining,
     if (end.directory.head.format < broker::shard_format)
         return fail(Code::invalid, "the backup is from before shards; restore it without --shard");
     const auto key = CMQ_TRY(net::make_key());
-    const auto answer = ask_from_here(files, joining, err, [&](const Joining& here) {
+    const auto answer = ask_from_here(files, joining, notify, [&](const Joining& here) {
         return ask_to_restore(files, here.data, here, secrets, key);
     });
     if (!answer && answer.error().code == Code::forbidden && !joining.own.empty())

@@ -1,13 +1,11 @@
 #include "recovery/joining.h"
 
-#include <sys/stat.h>
-
 #include "api/cluster.h"
 #include "auth/join_token.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "base/text_input.h"
-#include "cli/print.h"
+#include "cli/text.h"
 #include "client/endpoint.h"
 #include "client/join.h"
 #include "cluster/join/identity.h"
@@ -32,13 +30,10 @@ namespace fs = std::filesystem;
 /// Adds the scheme to addresses that were typed without one; only https is possible.
 std::string with_scheme(const std::string& addresses) {
     std::string all;
-    for (std::size_t at = 0; at <= addresses.size();) {
-        const auto comma = std::min(addresses.find(',', at), addresses.size());
-        const auto one = addresses.substr(at, comma - at);
+    for (const auto one : split(addresses, ',')) {
         if (!all.empty()) all += ',';
         if (one.find("://") == one.npos) all += "https://";
         all += one;
-        at = comma + 1;
     }
     return all;
 }
@@ -69,13 +64,6 @@ Status check_typed(store::Files& files, const Joining& joining) {
     return {};
 }
 
-Record joining_record(broker::NodeId node) {
-    return {{{{"id", "ID"}, std::to_string(node.value)},
-             {{"number", "NUMBER"}, broker::number_of(node)},
-             {{"incarnation", "INCARNATION"}, broker::incarnation_of(node)},
-             {{"node", ""}, std::to_string(node.value)}}};  // the first release's name for "id"
-}
-
 bool names_file(const std::string& key) {
     return std::ranges::any_of(config::server_keys(), [&key](const auto& one) {
         return one.name == key && one.value == "path";
@@ -93,7 +81,7 @@ Status check_shared_setting(const std::string& key, const std::string& value) {
 
 struct ChosenSettings {
     std::map<std::string, std::string> values;
-    std::string notes;
+    Words notes;
 };
 
 /// Combines --set with those settings of the cluster or the backup that are not defaults.
@@ -102,9 +90,7 @@ Result<ChosenSettings> choose_settings(store::Files& files, const Joining& joini
     for (const auto& [key, value] : joining.settings)
         chosen.values[key] =
             names_file(key) && !value.empty() ? fs::absolute(value).string() : value;
-    const auto note = [&chosen](const std::string& line) {
-        chosen.notes += "cmq: " + printable(line) + '\n';
-    };
+    const auto note = [&chosen](const std::string& line) { chosen.notes.push_back(line); };
     const auto theirs = CMQ_TRY(node::read_joined_settings(files, joining.data));
     const bool copies = joining.copies_settings || !joining.addresses.empty();
     if (theirs.empty() && copies)
@@ -171,32 +157,11 @@ Result<cluster::JoinAnswer> ask_if_reachable(store::Files& files, Joining joinin
 }
 
 Result<cluster::JoinAnswer> join_from_here(store::Files& files, Joining& joining,
-                                           std::ostream& err) {
+                                           const Notify& notify) {
     CMQ_TRY(auth::read_token(bare_value(joining.token)));
     CMQ_TRY(detect_address(joining));
     CMQ_TRY(check_configuration(files, joining));  // before the token is used up
-    return ask_from_here(files, joining, err, std::bind_front(join_cluster, std::ref(files)));
-}
-
-/// The same in a directory that it creates. If the cluster cannot connect back, nothing stays.
-Result<cluster::JoinAnswer> join_or_undo(store::Files& files, Joining& joining, std::ostream& err) {
-    std::vector<fs::path> made;
-    for (const auto& path : {joining.data / "identity", joining.data / "ports", joining.data})
-        if (!CMQ_TRY(files.exists(path))) made.push_back(path);
-    CMQ_TRY(files.make_directory(joining.data));
-    auto answer = join_from_here(files, joining, err);
-    if (answer || answer.error().code != Code::forbidden) return answer;
-    for (const auto& path : made) {
-        std::error_code failed;
-        if (path == joining.data)
-            fs::remove(path, failed);
-        else
-            fs::remove_all(path, failed);
-        if (failed)
-            err << "cmq: warning: " << printable(path.string()) << ": " << failed.message() << '\n';
-    }
-    return tl::unexpected(
-        with_address_advice(answer.error(), "nothing was changed, and the token is still valid"));
+    return ask_from_here(files, joining, notify, std::bind_front(join_cluster, std::ref(files)));
 }
 
 /// For `cmq serve --config`. An existing file is left as it is.
@@ -239,6 +204,27 @@ Result<cluster::JoinAnswer> join_cluster(store::Files& files, const Joining& joi
     auto answer = CMQ_TRY(ask_to_join(files, joining, key));
     CMQ_TRY(node::write_joined(files, joining.data, key, answer));
     return answer;
+}
+
+Result<cluster::JoinAnswer> join_or_undo(store::Files& files, Joining& joining,
+                                         const Notify& notify) {
+    CMQ_TRY(check_typed(files, joining));
+    std::vector<fs::path> made;
+    for (const auto& path : {joining.data / "identity", joining.data / "ports", joining.data})
+        if (!CMQ_TRY(files.exists(path))) made.push_back(path);
+    CMQ_TRY(files.make_directory(joining.data));
+    auto answer = join_from_here(files, joining, notify);
+    if (answer || answer.error().code != Code::forbidden) return answer;
+    for (const auto& path : made) {
+        std::error_code failed;
+        if (path == joining.data)
+            fs::remove(path, failed);
+        else
+            fs::remove_all(path, failed);
+        if (failed) notify("warning: " + path.string() + ": " + failed.message());
+    }
+    return tl::unexpected(
+        with_address_advice(answer.error(), "nothing was changed, and the token is still valid"));
 }
 
 Result<cluster::JoinAnswer> ask_to_join(store::Files& files, const Joining& joining,
@@ -289,14 +275,14 @@ Result<AddressPlan> addresses_of(store::Files& files, const Joining& joining) {
     return plan;
 }
 
-Result<cluster::JoinAnswer> ask_from_here(store::Files& files, Joining& joining, std::ostream& err,
-                                          const AskCluster& ask) {
+Result<cluster::JoinAnswer> ask_from_here(store::Files& files, Joining& joining,
+                                          const Notify& notify, const AskCluster& ask) {
     const auto& own = joining.own;
     if (own.empty()) return ask(joining);
     const bool is_detected = uses_detected_address(joining);
     const auto notice =
-        "cmq: using " + own + ", the address from which this machine reaches the cluster\n";
-    if (is_detected) err << notice;
+        "using " + own + ", the address from which this machine reaches the cluster";
+    if (is_detected) notify(notice);
     const bool has_file = CMQ_TRY(files.exists(joining.data / "cmq.yaml"));
     auto answer = ask_if_reachable(files, joining, ask);
     const auto is_unreached = [&] { return !answer && answer.error().code == Code::forbidden; };
@@ -304,17 +290,17 @@ Result<cluster::JoinAnswer> ask_from_here(store::Files& files, Joining& joining,
         const auto loopback = std::exchange(joining.listen, own);
         answer = ask_if_reachable(files, joining, ask);
         if (answer)
-            err << notice;
+            notify(notice);
         else
             joining.listen = loopback;
     }
     log::set_level(log::Level::info);
     if (answer && answer->settings.empty())
-        err << "cmq: warning: the cluster is too old to check that it can connect back\n";
+        notify("warning: the cluster is too old to check that it can connect back");
     if (!is_unreached() || (is_detected && !has_file)) return answer;
-    err << "cmq: warning: " << printable(answer.error().message)
-        << "; the node gets no data until it can be reached. Check listen and "
-           "cluster.peer_address in its cmq.yaml\n";
+    notify("warning: " + answer.error().message +
+           "; the node gets no data until it can be reached. Check listen and "
+           "cluster.peer_address in its cmq.yaml");
     return ask(joining);
 }
 
@@ -330,53 +316,6 @@ std::string loopback_warning(const Joining& joining) {
     if (own.empty()) return {};
     return "nodes on other machines cannot reach this one at " + joining.listen +
            "; to be reachable, this node needs --listen " + own;
-}
-
-void describe_advertised(Arguments& arguments, std::string& advertise, std::string& peer_address) {
-    arguments
-        .option("--advertise", advertise,
-                "URL at which clients reach this node, if not --listen and --port")
-        .placeholder("URL");
-    arguments
-        .option("--peer-address", peer_address,
-                "address at which other nodes reach this node, if not the one it listens on")
-        .placeholder("HOST:PORT");
-}
-
-void Joining::describe(Arguments& arguments) {
-    arguments.required("address", addresses,
-                       "https://host:port of a cluster node; separate several with commas");
-    arguments.option("--token", token, "single-use token from `cmq cluster token`")
-        .from_environment();
-    arguments.option("--data", data, "data directory for the new node").offers(Offer::directory);
-    describe_place(arguments);
-    arguments.output({Format::plain, Format::json}, keys_of(joining_record({})));
-}
-
-void Joining::describe_place(Arguments& arguments) {
-    auto& address = arguments
-                        .option("--listen", listen,
-                                "address to listen on (default: 127.0.0.1, or for a cluster on "
-                                "other machines the address from which it is reached)")
-                        .placeholder("ADDRESS");
-    address.initial.clear();
-    address.assign = [this](const std::string& text) {
-        is_listen_given = true;
-        return parse_value(text, listen);
-    };
-    arguments.option("--port", port,
-                     "HTTPS port; the peer port is this plus 3. 0 picks free ports and records "
-                     "them in the data directory (default: 7800, or free ports if that is in use)");
-    describe_advertised(arguments, advertise, peer_address);
-    arguments.option("--zone", zone,
-                     "availability zone of this node; replicas are spread across zones");
-    auto& name = arguments.option("--name", names,
-                                  "host name or address to add to the certificate, besides "
-                                  "localhost, this machine's name and --listen; repeatable");
-    name.is_repeated = true;
-    arguments.option("--set", settings,
-                     "use this value for a setting that nodes share, such as push.ca=ca.pem; empty "
-                     "for the default; repeatable");
 }
 
 Status check_configuration(store::Files& files, const Joining& joining) {
@@ -403,33 +342,6 @@ Result<Configured> write_configuration(store::Files& files, const Joining& joini
     return Configured{CMQ_TRY(write_server_file(files, joining, told, settings)),
                       {told.endpoint, setup.ca_file, setup.secret_id, setup.secret_key_file},
                       settings.notes};
-}
-
-Status Joining::run(Context& context) const {
-    umask(077);
-    const auto form = CMQ_TRY(context.form());
-    const auto files = store::system_files();
-    CMQ_TRY(check_typed(*files, *this));
-    auto here = *this;
-    const auto answer = CMQ_TRY(join_or_undo(*files, here, context.err));
-    const auto id = answer.node;
-    hide_from_git(data);
-    const auto [file, access, notes] = CMQ_TRY(write_configuration(*files, here));
-    context.err << notes;
-    for (const auto& other : answer.nodes) {
-        const auto peer = node::peer_address_of(other.peer_address);
-        if (!peer || other.node == id) continue;
-        if (const auto route = net::own_address_towards(peer->host); !route)
-            context.err << "cmq: warning: this machine cannot find node "
-                        << broker::number_of(other.node) << " at "
-                        << printable(route.error().message) << '\n';
-    }
-    print(context.out, std::to_string(id.value), joining_record(id), form);
-    context.err << "cmq: joined as node " << broker::number_of(id)
-                << "; certificate and keys are in " << printable((data / "identity").string())
-                << "; start it with: cmq serve --config " << printable(shell_word(file.string()))
-                << '\n';
-    return {};
 }
 
 }  // namespace cmq::cmd

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "api/node_id.h"
-#include "cli/cli.h"
+#include "cli/arguments.h"
 #include "cluster/join/join.h"
 #include "recovery/addresses.h"
 #include "recovery/server_file.h"
@@ -18,7 +18,8 @@
 
 namespace cmq::cmd {
 
-void describe_advertised(Arguments& arguments, std::string& advertise, std::string& peer_address);
+/// Passes a line of news or a warning to the command, which prints it at once.
+using Notify = std::function<void(const std::string& line)>;
 
 struct Joining {
     std::string addresses;  // of nodes of the cluster
@@ -40,12 +41,6 @@ struct Joining {
     Pairs settings{};                        // of --set
     bool copies_settings = false;            // those of the cluster or the backup go into cmq.yaml
     std::vector<std::string> saved_names{};  // of a backup: in the certificate, never advertised
-
-    /// The arguments of `join` and `replace`.
-    void describe(Arguments& arguments);
-    void describe_place(Arguments& arguments);  // those that say where others find the node
-    /// The whole command: joins, makes the server certificate, prints the node's id.
-    Status run(Context& context) const;
 };
 
 /// Joins and writes the identity into the directory `data`, which must not hold one yet. Returns
@@ -58,6 +53,11 @@ Result<cluster::JoinAnswer> join_cluster(store::Files& files, const Joining& joi
 Result<cluster::JoinAnswer> ask_to_join(store::Files& files, const Joining& joining,
                                         const std::string& key);
 
+/// Detects the node's address and joins, in a directory that it creates. If the cluster cannot
+/// connect back, it removes what it has created. Changes `joining` as ask_from_here does.
+Result<cluster::JoinAnswer> join_or_undo(store::Files& files, Joining& joining,
+                                         const Notify& notify);
+
 /// Sets `joining.own`, and the listener if no option decides it. errors  invalid, unreachable.
 Status detect_address(Joining& joining);
 /// Stores the ports that it chooses in `joining.data`.
@@ -68,8 +68,8 @@ using AskCluster = std::function<Result<cluster::JoinAnswer>(const Joining&)>;
 /// Calls `ask` so that the cluster checks that it can connect back, and may change the listener of
 /// `joining` for that. If an address that the user chose fails the check, it only warns: the
 /// address may begin to work when the node starts. errors  forbidden: a detected address failed.
-Result<cluster::JoinAnswer> ask_from_here(store::Files& files, Joining& joining, std::ostream& err,
-                                          const AskCluster& ask);
+Result<cluster::JoinAnswer> ask_from_here(store::Files& files, Joining& joining,
+                                          const Notify& notify, const AskCluster& ask);
 /// Adds what to do to that error.
 Error with_address_advice(const Error& error, const std::string& state);
 
@@ -80,7 +80,7 @@ std::string loopback_warning(const Joining& joining);
 struct Configured {
     std::filesystem::path file;  // cmq.yaml
     Access access;
-    std::string notes{};  // lines for the user about the shared settings
+    Words notes{};  // lines for the user about the shared settings
 };
 /// Finds the options that write_configuration or a start would refuse. Stores the ports that it
 /// chooses in `data`, which must exist. errors  invalid, io.

@@ -1,23 +1,14 @@
 #include "recovery/restore.h"
 
-#include <sys/stat.h>
-
-#include <algorithm>
-
 #include "base/text.h"
-#include "cli/print.h"
-#include "cli/text.h"
-#include "config/times.h"
 #include "net/addresses.h"
 #include "node/config/server.h"
 #include "node/identity/backup_secrets.h"
 #include "node/identity/restored_access.h"
 #include "node/identity/setup.h"
 #include "node/offline.h"
-#include "node/place.h"
 #include "recovery/backup.h"
 #include "recovery/backup_files.h"
-#include "recovery/backup_follow.h"
 #include "recovery/choices.h"
 
 namespace cmq::cmd {
@@ -26,83 +17,24 @@ namespace {
 namespace fs = std::filesystem;
 
 struct RestoreRun : RestoreOptions {
-    Status run(Context& context) const {
-        umask(077);
-        const auto form = CMQ_TRY(context.form());
-        const auto files = store::system_files();
-        if (joining.data.empty())
-            return fail(Code::invalid, "--data is missing: the directory of the new broker");
-        auto latest = Stamp::max();
-        if (!until.empty()) {
-            latest = CMQ_TRY(config::parse_time("--to-time", until, context.err));
-            if (until.find(':') == std::string::npos && !config::parse_absolute_time(until))
-                return fail(Code::invalid,
-                            "--to-time: a date alone leaves out the backups of the day itself; add "
-                            "a time of day, such as " +
-                                shell_quoted(until + " 23:59"));
-        }
-        CMQ_TRY(check_followed(context, *files));
-        const auto backup = CMQ_TRY(backup_in(*files, directory, latest));
-        name_other_clusters(context, *files, backup);
-        if (only_shard) return restore_shard(context, *files, ShardId{*only_shard}, latest, form);
-        const auto manifest = CMQ_TRY(read_manifest(*files, backup));
+    Result<Restored> restore_cluster(store::Files& files, const fs::path& backup) const {
+        const auto manifest = CMQ_TRY(read_manifest(files, backup));
         const auto& sources = manifest.folders;
         CMQ_TRY(check_is_whole(backup, manifest, is_partial));
-        auto nodes = CMQ_TRY(nodes_for(*files, backup, sources));
-        for (auto& one : nodes) CMQ_TRY(add_saved_names(*files, sources.front(), one));
-        CMQ_TRY(check_secrets(*files, sources.front()));
-        const auto place = CMQ_TRY(clear_place(*files));
-        const auto restored = restore_all(context, *files, manifest, nodes);
+        auto nodes = CMQ_TRY(nodes_for(files, backup, sources));
+        for (auto& one : nodes) CMQ_TRY(add_saved_names(files, sources.front(), one));
+        CMQ_TRY(check_secrets(files, sources.front()));
+        const auto place = CMQ_TRY(clear_place(files));
+        const auto restored = restore_all(files, manifest, nodes);
         if (!restored) (void)discard(place);
         const auto contents = CMQ_TRY(restored);
-        CMQ_TRY(put_in_place(*files, place));
+        CMQ_TRY(put_in_place(files, place));
         std::vector<Configured> configured;
         for (const auto& one : nodes) {
-            auto its = CMQ_TRY(write_configuration(*files, one));
+            auto its = CMQ_TRY(write_configuration(files, one));
             configured.push_back(std::move(its));
         }
-        print(context.out, "restored " + backup.string(),
-              backup_record(backup, contents.messages, bytes_in(joining.data)), form);
-        report_contents(context, contents);
-        context.err << configured.front().notes;
-        report_names(context, nodes.front());
-        warn_of_age(context, backup);
-        return say_next_steps(context, *files, manifest, nodes.front().data, configured);
-    }
-
-    Status say_next_steps(Context& context, store::Files& files, const Manifest& manifest,
-                          const fs::path& first, const std::vector<Configured>& configured) const {
-        for (const auto shard : manifest.missing)
-            context.err << "cmq: warning: the backup lacks shard " << shard.value
-                        << "; after the start, give it up: cmq cluster remove-shard " << shard.value
-                        << " --lost\n";
-        context.err
-            << (new_secrets
-                    ? "cmq: the broker has a new CA and one new operator key; make all other "
-                      "keys again, and set the secrets of subscriptions again\n"
-                    : "cmq: warning: keys that were revoked or narrowed after the backup work "
-                      "again as they did then; after the start, check: cmq key list\n");
-        auto access = configured.front().access;
-        if (!new_secrets) CMQ_TRY(choose_key(context, files, first, access));
-        context.err << "cmq: to connect cmq commands to this broker, run:\n"
-                    << context_command(joining.data, access) << '\n';
-        for (const auto& one : configured)
-            context.err << "cmq: start " << (configured.size() > 1 ? "each shard" : "it")
-                        << " with: cmq serve --config " << printable(shell_word(one.file.string()))
-                        << '\n';
-        return {};
-    }
-
-    void name_other_clusters(Context& context, store::Files& files, const fs::path& backup) const {
-        for (const auto& other : backups_of_other_clusters(files, directory, backup))
-            context.err << "cmq: warning: " << printable(directory.string())
-                        << " also has backups of another cluster; the newest is "
-                        << printable(other.string()) << '\n';
-    }
-
-    static void report_contents(Context& context, const engine::StateReport& contents) {
-        context.err << "cmq: the copy's last checkpoint has " << counted(contents.queues, "queue")
-                    << " and " << counted(contents.messages, "message") << '\n';
+        return Restored{contents, configured, nodes.front(), manifest.missing};
     }
 
     static Status add_saved_names(store::Files& files, const fs::path& source, Joining& restored) {
@@ -115,80 +47,19 @@ struct RestoreRun : RestoreOptions {
                         valid.error().message);
     }
 
-    static void report_names(Context& context, const Joining& restored) {
-        if (!restored.names.empty() || !restored.saved_names.empty()) return;
-        context.err << "cmq: warning: the backup lacks the names in the broker's certificate; if "
-                       "clients use a host name, add it: cmq certificate reissue "
-                    << printable(shell_word(restored.data.string())) << " --name NAME\n";
-    }
-
-    /// The first key is that of the day when the backup node joined.
-    static Status choose_key(Context& context, store::Files& files, const fs::path& data,
-                             Access& access) {
-        const auto end = CMQ_TRY(node::look_at_shard(files, data));
-        const auto secret = CMQ_TRY(
-            node::owner_secret_if_needed(files, data, end.directory.tenants, SystemClock().wall()));
-        if (!secret) return {};
-        context.err << "cmq: the first key, " << printable(access.secret_id)
-                    << ", was revoked or changed, so the context below has the owner key; use it "
-                       "to create a key of your own: cmq key create NAME --role operator\n";
-        access.secret_id = broker::owner_key_id;
-        access.secret_key_file = data / "identity" / "owner_secret_key";
-        return node::write_whole(files, access.secret_key_file, *secret + '\n');
-    }
-
-    Status restore_shard(Context& context, store::Files& files, ShardId shard, Stamp latest,
-                         const Form& form) const {
-        if (new_secrets || is_partial)
-            return fail(Code::invalid,
-                        "--new-secrets and --partial make a new cluster, so they cannot be used "
-                        "with --shard");
-        auto there = joining;
-        there.copies = shard;
-        CMQ_TRY(detect_address(there));
-        const auto source = CMQ_TRY(shard_backup_in(files, directory, latest, there, secrets));
-        if (!is_sure)
-            CMQ_TRY(context.confirm("Shard " + std::to_string(shard.value) +
-                                    " loses all changes made after " + source.string() +
-                                    ", and its nodes are removed permanently. Nodes that are only "
-                                    "disconnected keep serving old data. Restore it?"));
+    Result<Restored> restore_shard(store::Files& files, const fs::path& source,
+                                   Joining there) const {
         CMQ_TRY(add_saved_names(files, source, there));
         there.data = CMQ_TRY(clear_place(files));
-        const auto contents = restore(context, files, source, there, there.data);
-        const auto entered = contents ? restore_into_cluster(files, there, secrets, context.err)
+        const auto contents = restore(files, source, there, there.data);
+        const auto entered = contents ? restore_into_cluster(files, there, secrets, notify)
                                       : Result<ShardId>(tl::unexpected(contents.error()));
         if (!entered) (void)discard(there.data);
         const auto saved = CMQ_TRY(entered);
         CMQ_TRY(put_in_place(files, there.data));
         there.data = joining.data;
-        const auto [file, access, notes] = CMQ_TRY(write_configuration(files, there));
-        context.err << notes;
-        print(context.out, "restored " + source.string(),
-              backup_record(source, contents->messages, bytes_in(joining.data)), form);
-        report_contents(context, *contents);
-        warn_of_age(context,
-                    source.filename() == shard_folder(saved) ? source.parent_path() : source);
-        if (saved != shard)
-            context.err << "cmq: the backup is of shard " << saved.value
-                        << ", from before the split; the node keeps only what shard " << shard.value
-                        << " owns\n";
-        context.err << "cmq: this is now the only node of shard " << shard.value
-                    << "; start it with: cmq serve --config "
-                    << printable(shell_word(file.string())) << '\n';
-        return {};
-    }
-
-    Status check_followed(Context& context, store::Files& files) const {
-        const auto as_of = CMQ_TRY(followed_until(files, directory));
-        if (!as_of) return {};
-        if (!until.empty())
-            return fail(Code::invalid,
-                        "--to-time needs dated backups; --follow keeps only the latest state");
-        if (*as_of == Stamp{})
-            context.err << "cmq: warning: cmq backup --follow found this copy damaged\n";
-        else
-            context.err << "cmq: the copy is current as of " << to_rfc3339(*as_of) << '\n';
-        return {};
+        const auto configured = CMQ_TRY(write_configuration(files, there));
+        return Restored{*contents, {configured}, there, {}, saved};
     }
 
     /// Returns the directory in which the new nodes are made.
@@ -200,14 +71,6 @@ struct RestoreRun : RestoreOptions {
                                               printable(name) + "); nothing was done");
         CMQ_TRY(discard(joining.data / unfinished));
         return joining.data / unfinished;
-    }
-
-    static void warn_of_age(Context& context, const fs::path& backup) {
-        const auto moment = parse_rfc3339(backup.filename().string());
-        if (!moment || SystemClock().wall() - *moment >= std::chrono::days{1})
-            context.err
-                << "cmq: messages that are older than their queue's retention expire ten minutes "
-                   "after the start; to keep them: cmq queue set QUEUE --retention forever\n";
     }
 
     /// Returns where the node for each of `sources` will live and listen.
@@ -224,8 +87,7 @@ struct RestoreRun : RestoreOptions {
     }
 
     /// Makes the nodes in the directory "unfinished". Returns what they have in all.
-    Result<engine::StateReport> restore_all(const Context& context, store::Files& files,
-                                            const Manifest& manifest,
+    Result<engine::StateReport> restore_all(store::Files& files, const Manifest& manifest,
                                             std::vector<Joining> nodes) const {
         const auto& sources = manifest.folders;
         engine::StateReport sum;
@@ -233,8 +95,7 @@ struct RestoreRun : RestoreOptions {
             auto& there = nodes[at];
             there.data = joining.data / unfinished;
             if (nodes.size() > 1) there.data /= sources[at].filename();
-            const auto its =
-                CMQ_TRY(restore(context, files, sources[at], there, nodes.front().data));
+            const auto its = CMQ_TRY(restore(files, sources[at], there, nodes.front().data));
             sum.messages += its.messages;
             sum.queues += its.queues;
         }
@@ -269,14 +130,13 @@ struct RestoreRun : RestoreOptions {
 
     /// Copies and verifies one data directory, and returns what it has. `first` is the
     /// one that gets the secrets first.
-    Result<engine::StateReport> restore(const Context& context, store::Files& files,
-                                        const fs::path& backup, const Joining& there,
-                                        const fs::path& first) const {
+    Result<engine::StateReport> restore(store::Files& files, const fs::path& backup,
+                                        const Joining& there, const fs::path& first) const {
         const auto& place = there.data;
         CMQ_TRY(files.make_directory(place));
         CMQ_TRY(check_configuration(files, there));
-        Progress progress(context.err, context.progress(), "MiB copied");
-        CMQ_TRY(copy(files, backup, place, progress));
+        const auto progress = new_progress();
+        CMQ_TRY(copy(files, backup, place, *progress));
         if (place != first && (new_secrets || !secrets.empty())) {
             CMQ_TRY(node::share_secrets(files, first, place));
         } else if (new_secrets) {
@@ -284,7 +144,7 @@ struct RestoreRun : RestoreOptions {
         } else if (!secrets.empty() && !only_shard) {
             CMQ_TRY(node::restore_secrets(files, place, secrets));
         }
-        progress.show(bytes_in(place) / MiB, std::nullopt, "reading them back");
+        progress->show(bytes_in(place) / MiB, std::nullopt, "reading them back");
         const auto report = CMQ_TRY(node::verify(files, place));
         if (!report.sound_alone())
             return fail(Code::corrupt, backup.string() + " is damaged, and was not restored: " +
@@ -346,8 +206,14 @@ struct RestoreRun : RestoreOptions {
 
 }  // namespace
 
-Status restore_backup(Context& context, const RestoreOptions& options) {
-    return RestoreRun{options}.run(context);
+Result<Restored> restore_cluster(store::Files& files, const RestoreOptions& options,
+                                 const fs::path& backup) {
+    return RestoreRun{options}.restore_cluster(files, backup);
+}
+
+Result<Restored> restore_shard(store::Files& files, const RestoreOptions& options,
+                               const fs::path& source, const Joining& there) {
+    return RestoreRun{options}.restore_shard(files, source, there);
 }
 
 }  // namespace cmq::cmd

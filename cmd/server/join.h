@@ -1,0 +1,17 @@
+// cmd/server/join.h: the options and the output that the commands share which set up a node.
+#pragma once
+
+#include "cli/cli.h"
+#include "recovery/joining.h"
+
+namespace cmq::cmd {
+
+/// Declares --advertise and --peer-address.
+void describe_advertised(Arguments& arguments, std::string& advertise, std::string& peer_address);
+/// Declares the options that say where others find the node.
+void describe_place(Arguments& arguments, Joining& joining);
+
+/// Returns a function that prints each line to `err`, after "cmq: ".
+Notify notices_on(std::ostream& err);
+
+}  // namespace cmq::cmd
