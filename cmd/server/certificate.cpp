@@ -1,17 +1,16 @@
 // `cmq certificate reissue` gives a broker a server certificate for other names, from the same CA.
-#include "cmd/server/certificate.h"
-
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <sstream>
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "cli/text.h"
 #include "cluster/join/identity.h"
 #include "cmd/commands.h"
 #include "config/files.h"
+#include "launch/startup.h"
 #include "net/tls/certificates.h"
 #include "node/config/server.h"
 #include "node/identity/secrets_file.h"
@@ -23,14 +22,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t certificate_names_max = 100;
-
-fs::path reissued_names_file(const fs::path& data) { return data / "identity" / "names"; }
-
-std::string names_separated_by(const std::vector<std::string>& names, std::string_view separator) {
-    std::string text;
-    for (const auto& name : names) text.append(text.empty() ? "" : separator).append(name);
-    return text;
-}
 
 /// The broker could not read a key that another user wrote, not even one that root wrote.
 Status check_is_brokers_user(const fs::path& path) {
@@ -192,7 +183,7 @@ struct CertificateReissue final : Command {
         CMQ_TRY(config::write_private(broker.certificate, is_one_file ? both : issued.certificate));
         CMQ_TRY(files.sync_directory(broker.certificate.parent_path()));
         context.out << "reissued " << printable(broker.certificate.string()) << " for "
-                    << printable(names_separated_by(all, ", ")) << '\n';
+                    << printable(joined(all, ", ")) << '\n';
         return {};
     }
 
@@ -201,22 +192,11 @@ struct CertificateReissue final : Command {
         if (!replaces) kept = CMQ_TRY(reissued_names(files, data));
         for (const auto& name : names)
             if (std::ranges::find(kept, name) == kept.end()) kept.push_back(name);
-        return config::write_private(reissued_names_file(data),
-                                     names_separated_by(kept, "\n") + '\n');
+        return config::write_private(reissued_names_file(data), joined(kept, "\n") + '\n');
     }
 };
 
 }  // namespace
-
-Result<std::vector<std::string>> reissued_names(store::Files& files, const fs::path& data) {
-    const auto file = reissued_names_file(data);
-    std::istringstream words(CMQ_TRY(node::read_if_there(files, file)).value_or(""));
-    std::vector<std::string> names;
-    for (std::string name; words >> name;) names.push_back(name);
-    if (const auto valid = net::check_names(names); !valid)
-        return fail(Code::invalid, file.string() + ": " + valid.error().message);
-    return names;
-}
 
 MadeCommand make_certificate_reissue() { return std::make_unique<CertificateReissue>(); }
 

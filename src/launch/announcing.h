@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "launch/access.h"
+#include "cli/access.h"
 #include "launch/ready_file.h"
 #include "node/node.h"
 #include "store/files.h"

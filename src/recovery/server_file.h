@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "launch/access.h"
+#include "cli/access.h"
 
 namespace cmq::cmd {
 

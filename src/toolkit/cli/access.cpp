@@ -1,4 +1,4 @@
-#include "launch/access.h"
+#include "cli/access.h"
 
 #include <cstdlib>
 #include <ostream>

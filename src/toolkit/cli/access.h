@@ -1,4 +1,4 @@
-// launch/access.h: what the clients of a broker must be told, as environment variables.
+// cli/access.h: what the clients of a broker must be told, as environment variables.
 #pragma once
 
 #include <filesystem>

@@ -1,0 +1,99 @@
+// launch/startup.h: the steps from the options of `cmq serve` to a node that runs.
+//
+//     prepare_node --> check_can_start --> await_cluster --> open_node
+//
+// All that can fail comes before the last step: once the node is open, the format may have risen.
+// launch/main_thread.h has what comes before and after these steps.
+#pragma once
+
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cli/arguments.h"
+#include "launch/announcing.h"
+#include "launch/service_manager.h"
+#include "node/config/server.h"
+#include "node/identity/setup.h"
+
+namespace cmq::cmd {
+
+/// The options of `cmq serve`, as given.
+struct ServeOptions {
+    bool dev = false;
+    std::filesystem::path file;
+    std::filesystem::path data;
+    std::string listen;
+    std::optional<std::uint16_t> port;
+    std::vector<std::string> names;
+    struct {
+        std::string join, token, peer, zone, name;
+    } cluster;  // how this node finds the others, and where it is
+    struct {
+        std::optional<std::uint16_t> port;
+        std::vector<std::string> cors;
+        std::string account_id;
+        bool strict = false;
+    } emulator;  // with --dev
+    std::string copies;
+    struct {
+        std::string election_timeout, speedup;
+    } timers;
+    std::string secret_id;
+    std::filesystem::path secret_key_file;
+    std::vector<std::string> queues;
+    std::filesystem::path seed;
+    Pairs seed_variables;
+    bool background = false;
+    bool if_not_running = false;
+    std::filesystem::path port_file;
+    std::string context_name;
+    bool verbose = false;
+    struct {
+        bool remote_queue_metrics = false, no_console = false;
+    } pages;  // that need no key
+};
+
+/// The broker that this process runs. The steps below fill it in.
+struct LocalBroker {
+    node::Options options;
+    node::Setup setup;                 // with --dev
+    std::string given_key;             // by CMQ_SECRET_KEY
+    bool keeps_ports = false;          // for the next start
+    config::ServerText text;           // of the configuration, as it was at the start
+    std::unique_ptr<node::Node> node;  // none: not opened
+    Served served;
+};
+
+/// Chooses the node's options. With --dev it also creates the data directory, joins a cluster and
+/// issues a certificate. errors  invalid; busy: another broker uses the directory; io.
+Result<LocalBroker> prepare_node(store::Files& files, const ServeOptions& asked);
+/// Checks the names of --queue and --save-context, and that --port-file can be written.
+Status check_can_start(store::Files& files, const ServeOptions& asked, const LocalBroker& local);
+/// Waits until a node with seed nodes has found its cluster. Returns false after a signal to stop.
+Result<bool> await_cluster(LocalBroker& local, const ServiceManager& service);
+/// Opens the node, stores its ports, creates the queues of --queue, and sets `local.served`.
+Status open_node(store::Files& files, const ServeOptions& asked, LocalBroker& local);
+
+/// Creates the data directory of a development broker, and returns its absolute path.
+Result<std::filesystem::path> prepare_dev_directory(store::Files& files, const ServeOptions& asked);
+/// Issues or renews the server certificate of the development broker in `data`.
+Result<node::Setup> issue_dev_certificate(store::Files& files, const ServeOptions& asked,
+                                          const std::filesystem::path& data);
+/// Returns the names that `cmq certificate reissue` gave to a development broker, which must put
+/// them into each certificate that it issues.
+Result<std::vector<std::string>> reissued_names(store::Files& files,
+                                                const std::filesystem::path& data);
+inline std::filesystem::path reissued_names_file(const std::filesystem::path& data) {
+    return data / "identity" / "names";
+}
+/// Returns how clients reach the broker if it listens on these ports.
+Result<Access> access_for_clients(const ServeOptions& asked, const LocalBroker& local,
+                                  std::optional<std::uint16_t> https,
+                                  std::optional<std::uint16_t> http);
+/// Returns the options for addresses and keys that disagree with the running broker.
+std::vector<const char*> options_not_in_force(const ServeOptions& asked, const Served& served);
+
+}  // namespace cmq::cmd
