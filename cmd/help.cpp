@@ -4,6 +4,7 @@
 #include "api/format_version.h"
 #include "cli/errors.h"
 #include "cli/help.h"
+#include "cli/hints.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
@@ -45,15 +46,17 @@ struct Help final : Command {
         return help_group(context, wanted, paths);
     }
 
-    static Status help_group(Context& context, const std::string& group,
-                             const std::vector<std::string>& paths) {
+    Status help_group(Context& context, const std::string& group,
+                      const std::vector<std::string>& paths) const {
         const auto color = context.color_for(context.reader_of_out());
         const auto belongs = [&](const auto& known) { return known.starts_with(group + ' '); };
         if (std::any_of(paths.begin(), paths.end(), belongs)) {
             context.out << group_help(context.commands, group, color);
             return {};
         }
-        return fail(Code::invalid, "there is no command " + in_quotes(group));
+        const auto hint = hint_for_command(context.commands, {noun, verb});
+        return fail(Code::invalid, "there is no command " + in_quotes(group) + hint.text() +
+                                       "; to list every command: cmq help all");
     }
 };
 

@@ -136,17 +136,17 @@ TEST_SUITE("cli") {
               std::string::npos);
         CHECK(said({"queue", "create", "q", "--retire", "1d"}).find("--retention") ==
               std::string::npos);
-        CHECK(said({"queue", "create", "q", "--reten", "1d"})
-                  .find("try: cmq queue create q --retention 1d") != std::string::npos);
+        CHECK(
+            said({"queue", "create", "q", "--reten", "1d"}).find("did you mean \"--retention\"") !=
+            std::string::npos);
         CHECK(said({"queue", "create", "q", "--hepl"}).find("did you mean") == std::string::npos);
     }
 
     TEST_CASE("an argument that is typed as an option is named") {
         CHECK(broker()
                   .cmq({"queue", "drain", "a", "--to", "b"})
-                  .err.find("there is no option \"--to\"; try: cmq queue drain a b") !=
-              std::string::npos);
-        CHECK(broker().cmq({"send", "--queue", "a"}).err.find("try: cmq send a") !=
+                  .err.find("there is no option \"--to\"; TO is an argument") != std::string::npos);
+        CHECK(broker().cmq({"send", "--queue", "a"}).err.find("QUEUE is an argument") !=
               std::string::npos);
     }
 
@@ -215,9 +215,9 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("the second word of a command alone leads to it") {
-        CHECK(broker().cmq({"peek", "orders"}).err.find("try: cmq queue peek orders") !=
+        CHECK(broker().cmq({"peek", "orders"}).err.find("did you mean \"queue peek\"") !=
               std::string::npos);
-        CHECK(broker().cmq({"ls"}).err.find("try: cmq queue list") != std::string::npos);
+        CHECK(broker().cmq({"ls"}).err.find("did you mean \"queue list\"") != std::string::npos);
         CHECK(broker().cmq({"queue", "prge"}).err.find("did you mean \"queue purge\"") !=
               std::string::npos);
         CHECK(broker().cmq({"queue", "rename"}).err.find("did you mean") == std::string::npos);

@@ -1070,10 +1070,10 @@ TEST_SUITE("cli") {
             {{"--runtime=azure", "--", "true"}, "scf"},
             {{"--runtime=scf", "--arg", "--", "true"}, "--runtime works on batches"},
             {{"--runtime=lambda", "--lambda-event", "--", "true"}, "give only one of"},
-            {{"-j4", "--", "true"}, "try: cmq receive plain --parallel 4 -- true"},
-            {{"-P", "4", "--", "true"}, "try: cmq receive plain --parallel 4 -- true"},
-            {{"--jobs=4", "--", "true"}, "try: cmq receive plain --parallel 4 -- true"},
-            {{"--joblog=runs", "--", "true"}, "try: cmq receive plain --log runs -- true"},
+            {{"-j4", "--", "true"}, "did you mean \"--parallel\""},
+            {{"-P", "4", "--", "true"}, "did you mean \"--parallel\""},
+            {{"--jobs=4", "--", "true"}, "did you mean \"--parallel\""},
+            {{"--joblog=runs", "--", "true"}, "did you mean \"--log\""},
             {{"--until-empty", "--no-ack"}, "never gets empty"}};
         for (auto [words, said] : mistakes) {
             words.insert(words.begin(), {"receive", "plain"});
@@ -1081,8 +1081,8 @@ TEST_SUITE("cli") {
             CHECK(refused.status == 2);
             CHECK_MESSAGE(has(refused.err, said), refused.err);
         }
-        check_said(broker().cmq({"work", "plain"}), "try: cmq receive plain");
-        check_said(broker().cmq({"retry", "plain"}), "try: cmq queue redrive plain");
+        check_said(broker().cmq({"work", "plain"}), "did you mean \"receive\"");
+        check_said(broker().cmq({"retry", "plain"}), "did you mean \"queue redrive\"");
         CHECK(run_jobs("plain", {"--output-to=missing"}, "true").status == 3);
         check_said(run_jobs("plain", {"--log=missing/runs"}, "true"), "cannot open missing/runs");
         CHECK(good({"receive", "plain", "-o", "template={receives}"}).out == "1\n");

@@ -48,6 +48,7 @@ class Difference:
     checks: list[str]
     listed_as: str = ""
     output: str = ""
+    skip: bool = False
 
     def faults(self, cases: list[Case], manual: str) -> Iterator[str]:
         if (self.file, self.name) not in cases:
@@ -56,7 +57,7 @@ class Difference:
             yield f"the kind must be one of {', '.join(KINDS)}"
         if not self.reason.strip():
             yield "the reason is empty"
-        if not isinstance(self.checks, list) or not self.checks or not all(self.checks):
+        if not isinstance(self.checks, list) or not (self.checks or self.skip) or not all(self.checks):
             yield "checks must be a list of texts"
         if self.kind == "correction" and not (self.listed_as.strip() and self.listed_as in " ".join(manual.split())):
             yield "listed_as must quote man/upgrading.md"
@@ -151,6 +152,8 @@ class Guard(run.Run):
     def summary(self) -> Iterator[str]:
         yield from sorted(self.skips)
         yield from sorted(f"differs ({one.kind}): {one.file}: {one.name}: {one.reason}" for one in self.excepted)
+        yield from sorted(f"not run ({one.kind}): {one.file}: {one.name}: {one.reason}"
+                          for one in self.differences if one.skip)
         yield from sorted(f"listed, but passed: {one.file}: {one.name}" for one in self.needless)
         yield from self.failures
         yield (f"{len(self.cases)} cases: {self.passed} passed, {self.failed} failed{run.and_skipped(self.skipped)}, "
@@ -203,6 +206,8 @@ def plan(command: list[str], words: tuple[str, ...], logs: Path) -> Guard:
             sys.exit(f"the release has no file {pattern} in the suites cli, api and amazon")
     if not patterns or patterns[0].startswith("!"):
         patterns.insert(0, "*")
+    if skipped := ["*" + one.name.replace(",", "?") for one in differences if one.skip]:
+        options.append("--test-case-exclude=" + ",".join(skipped))
     guard = Guard([*command, *options], patterns, differences, logs)
     if not guard.cases:
         sys.exit("no test case was selected")

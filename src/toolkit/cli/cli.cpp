@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <iostream>
+#include <optional>
 #include <set>
 #include <system_error>
 
@@ -15,8 +16,8 @@
 #include "base/text.h"
 #include "cli/arguments.h"
 #include "cli/errors.h"
-#include "cli/habits/correction.h"
 #include "cli/help.h"
+#include "cli/hints.h"
 #include "cli/screen.h"
 #include "cli/temporary_broker.h"
 #include "cli/text.h"
@@ -68,14 +69,21 @@ std::size_t words_before_command(const Words& words) {
     return std::min(at, words.size());
 }
 
-/// `words` are options only.
-Error no_command(const Words& words) {
+std::string no_option_named(const std::string& name) {
+    return "there is no option " + in_quotes(name);
+}
+
+/// Returns the error for the first of `options` that is not allowed before a command, if any.
+std::optional<Error> wrong_general_option(const Commands& commands, const Words& options) {
     const auto general = before_command();
-    for (std::size_t at = 0; at < words.size(); at += words_of_option(general, words[at]))
-        if (!find_option(general, words[at]) && words[at] != "--")
-            return {Code::invalid,
-                    "there is no option " + in_quotes(words[at].substr(0, words[at].find('=')))};
-    return {Code::invalid, "a command is missing"};
+    for (std::size_t at = 0; at < options.size(); at += words_of_option(general, options[at])) {
+        if (find_option(general, options[at]) || options[at] == "--") continue;
+        const auto name = options[at].substr(0, options[at].find('='));
+        auto hint = hint_for_option("", general, name);
+        if (hint.name.empty()) hint = hint_for_command(commands, {name});  // -v, --list
+        return Error{Code::invalid, no_option_named(name) + hint.text() + "; see: cmq --help"};
+    }
+    return {};
 }
 
 struct Match {
@@ -108,93 +116,44 @@ bool is_group(const Commands& commands, const std::string& word) {
                        [&](const auto& command) { return command->path.starts_with(word + ' '); });
 }
 
-Syntax syntax_of(Command& command) {
-    Syntax syntax{command.path};
-    const auto arguments = describe(command);
-    for (const auto& one : arguments.all()) {
-        const bool is_argument = one.kind == Argument::Kind::positional;
-        syntax.takes_program |= one.is_behind;
-        if (one.is_behind) continue;
-        (is_argument ? syntax.arguments : syntax.options)
-            .push_back({is_argument ? upper(one.name) : one.name, one.letter, one.value,
-                        one.choices, one.is_required, one.is_repeated,
-                        one.group == Argument::Group::own});
-    }
-    return syntax;
-}
-
-/// Parsing overwrites the values of commands, so none may run afterwards.
-Correction correction_of(const Commands& commands, const Words& words, Failed failed) {
-    const auto named = [&](const std::string& path) -> Command* {
-        for (const auto& command : commands)
-            if (is_same_command(command->path, path) || (!path.empty() && command->alias == path))
-                return command.get();
-        return nullptr;
-    };
-    const auto find = [&](const std::string& path) -> std::optional<Syntax> {
-        auto* command = named(path);
-        return command ? std::optional(syntax_of(*command)) : std::nullopt;
-    };
-    const auto accepts = [&](const std::string& path, const Words& rest) {
-        auto arguments = describe(*named(path));
-        for (auto& one : arguments.all())  // Some options read their file, which may be a pipe.
-            if (one.value == "PATH") one.assign = [](const std::string&) { return Status(); };
-        return parse(arguments, rest).has_value();
-    };
-    Words paths;
-    for (const auto& command : commands) paths.push_back(command->path);
-    return correct({paths, find, accepts, nearest}, words, words_before_command(words), failed);
-}
-
-std::string no_option_named(const std::string& name) {
-    return "there is no option " + in_quotes(name);
-}
-
-/// Ends an error with the corrected line. Without one, it ends with `otherwise`.
-Error with_correction(Error error, const Correction& correction, const std::string& otherwise) {
-    for (const auto& note : correction.notes) error.message += "; " + note;
-    error.message += correction.line.empty() ? otherwise : "; try: " + correction.line;
-    return error;
-}
-
 Error no_such_command(const Commands& commands, const Words& words, std::size_t from) {
-    auto correction = correction_of(commands, words, Failed::parsing);
-    auto typed = words[from];
-    const auto group = is_group(commands, typed) ? typed + ' ' : "";
-    Words nouns;
-    for (const auto& command : commands)
-        nouns.push_back(command->path.substr(0, command->path.find(' ')));
-    if (group.empty() && correction.path.empty() && correction.notes.empty())
-        correction.path = nearest(typed, nouns).value_or("");
-    if (!group.empty() && from + 1 < words.size()) typed = group + words[from + 1];
-    const auto cause = correction.is_option_first && !correction.option.empty()
-                           ? no_option_named(correction.option)
-                           : "there is no command " + in_quotes(typed);
-    if (!correction.line.empty() || correction.path.empty())
-        return with_correction({Code::invalid, cause}, correction,
-                               correction.notes.empty() ? "; see: cmq " + group + "--help" : "");
-    auto text = cause + ", did you mean " + in_quotes(correction.path);
-    if (!correction.obstacle.empty()) text += ", which has no " + in_quotes(correction.obstacle);
-    return {Code::invalid, text + "; see: cmq " + correction.path + " --help"};
+    const auto start = words.begin() + static_cast<std::ptrdiff_t>(from);
+    const auto hint = hint_for_command(commands, {start, words.end()});
+    // The word may be the value of an unknown option, such as a password.
+    if (const auto error = wrong_general_option(commands, {words.begin(), start});
+        error && hint.name.empty())
+        return *error;
+    const auto group = is_group(commands, *start) ? *start + ' ' : "";
+    const auto typed = group.empty() ? *start : group + words[from + 1];
+    auto text = "there is no command " + in_quotes(typed) + hint.text();
+    if (!hint.name.empty() || hint.note.empty())
+        text += "; see: cmq " + (hint.name.empty() ? group : hint.name + ' ') + "--help";
+    return {Code::invalid, text};
 }
 
-/// The parser's error for an unknown option has a guess of its own, which a whole line replaces.
-Error wrong_words(const Context& context, const Command& command, const Words& line, Error error) {
-    const auto correction = correction_of(context.commands, line, Failed::parsing);
-    if (!correction.line.empty() && !correction.option.empty())
-        error.message = no_option_named(correction.option);
-    if (!correction.obstacle.empty() && correction.obstacle != correction.option)
-        error.message = no_option_named(correction.obstacle);
-    return with_correction({Code::invalid, error.message}, correction,
-                           "; see: cmq " + command.path + " --help");
-}
-
-/// `delete queue NAME` is accepted, as deleting a message from the queue "queue".
-Error with_habit(const Context& context, const Command& command, const Words& line, Error error) {
+/// Adds a hint to an error about the words that follow a command. Some of them fail only when the
+/// command runs: `delete queue NAME` is accepted, as deleting a message from the queue "queue".
+Error with_hint(const Context& context, const Command& command, const Arguments& arguments,
+                const Words& words, Error error) {
     if (error.code != Code::invalid && error.code != Code::not_found) return error;
-    const auto correction = correction_of(context.commands, line, Failed::running);
-    if (!correction.line.empty()) return with_correction(std::move(error), correction, {});
-    if (command.path == "help") error.message += "; to list every command: cmq help all";
+    if (const auto meant = swapped_command(context.commands, command.path, words); !meant.empty()) {
+        error.message += "; did you mean " + in_quotes(meant);
+        return error;
+    }
+    for (std::size_t at = 0; at < words.size() && words[at] != "--";
+         at += words_of_option(arguments, words[at])) {
+        const auto& word = words[at];
+        const auto name = word.substr(0, word.find('='));
+        const bool is_unknown = error.message.starts_with(no_option_named(name));
+        // rabbitmqadmin writes its options as NAME=VALUE.
+        const bool is_pair = name != word && error.message.find(in_quotes(word)) != word.npos;
+        if (!is_unknown && !is_pair) continue;
+        const auto hint = hint_for_option(command.path, arguments, name).text();
+        if (hint.empty()) break;
+        // The hint replaces the parser's own, which is the nearest name.
+        error.message = (is_unknown ? no_option_named(name) : error.message) + hint;
+        break;
+    }
     return error;
 }
 
@@ -269,16 +228,18 @@ Error with_namespace(const Context& context, Error error) {
     return error;
 }
 
-/// words  those of `line` without the command's path.
-int run_command(Command& command, const Words& line, const Words& words, Context& context) {
+/// words  those of the line, without the command's path.
+int run_command(Command& command, const Words& words, Context& context) {
     auto arguments = describe(command);
     if (wants_help(words)) {
         context.out << help_text(command, arguments, context.color_for(context.reader_of_out()));
         const auto flushed = context.flush();
         return flushed ? exit_code::done : report(context, flushed.error());
     }
-    if (const auto parsed = parse(arguments, words); !parsed)
-        return report(context, wrong_words(context, command, line, parsed.error()));
+    if (const auto parsed = parse(arguments, words); !parsed) {
+        const auto cause = with_hint(context, command, arguments, words, parsed.error()).message;
+        return report(context, {Code::invalid, cause + "; see: cmq " + command.path + " --help"});
+    }
     context.take(arguments);
     context.words = words;
     const auto ran = command.run(context);
@@ -286,7 +247,7 @@ int run_command(Command& command, const Words& line, const Words& words, Context
     if (!ran) {
         const auto error =
             with_advice(context, with_retry_limit(context, with_namespace(context, ran.error())));
-        return report(context, with_habit(context, command, line, error));
+        return report(context, with_hint(context, command, arguments, words, error));
     }
     if (context.status != exit_code::done) return context.status;
     return flushed ? exit_code::done : report(context, flushed.error());
@@ -443,7 +404,7 @@ int run_command_line(const Commands& commands, const Words& words, std::ostream&
                           Error{Code::invalid,
                                 "an invitation is a secret, and other users can see arguments; "
                                 "give it on standard input: cmq context add NAME --invite < FILE"});
-        return run_command(*match.command, words, rest, context);
+        return run_command(*match.command, rest, context);
     }
     if (before < words.size()) {
         const bool alone = before + 1 == words.size() || words[before + 1].starts_with('-');
@@ -455,10 +416,10 @@ int run_command_line(const Commands& commands, const Words& words, std::ostream&
         out << "cmq " << version() << '\n';
         return exit_code::done;
     }
-    if (!words.empty() && !wants_help(words))
-        return report(context, with_correction(no_command(words),
-                                               correction_of(commands, words, Failed::parsing),
-                                               "; see: cmq --help"));
+    if (!words.empty() && !wants_help(words)) {
+        const Error missing{Code::invalid, "a command is missing; see: cmq --help"};
+        return report(context, wrong_general_option(commands, words).value_or(missing));
+    }
     return explain(context, words, {});
 }
 
