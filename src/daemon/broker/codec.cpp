@@ -3,1054 +3,287 @@
 #include <algorithm>
 #include <array>
 
-#include "api/attributes.h"
 #include "base/bytes.h"
-#include "broker/tenant_fields.h"
+#include "broker/command_fields.h"
 
 namespace cmq::broker {
 namespace {
 
-// Logs keep these for ever: a number is never given a new meaning.
-enum Tag : std::uint8_t {
-    tag_found = 1,
-    tag_create_queue = 2,
-    tag_set_attributes = 3,
-    tag_delete_queue = 4,
-    tag_clear_queue = 5,
-    tag_rewind_queue = 6,
-    tag_send = 7,
-    tag_receive = 8,
-    tag_delete_messages = 9,
-    tag_change_visibility = 10,
-    tag_unreceive = 11,
-    tag_tick = 12,
-    tag_add_node = 13,
-    tag_set_node = 14,
-    tag_drop_node = 15,
-    tag_raise_format = 16,
-    tag_set_time = 17,
-    tag_create_topic = 18,
-    tag_publish = 19,
-    tag_subscribe = 20,
-    tag_set_subscription = 21,
-    tag_unsubscribe = 22,
-    tag_settle = 23,
-    tag_cancel_message = 24,
-    tag_move_messages = 25,
-    tag_called = 26,  // before a whole command: the client that asked for it
-    tag_add_schedule = 27,
-    tag_remove_schedule = 28,
-    tag_run_schedule = 29,
-    tag_move_clock = 30,
-    tag_end_transactions = 31,
-    tag_skip_numbers = 32,
-    tag_repair_query_limits = 33,
-    tag_delete_selected = 34,
-    tag_redrive_selected = 35,
-    tag_create_namespace = 36,
-    tag_set_namespace = 37,
-    tag_delete_namespace = 38,
-    tag_create_key = 39,
-    tag_set_key = 40,
-    tag_rotate_key = 41,
-    tag_delete_key = 42,
-    tag_declare_keys = 43,
-    tag_set_audit_retention = 60,
-    tag_record_call = 61,
-    tag_advance_rotation = 70,
-    tag_reseal = 71,
-    tag_set_scale = 80,
-    tag_change_layout = 81,
-    tag_adopt_directory = 82,
-    tag_begin_split = 83,
-    tag_decide_split = 84,
-    tag_become_shard = 85,
-    tag_trim_shard = 86,
-    tag_begin_epoch = 87,
-    tag_end_recovery = 88,
-    tag_pause_shard = 89,
-    tag_deliver_outbox = 90,
-    tag_confirm_outbox = 91,
-    tag_delete_results = 92,
-    tag_retire_shard = 93,
-    tag_drop_shard = 94,
-    tag_note_usage = 97,
-    tag_reset_queue = 98,
-    tag_release_selected = 99,
-    tag_change_ticket = 100,
-    tag_edit_message = 101,
-};
-
-constexpr unsigned trace_given = 1U << 6;
-constexpr unsigned trace_on = 1U << 7;
-
-/// Writes the numbers of version `since` that `changes` names: first a byte with a bit for each,
-/// combined with the bits of `others`, then the values.
-template <const auto& rows>
-void put_numbers(Encoder& out, const auto& changes, FormatVersion since, unsigned others = 0) {
-    for (unsigned bit = 1; const auto& row : by_tag<rows>) {
-        if (row.since != since) continue;
-        if (changes.*row.change) others |= bit;
-        bit <<= 1;
-    }
-    out.u8(static_cast<std::uint8_t>(others));
-    for (const auto& row : by_tag<rows>)
-        if (row.since == since && changes.*row.change) out.zigzag(*(changes.*row.change));
-}
-
-/// Returns that first byte.
-template <const auto& rows>
-unsigned get_numbers(Decoder& in, auto& changes, FormatVersion since) {
-    const unsigned given = in.u8();
-    for (unsigned bit = 1; const auto& row : by_tag<rows>) {
-        if (row.since != since) continue;
-        if ((given & bit) != 0) changes.*row.change = in.zigzag();
-        bit <<= 1;
-    }
-    return given;
-}
-
-constexpr unsigned interval_given = 1U << 4;
-constexpr unsigned queries_given = 1U << 5;
-constexpr unsigned fifo_given = 1U << 6;
-constexpr unsigned fifo_on = 1U << 7;
-
-/// Whether a command of `version` has the attributes of version 3, which a CreateTopic may omit.
-bool has_later(const AttributeChanges& changes, FormatVersion version) {
-    return version >= sqs_format || version_of(changes) >= topic_format;
-}
-
-void put(Encoder& out, std::optional<bool> choice) { out.u8(choice ? (*choice ? 2 : 1) : 0); }
-
-std::optional<bool> get_choice(Decoder& in) {
-    const auto choice = in.u8();
-    return choice == 0 ? std::nullopt : std::optional(choice > 1);
-}
-
-void put(Encoder& out, std::optional<std::string_view> text) {
-    out.u8(text ? 1 : 0).text(text.value_or(""));
-}
-
-std::optional<std::string_view> get_optional_text(Decoder& in) {
-    const bool is_given = in.u8() != 0;
-    const auto text = in.text();
-    return is_given ? std::optional(text) : std::nullopt;
-}
-
-void put_third(Encoder& out, const AttributeChanges& changes) {
-    put_numbers<queue_numbers>(out, changes, sqs_format);
-    put(out, changes.dedup_by_content);
-    put(out, changes.dedup_by_group);
-    out.u8(changes.sqs_ranges).varint(changes.labels.size());
-    for (const auto& [name, value] : changes.labels) put(out.text(name), value);
-}
-
-void get_third(Decoder& in, AttributeChanges& changes) {
-    get_numbers<queue_numbers>(in, changes, sqs_format);
-    changes.dedup_by_content = get_choice(in);
-    changes.dedup_by_group = get_choice(in);
-    changes.sqs_ranges = in.u8() != 0;
-    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
-        const auto name = in.text();
-        changes.labels.emplace_back(name, get_optional_text(in));
-    }
-}
-
-void put(Encoder& out, const AttributeChanges& changes, FormatVersion version) {
-    const auto trace = changes.trace ? trace_given | (*changes.trace ? trace_on : 0U) : 0U;
-    put_numbers<queue_numbers>(out, changes, oldest_format, trace);
-    if (!has_later(changes, version)) return;
-    auto others = changes.fifo ? fifo_given | (*changes.fifo ? fifo_on : 0U) : 0U;
-    if (changes.query_interval) others |= interval_given;
-    if (changes.max_queries) others |= queries_given;
-    put_numbers<queue_numbers>(out, changes, topic_format, others);
-    out.u8(changes.dead_letters ? 1 : 0);
-    if (changes.dead_letters) out.text(*changes.dead_letters);
-    for (const auto& number : {changes.query_interval, changes.max_queries})
-        if (number) out.zigzag(*number);
-    if (version >= sqs_format) put_third(out, changes);
-    if (version >= jobs_format) out.u8(changes.any_range);
-    encode_tagged(queue_table, changes, version, out);
-}
-
-/// has_later  whether the fields of version 3 follow
-AttributeChanges get_changes(Decoder& in, bool has_later, FormatVersion version) {
-    AttributeChanges changes;
-    const auto given = get_numbers<queue_numbers>(in, changes, oldest_format);
-    if ((given & trace_given) != 0) changes.trace = (given & trace_on) != 0;
-    if (!has_later) return changes;
-    const auto later = get_numbers<queue_numbers>(in, changes, topic_format);
-    if ((later & fifo_given) != 0) changes.fifo = (later & fifo_on) != 0;
-    if (in.u8() != 0) changes.dead_letters = in.text();
-    if ((later & interval_given) != 0) changes.query_interval = in.zigzag();
-    if ((later & queries_given) != 0) changes.max_queries = in.zigzag();
-    if (version >= sqs_format) get_third(in, changes);
-    if (version >= jobs_format) changes.any_range = in.u8() != 0;
-    decode_tagged(queue_table, changes, version, in);
-    return changes;
-}
-
-void put(Encoder& out, const std::vector<std::uint64_t>& handles) {
-    out.varint(handles.size());
-    for (const auto handle : handles) out.u64(handle);
-}
-
-/// Reuses the memory of `handles`.
-std::vector<std::uint64_t> get_handles(Decoder& in, std::vector<std::uint64_t>&& handles = {}) {
-    const auto count = in.varint();
-    handles.clear();
-    handles.reserve(std::min<std::uint64_t>(count, in.left() / 8));
-    for (std::uint64_t i = 0; i < count && in.ok(); ++i) handles.push_back(in.u64());
-    return std::move(handles);
-}
-
-void put(Encoder& out, const std::vector<std::string_view>& texts) {
-    out.varint(texts.size());
-    for (const auto text : texts) out.text(text);
-}
-
-/// Reuses the memory of `texts`.
-std::vector<std::string_view> get_texts(Decoder& in, std::vector<std::string_view>&& texts = {}) {
-    const auto count = in.varint();
-    texts.clear();
-    texts.reserve(std::min<std::uint64_t>(count, in.left()));
-    for (std::uint64_t i = 0; i < count && in.ok(); ++i) texts.push_back(in.text());
-    return std::move(texts);
-}
-
-void put(Encoder& out, const std::optional<std::vector<std::string_view>>& texts) {
-    out.u8(texts ? 1 : 0);
-    if (texts) put(out, *texts);
-}
-
-std::optional<std::vector<std::string_view>> get_optional_texts(Decoder& in) {
-    if (in.u8() == 0) return std::nullopt;
-    return get_texts(in);
-}
-
-void put(Encoder& out, const Endpoint& endpoint) {
-    out.u8(static_cast<std::uint8_t>(endpoint.protocol)).text(endpoint.address);
-    out.text(endpoint.secret);
-}
-
-Endpoint get_endpoint(Decoder& in) {
-    const auto protocol = static_cast<Protocol>(in.u8());
-    const auto address = in.text();
-    return {protocol, address, in.text()};
-}
-
-void put(Encoder& out, const std::vector<Selected>& messages) {
-    out.varint(messages.size());
-    for (const auto& [sequence, id] : messages) out.varint(sequence.value).varint(id.value);
-}
-
-void put(Encoder& out, const Report& report) {
-    FieldWriter{out}.put(report.run);
-    put(out.text(report.errors), report.bodies);
-}
-
-Report get_report(Decoder& in) {
-    Report report;
-    FieldReader{in}.get(report.run);
-    report.errors = in.text();
-    report.bodies = get_texts(in);
-    return report;
-}
-
-std::string block_of(const Properties& properties) {
-    std::string block;
-    if (properties.empty()) return block;
-    Encoder out(block);
-    put(out.text(properties.routing_key), properties.tags);
-    out.text(properties.group).varint(properties.attributes.size());
-    for (const auto& [name, value] : properties.attributes) out.text(name).text(value);
-    if (properties.priority != 0) out.u8(properties.priority);
-    return block;
-}
-
-/// The commands that have `members` (broker/tenant_fields.h).
-struct PutFields {
+/// Writes the fields that a list names; broker/command_fields.h explains each form. The calls of a
+/// list are inlined, so that it costs no more than direct code.
+struct CommandEncoder {
     Encoder& out;
-
-    Encoder& tag(Tag value) const { return out.u8(value); }
-    void fields(Tag value, const auto& command) const { FieldWriter{tag(value)}.put(command); }
-    void key_change(Tag value, const auto& command) const {
-        fields(value, command);
-        if (command.traits().format < ledger_format) return;
-        out.u8(command.force ? 1 : 0);
-        if constexpr (requires { command.name; }) FieldWriter{out}.put(command.name);
-    }
-    void operator()(const CreateNamespace& command) const {
-        fields(tag_create_namespace, command);
-        if (command.traits().format >= shard_format) out.varint(command.home.value);
-    }
-    void operator()(const SetNamespace& command) const { fields(tag_set_namespace, command); }
-    void operator()(const DeleteNamespace& command) const { fields(tag_delete_namespace, command); }
-    void operator()(const CreateKey& command) const { fields(tag_create_key, command); }
-    void operator()(const SetKey& command) const { key_change(tag_set_key, command); }
-    void operator()(const RotateKey& command) const { fields(tag_rotate_key, command); }
-    void operator()(const DeleteKey& command) const { key_change(tag_delete_key, command); }
-    void operator()(const AdvanceRotation& command) const { fields(tag_advance_rotation, command); }
-    void operator()(const Reseal& command) const { fields(tag_reseal, command); }
-    void operator()(const DeclareKeys& command) const { fields(tag_declare_keys, command); }
-    void operator()(const SetAuditRetention& set) const { fields(tag_set_audit_retention, set); }
-    void operator()(const RecordCall& command) const { fields(tag_record_call, command); }
-    void operator()(const SetScale& command) const { fields(tag_set_scale, command); }
-    void operator()(const ChangeLayout& command) const { fields(tag_change_layout, command); }
-    void operator()(const AdoptDirectory& command) const { fields(tag_adopt_directory, command); }
-    void operator()(const BeginSplit& command) const { fields(tag_begin_split, command); }
-    void operator()(const DecideSplit& command) const { fields(tag_decide_split, command); }
-    void operator()(const BecomeShard& command) const { fields(tag_become_shard, command); }
-    void operator()(const TrimShard& command) const { fields(tag_trim_shard, command); }
-    void operator()(const BeginEpoch& command) const { fields(tag_begin_epoch, command); }
-    void operator()(const EndRecovery& command) const { fields(tag_end_recovery, command); }
-    void operator()(const PauseShard& command) const { fields(tag_pause_shard, command); }
-    void operator()(const RetireShard& command) const { fields(tag_retire_shard, command); }
-    void operator()(const NoteUsage& command) const { fields(tag_note_usage, command); }
-    void operator()(const DropShard& command) const { fields(tag_drop_shard, command); }
-    void operator()(const ConfirmOutbox& command) const { fields(tag_confirm_outbox, command); }
-    void operator()(const DeleteResults& command) const {
-        tag(tag_delete_results).text(command.queue).text(command.ticket);
-        out.varint(command.through).u8(command.closes);
-    }
-    void operator()(const ChangeTicket& command) const {
-        tag(tag_change_ticket).text(command.queue).text(command.ticket);
-        out.u8(static_cast<std::uint8_t>(command.operation)).varint(command.after);
-        if (command.traits().format >= outcome_format) FieldWriter{out}.put(command.halt_after);
-    }
-    void operator()(const DeliverOutbox& command) const {
-        FieldWriter{tag(tag_deliver_outbox).text(command.queue).varint(command.outbox)}.put(
-            command.messages);
-        out.text(command.block).u8(command.ends).varint(command.after).text(command.source);
-        put(out.u8(static_cast<std::uint8_t>(command.intake)), command.bodies);
-        if (command.traits().format < ledger_format) return;
-        out.u8(command.is_probe);
-        for (const auto& message : command.messages) out.text(message.origin_errors);
-    }
-};
-
-struct Put : PutFields {
     FormatVersion version;  // of the command
 
-    using PutFields::operator();
-    void operator()(const FoundCluster& found) const { tag(tag_found).text(found.secret); }
-    void operator()(const CreateQueue& create) const {
-        put(tag(tag_create_queue).text(create.queue), create.attributes, version);
+    [[gnu::always_inline]] void operator()(const auto&... fields) { (put(fields), ...); }
+    [[gnu::always_inline]] void since(FormatVersion first, const auto&... fields) {
+        if (version >= first) (put(fields), ...);
     }
-    void operator()(const SetQueueAttributes& set) const {
-        put(tag(tag_set_attributes).text(set.queue), set.attributes, version);
+
+    void fixed(std::uint32_t number) { out.u32(number); }
+    void fixed(std::uint64_t number) { out.u64(number); }
+    void saturated(std::uint32_t count) { out.varint(count); }
+    void choice(std::optional<bool> truth) { out.u8(truth ? (*truth ? 2 : 1) : 0); }
+    template <class Enum>
+    void choice(std::optional<Enum> value) {
+        put(value.value_or(Enum{}));
     }
-    void operator()(const DeleteQueue& command) const { tag(tag_delete_queue).text(command.queue); }
-    void operator()(const ClearQueue& command) const {
-        tag(command.resets ? tag_reset_queue : tag_clear_queue).text(command.queue);
+    template <class T>
+    void padded(const std::optional<T>& value) {
+        (*this)(value.has_value(), value.value_or(T{}));
     }
-    void operator()(const RewindQueue& command) const {
-        tag(tag_rewind_queue).text(command.queue).zigzag(milliseconds_of(command.to));
+    void flags(const auto&... optionals) {
+        unsigned byte = 0, bit = 1;
+        const auto add = [&]<class T>(const std::optional<T>& value) {
+            if (value) byte |= bit;
+            bit <<= 1;
+            if constexpr (std::is_same_v<T, bool>) {
+                if (value.value_or(false)) byte |= bit;
+                bit <<= 1;
+            }
+        };
+        (add(optionals), ...);
+        out.u8(static_cast<std::uint8_t>(byte));
     }
-    void operator()(const Send& send) const {
-        tag(tag_send).text(send.queue).zigzag(send.delay).text(send.dedup_id);
-        put(out, send.bodies);
-        if (version < topic_format) return;
-        put(out.text(send.stream.source), send.stream.positions);
-        out.text(block_of(send.properties));
-        if (version >= sqs_format)
-            out.u8(static_cast<std::uint8_t>(send.dedup_by))
-                .u8(send.skips_delay)
-                .u32(send.counted_bytes);
-        if (version >= jobs_format) out.zigzag(milliseconds_of(send.at));
-        if (version >= ledger_format)
-            put(out.text(send.ticket).varint(send.attempts), send.follows);
-        if (version >= successor_format)
-            put(out.varint(send.redeliveries).varint(send.first_job), send.lines);
-        if (version >= outcome_format) FieldWriter{out}.put(send.halt_after);
+    void implied(const auto& value) {
+        if (value) put(*value);
     }
-    void operator()(const Receive& receive) const {
-        tag(tag_receive).text(receive.queue).varint(receive.count);
-        if (version >= transaction_format) out.zigzag(receive.visibility_timeout);
-        if (version == sqs_format) out.varint(receive.attempt);
-        if (version < outcome_format) return;
-        FieldWriter{out}.put(receive.worker);
-        FieldWriter{out}.put(receive.peers);
-        if (version >= format_19) FieldWriter{out}.put(receive.just_failed);
+    void assume(bool, bool) {}
+    void members(const auto& value) { FieldWriter{out}.put(value); }
+    void tagged(const auto& table, const auto& changes) {
+        encode_tagged(table, changes, version, out);
     }
-    void operator()(const DeleteMessages& command) const {
-        put(tag(tag_delete_messages).text(command.queue), command.handles);
-        if (command.report) put(out.u8(command.may_be_late), *command.report);
+    void block(std::string_view bytes) { out.text(bytes); }
+    void properties(const Properties& value, std::string_view) {
+        std::string bytes;
+        Encoder inner(bytes);
+        if (!value.empty()) CommandEncoder{inner, version}(value);
+        if (value.priority != 0) inner.u8(value.priority);
+        out.text(bytes);
     }
-    void operator()(const ChangeVisibility& change) const {
-        tag(tag_change_visibility).text(change.queue).u64(change.handle).zigzag(change.timeout);
-        if (version >= jobs_format) out.text(change.reason).u8(change.dead_letter);
-        if (version >= jobs_format) out.u8(change.delay ? 1 : 0);
-        if (change.delay) out.zigzag(*change.delay);
-        if (version >= successor_format) out.u8(change.needs_lease).u8(change.report ? 1 : 0);
-        if (change.report) put(out, *change.report);
+
+private:
+    void put(std::string_view text) { out.text(text); }
+    void put(const std::vector<std::uint64_t>& handles) {
+        out.varint(handles.size());
+        for (const auto handle : handles) out.u64(handle);
     }
-    void operator()(const DeleteSelected& command) const {
-        put(tag(tag_delete_selected).text(command.queue), command.messages);
-        if (version >= ledger_format) FieldWriter{out}.put(command.consumes);
+    template <class T>
+    void put(const std::vector<T>& list) {
+        out.varint(list.size());
+        for (const auto& each : list) put(each);
     }
-    void operator()(const ReleaseSelected& command) const {
-        put(tag(tag_release_selected).text(command.queue), command.messages);
-        FieldWriter{out}.put(command.delay);
-        FieldWriter{out}.put(command.only_delayed);
-        if (version >= successor_format) put(out, command.attempts);
+    template <class T>
+    void put(const std::optional<T>& value) {
+        put(value.has_value());
+        implied(value);
     }
-    void operator()(const EditMessage& edit) const {
-        tag(tag_edit_message).text(edit.queue).varint(edit.message.sequence.value);
-        put(out.varint(edit.message.id.value), edit.bodies);
-        out.varint(edit.replaced.index.value).u32(edit.replaced.slot).text(edit.block);
-    }
-    void operator()(const RedriveSelected& command) const {
-        put(tag(tag_redrive_selected).text(command.queue), command.messages);
-        if (version >= ledger_format) FieldWriter{out}.put(command.targets);
-    }
-    void operator()(const Unreceive& command) const {
-        put(tag(tag_unreceive).text(command.queue), command.handles);
-    }
-    void operator()(const Tick&) const { tag(tag_tick); }
-    void operator()(const AddNode& add) const {
-        tag(tag_add_node).text(add.token).zigzag(milliseconds_of(add.token_expires));
-        out.text(add.peer_address).text(add.endpoint).text(add.zone).varint(add.replaces.value);
-        out.varint(add.knows.value).text(add.key);
-        if (version >= shard_format) out.varint(add.copies.value);
-    }
-    void operator()(const SetTime& set) const {
-        tag(tag_set_time).zigzag(milliseconds_of(set.now)).zigzag(milliseconds_of(set.wall));
-        out.u8(set.confirmed ? 1 : 0);
-    }
-    void operator()(const SetNode& set) const {
-        tag(tag_set_node).varint(set.node.value);
-        out.text(set.peer_address).text(set.endpoint).text(set.zone);
-        if (version >= FormatVersion{2}) out.text(set.key);
-        if (version >= tenant_format) out.text(set.name);
-    }
-    void operator()(const CreateTopic& create) const {
-        tag(tag_create_topic).text(create.topic).u8(static_cast<std::uint8_t>(create.filter));
-        out.u8(has_later(create.attributes, version) ? 1 : 0);
-        put(out, create.attributes, version);
-    }
-    void operator()(const Publish& publish) const {
-        tag(tag_publish).text(publish.topic).text(publish.dedup_id);
-        put(out.text(block_of(publish.properties)), publish.bodies);
-        if (version >= sqs_format)
-            out.u8(static_cast<std::uint8_t>(publish.dedup_by)).u8(publish.has_envelope);
-    }
-    void operator()(const Subscribe& subscribe) const {
-        tag(tag_subscribe).text(subscribe.topic).text(subscribe.name);
-        put(out, subscribe.to);
-        put(out, subscribe.tags);
-        put(out, subscribe.bindings);
-        put_numbers<subscription_numbers>(out.zigzag(subscribe.lifetime), subscribe.attributes,
-                                          topic_format);
-        out.u8(static_cast<std::uint8_t>(subscribe.retry));
-        out.u8(static_cast<std::uint8_t>(subscribe.content));
-        if (version >= sqs_format) out.text(subscribe.policy).u8(subscribe.policy_of_body);
-        encode_tagged(subscription_table, subscribe.attributes, version, out);
-        if (version >= format_19) FieldWriter{out}.put(subscribe.may_lack_queue);
-    }
-    void operator()(const SetSubscription& set) const {
-        tag(tag_set_subscription).text(set.topic).text(set.name);
-        put(out, set.tags);
-        put(out, set.bindings);
-        out.u8(set.to ? 1 : 0);
-        if (set.to) put(out, *set.to);
-        put_numbers<subscription_numbers>(out, set.attributes, topic_format);
-        out.u8(set.retry ? static_cast<std::uint8_t>(*set.retry) : 0);
-        out.u8(set.content ? static_cast<std::uint8_t>(*set.content) : 0);
-        put(out, set.secret);
-        if (version < sqs_format) return;
-        put(out, set.policy);
-        put(out, set.policy_of_body);
-        encode_tagged(subscription_table, set.attributes, version, out);
-        if (version >= ledger_format) FieldWriter{out}.put(set.keep_old_secret);
-    }
-    void operator()(const Settle& settle) const {
-        put(tag(tag_settle).text(settle.queue), settle.delivered);
-        put(out, settle.untried);
-        out.varint(settle.failed).zigzag(settle.retry_after).text(settle.failure);
-        out.u8(settle.anew ? 1 : 0);
-        if (version >= jobs_format) out.text(settle.reason);
-    }
-    void operator()(const CancelMessage& cancel) const {
-        tag(tag_cancel_message).text(cancel.queue).varint(cancel.id.value);
-        out.u8(cancel.delay ? 1 : 0).zigzag(cancel.delay.value_or(0));
-    }
-    void operator()(const MoveMessages& move) const {
-        tag(tag_move_messages).text(move.queue).text(move.to).varint(move.from).varint(move.count);
-        if (version >= ledger_format) FieldWriter{out.u8(move.concludes)}.put(move.targets);
-        if (version >= successor_format) FieldWriter{out}.put(move.allows_oversize);
-    }
-    void operator()(const AddSchedule& add) const {
-        tag(tag_add_schedule).text(add.name).text(add.queue).text(add.body);
-        out.zigzag(add.every).text(add.cron).text(add.time_zone);
-    }
-    void operator()(const RemoveSchedule& command) const {
-        tag(tag_remove_schedule).text(command.name);
-    }
-    void operator()(const RunSchedule& run) const {
-        tag(tag_run_schedule).varint(run.id).zigzag(milliseconds_of(run.due));
-        put(out.zigzag(milliseconds_of(run.next)), run.bodies);
-        if (run.failure) out.text(*run.failure);
-    }
-    void operator()(const MoveClock& move) const {
-        put(tag(tag_move_clock).zigzag(move.by), move.still);
-        if (move.keeps_leases || move.hold) out.u8(move.keeps_leases ? 1 : 0);
-        if (move.hold) out.zigzag(*move.hold);
-    }
-    void operator()(const EndTransactions& command) const {
-        put(tag(tag_end_transactions).text(command.queue), command.committed);
-        put(out, command.rolled_back);
-    }
-    void operator()(const SkipNumbers& skip) const {
-        tag(tag_skip_numbers).zigzag(milliseconds_of(skip.now));
-        if (version >= ledger_format) out.text(skip.audited_as);
-    }
-    void operator()(const RepairQueryLimits& repair) const {
-        tag(tag_repair_query_limits).varint(repair.limits.size());
-        for (const auto& [queue, limit] : repair.limits) out.varint(queue.value).zigzag(limit);
-    }
-    void operator()(const Unsubscribe& command) const {
-        tag(tag_unsubscribe).text(command.topic).text(command.name);
-    }
-    void operator()(const DropNode& drop) const { tag(tag_drop_node).varint(drop.node.value); }
-    void operator()(const RaiseFormat& raise) const {
-        tag(tag_raise_format).varint(raise.to.value).varint(raise.heard.size());
-        for (const auto node : raise.heard) out.varint(node.value);
+    void put(const auto& value) {
+        if constexpr (requires { command_fields(*this, value); }) {
+            command_fields(*this, value);
+        } else if constexpr (requires { value.second; }) {
+            (*this)(value.first, value.second);
+        } else {
+            members(value);
+        }
     }
 };
 
-Action get_move_clock(Decoder& in, FormatVersion version) {
-    MoveClock move{in.zigzag()};
-    move.still = get_choice(in);
-    move.keeps_leases = version >= ledger_format && in.u8() != 0;
-    if (version >= successor_format) move.hold = in.zigzag();
-    return move;
-}
+/// Reads what CommandEncoder wrote, into fields that have their defaults.
+struct CommandDecoder {
+    Decoder& in;
+    FormatVersion version;  // of the command
+    Status status{};        // of its properties; `in` tells about all other fields
 
-Action get_end_transactions(Decoder& in) {
-    EndTransactions command;
-    command.queue = in.text();
-    command.committed = get_handles(in);
-    command.rolled_back = get_handles(in);
-    return command;
-}
-
-Action get_repair_query_limits(Decoder& in) {
-    RepairQueryLimits repair;
-    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
-        const QueueId queue{in.varint()};
-        repair.limits.emplace_back(queue, in.zigzag());
+    [[gnu::always_inline]] void operator()(auto&... fields) { (get(fields), ...); }
+    [[gnu::always_inline]] void since(FormatVersion first, auto&... fields) {
+        if (version >= first) (get(fields), ...);
     }
-    return repair;
-}
 
-Action get_set_time(Decoder& in) {
-    SetTime set;
-    set.now = stamp_of(in.zigzag());
-    set.wall = stamp_of(in.zigzag());
-    set.confirmed = in.u8() != 0;
-    return set;
-}
-
-// These read the fields one by one, as function arguments are evaluated in any order.
-Status get_send(Decoder& in, FormatVersion version, Send& send,
-                std::vector<std::string_view>&& spare) {
-    send.queue = in.text();
-    send.delay = in.zigzag();
-    send.dedup_id = in.text();
-    send.bodies = get_texts(in, std::move(spare));
-    if (version >= topic_format) {
-        send.stream.source = in.text();
-        send.stream.positions = get_handles(in);
-        send.block = in.text();
-        if (!send.block.empty()) send.properties = CMQ_TRY(decode_properties(send.block));
+    void fixed(std::uint32_t& number) { number = in.u32(); }
+    void fixed(std::uint64_t& number) { number = in.u64(); }
+    /// More than fits is far out of range anyhow, and stays so.
+    void saturated(std::uint32_t& count) {
+        count = static_cast<std::uint32_t>(std::min<std::uint64_t>(in.varint(), UINT32_MAX));
     }
-    if (version >= sqs_format) {
-        send.dedup_by = static_cast<DedupBy>(in.u8());
-        send.skips_delay = in.u8() != 0;
-        send.counted_bytes = in.u32();
+    void choice(std::optional<bool>& truth) {
+        if (const auto byte = in.u8(); byte != 0) truth = byte > 1;
     }
-    if (version >= jobs_format) send.at = stamp_of(in.zigzag());
-    if (version >= ledger_format) {
-        send.ticket = in.text();
-        FieldReader{in}.get(send.attempts);
-        send.follows = get_texts(in);
+    template <class Enum>
+    void choice(std::optional<Enum>& value) {
+        if (const auto byte = in.u8(); byte != 0) value = static_cast<Enum>(byte);
     }
-    if (version >= successor_format) {
-        FieldReader{in}.get(send.redeliveries);
-        send.first_job = in.varint();
-        send.lines = get_handles(in);
+    void padded(auto& value) {
+        const bool is_set = in.u8() != 0;
+        implied(value);
+        if (!is_set) value.reset();
     }
-    if (version >= outcome_format) FieldReader{in}.get(send.halt_after);
-    return {};
-}
-
-void get_receive(Decoder& in, FormatVersion version, Receive& receive) {
-    receive.queue = in.text();
-    // More than fits is far out of range anyhow, and stays so.
-    receive.count = static_cast<std::uint32_t>(std::min<std::uint64_t>(in.varint(), UINT32_MAX));
-    if (version >= transaction_format) receive.visibility_timeout = in.zigzag();
-    receive.sqs_rules = version == sqs_format;
-    if (receive.sqs_rules) receive.attempt = in.varint();
-    if (version < outcome_format) return;
-    FieldReader{in}.get(receive.worker);
-    FieldReader{in}.get(receive.peers);
-    if (version >= format_19) FieldReader{in}.get(receive.just_failed);
-}
-
-void get_delete_messages(Decoder& in, FormatVersion version, DeleteMessages& command,
-                         std::vector<std::uint64_t>&& spare) {
-    command.queue = in.text();
-    command.handles = get_handles(in, std::move(spare));
-    command.may_be_late = version >= ledger_format ? in.u8() != 0 : version >= sqs_format;
-    if (version >= ledger_format) command.report = get_report(in);
-}
-
-Action get_rewind(Decoder& in) {
-    RewindQueue command;
-    command.queue = in.text();
-    command.to = stamp_of(in.zigzag());
-    return command;
-}
-
-Action get_change_visibility(Decoder& in, FormatVersion version) {
-    ChangeVisibility change;
-    change.queue = in.text();
-    change.handle = in.u64();
-    change.timeout = in.zigzag();
-    bool has_delay = version >= topic_format;
-    if (version >= jobs_format) {
-        change.reason = in.text();
-        change.dead_letter = in.u8() != 0;
-        has_delay = in.u8() != 0;
+    void flags(auto&... optionals) {
+        unsigned byte = in.u8();
+        const auto take = [&byte]<class T>(std::optional<T>& value) {
+            if ((byte & 1U) != 0) value.emplace();
+            byte >>= 1;
+            if constexpr (std::is_same_v<T, bool>) {
+                if (value) value = (byte & 1U) != 0;
+                byte >>= 1;
+            }
+        };
+        (take(optionals), ...);
     }
-    if (has_delay) change.delay = in.zigzag();
-    if (version >= successor_format) change.needs_lease = in.u8() != 0;
-    if (version >= successor_format ? in.u8() != 0 : version >= ledger_format)
-        change.report = get_report(in);
-    return change;
-}
-
-template <class WithSelected, class... Field>
-Action get_selected(Decoder& in, FormatVersion version, Field WithSelected::*... last) {
-    WithSelected command;
-    command.queue = in.text();
-    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
-        const Sequence sequence{in.varint()};
-        command.messages.push_back({sequence, MessageId{in.varint()}});
+    void implied(auto& value) { get(value.emplace()); }
+    void assume(bool& field, bool value) { field = value; }
+    void members(auto& value) { FieldReader{in}.get(value); }
+    void tagged(const auto& table, auto& changes) { decode_tagged(table, changes, version, in); }
+    void block(std::string_view& bytes) {
+        Properties unused;
+        properties(unused, bytes);
     }
-    if (version >= ledger_format) (FieldReader{in}.get(command.*last), ...);
-    if constexpr (std::is_same_v<WithSelected, ReleaseSelected>)
-        if (version >= successor_format) command.attempts = get_handles(in);
-    return command;
-}
-
-Result<Action> get_edit(Decoder& in) {
-    EditMessage edit{in.text(), {{in.varint()}, {in.varint()}}, get_texts(in)};
-    edit.replaced = {{in.varint()}, in.u32()};
-    edit.block = in.text();
-    CMQ_TRY(decode_properties(edit.block));
-    return edit;
-}
-
-Action get_add_node(Decoder& in, FormatVersion version) {
-    AddNode add;
-    add.token = in.text();
-    add.token_expires = stamp_of(in.zigzag());
-    add.peer_address = in.text();
-    add.endpoint = in.text();
-    add.zone = in.text();
-    add.replaces.value = in.varint();
-    add.knows.value = in.varint();
-    add.key = in.text();
-    if (version >= shard_format) add.copies.value = in.varint();
-    return add;
-}
-
-Action get_raise_format(Decoder& in) {
-    RaiseFormat raise;
-    raise.to.value = in.varint();
-    const auto count = in.varint();
-    for (std::uint64_t i = 0; i < count && in.ok(); ++i) raise.heard.push_back(NodeId{in.varint()});
-    return raise;
-}
-
-Action get_set_node(Decoder& in, FormatVersion version) {
-    SetNode set;
-    set.node.value = in.varint();
-    set.peer_address = in.text();
-    set.endpoint = in.text();
-    set.zone = in.text();
-    if (version >= FormatVersion{2}) set.key = in.text();
-    if (version >= tenant_format) set.name = in.text();
-    return set;
-}
-
-Action get_create_topic(Decoder& in, FormatVersion version) {
-    CreateTopic create;
-    create.topic = in.text();
-    create.filter = static_cast<FilterType>(in.u8());
-    const bool has_later = in.u8() != 0;
-    create.attributes = get_changes(in, has_later, version);
-    return create;
-}
-
-Result<Action> get_publish(Decoder& in, FormatVersion version) {
-    Publish publish;
-    publish.topic = in.text();
-    publish.dedup_id = in.text();
-    publish.block = in.text();
-    publish.properties = CMQ_TRY(decode_properties(publish.block));
-    publish.bodies = get_texts(in);
-    if (version >= sqs_format) {
-        publish.dedup_by = static_cast<DedupBy>(in.u8());
-        publish.has_envelope = in.u8() != 0;
+    void properties(Properties& value, std::string_view& bytes) {
+        bytes = in.text();
+        if (!bytes.empty()) status = read_properties(bytes, value);
     }
-    return publish;
-}
 
-Action get_subscribe(Decoder& in, FormatVersion version) {
-    Subscribe subscribe;
-    subscribe.topic = in.text();
-    subscribe.name = in.text();
-    subscribe.to = get_endpoint(in);
-    subscribe.tags = get_texts(in);
-    subscribe.bindings = get_texts(in);
-    subscribe.lifetime = in.zigzag();
-    get_numbers<subscription_numbers>(in, subscribe.attributes, topic_format);
-    subscribe.retry = static_cast<Retry>(in.u8());
-    subscribe.content = static_cast<Content>(in.u8());
-    if (version >= sqs_format) {
-        subscribe.policy = in.text();
-        subscribe.policy_of_body = in.u8() != 0;
+    static Status read_properties(std::string_view block, Properties& properties) {
+        Decoder in(block);
+        CommandDecoder{in, {}}(properties);
+        if (in.left() > 0) properties.priority = in.u8();
+        if (!in.done()) return fail(Code::corrupt, "properties of a message: not what was written");
+        return {};
     }
-    decode_tagged(subscription_table, subscribe.attributes, version, in);
-    if (version >= format_19) FieldReader{in}.get(subscribe.may_lack_queue);
-    return subscribe;
-}
 
-Action get_cancel_message(Decoder& in) {
-    CancelMessage cancel;
-    cancel.queue = in.text();
-    cancel.id.value = in.varint();
-    const bool has_delay = in.u8() != 0;
-    if (const auto delay = in.zigzag(); has_delay) cancel.delay = delay;
-    return cancel;
-}
-
-Action get_move_messages(Decoder& in, FormatVersion version) {
-    MoveMessages move;
-    move.queue = in.text();
-    move.to = in.text();
-    move.from = in.varint();
-    move.count = static_cast<std::uint32_t>(std::min<std::uint64_t>(in.varint(), UINT32_MAX));
-    if (version < ledger_format) return move;
-    move.concludes = in.u8() != 0;
-    FieldReader{in}.get(move.targets);
-    if (version >= successor_format) FieldReader{in}.get(move.allows_oversize);
-    return move;
-}
-
-Action get_add_schedule(Decoder& in) {
-    AddSchedule add;
-    add.name = in.text();
-    add.queue = in.text();
-    add.body = in.text();
-    add.every = in.zigzag();
-    add.cron = in.text();
-    add.time_zone = in.text();
-    return add;
-}
-
-Action get_run_schedule(Decoder& in, FormatVersion version) {
-    RunSchedule run;
-    run.id = in.varint();
-    run.due = stamp_of(in.zigzag());
-    run.next = stamp_of(in.zigzag());
-    run.bodies = get_texts(in);
-    if (version >= content_format) run.failure = in.text();
-    return run;
-}
-
-Action get_unsubscribe(Decoder& in) {
-    Unsubscribe command;
-    command.topic = in.text();
-    command.name = in.text();
-    return command;
-}
-
-Action get_set_subscription(Decoder& in, FormatVersion version) {
-    SetSubscription set;
-    set.topic = in.text();
-    set.name = in.text();
-    set.tags = get_optional_texts(in);
-    set.bindings = get_optional_texts(in);
-    if (in.u8() != 0) set.to = get_endpoint(in);
-    get_numbers<subscription_numbers>(in, set.attributes, topic_format);
-    if (const auto retry = in.u8(); retry != 0) set.retry = static_cast<Retry>(retry);
-    if (const auto content = in.u8(); content != 0) set.content = static_cast<Content>(content);
-    set.secret = get_optional_text(in);
-    if (version >= sqs_format) {
-        set.policy = get_optional_text(in);
-        set.policy_of_body = get_choice(in);
+private:
+    void get(std::string_view& text) { text = in.text(); }
+    /// This and the next reuse the memory of the list.
+    void get(std::vector<std::uint64_t>& handles) {
+        const auto count = in.varint();
+        handles.clear();
+        handles.reserve(std::min<std::uint64_t>(count, in.left() / 8));
+        for (std::uint64_t i = 0; i < count && in.ok(); ++i) handles.push_back(in.u64());
     }
-    decode_tagged(subscription_table, set.attributes, version, in);
-    if (version >= ledger_format) FieldReader{in}.get(set.keep_old_secret);
-    return set;
-}
-
-Action get_skip_numbers(Decoder& in, FormatVersion version) {
-    SkipNumbers skip{stamp_of(in.zigzag())};
-    if (version >= ledger_format) skip.audited_as = in.text();
-    return skip;
-}
-
-Action get_settle(Decoder& in, FormatVersion version) {
-    Settle settle;
-    settle.queue = in.text();
-    settle.delivered = get_handles(in);
-    settle.untried = get_handles(in);
-    settle.failed = in.varint();
-    settle.retry_after = in.zigzag();
-    settle.failure = in.text();
-    settle.anew = in.u8() != 0;
-    if (version >= jobs_format) settle.reason = in.text();
-    return settle;
-}
-
-template <class WithAttributes>
-Action get_attributes(Decoder& in, FormatVersion version) {
-    WithAttributes command;
-    command.queue = in.text();
-    command.attributes = get_changes(in, version >= topic_format, version);
-    return command;
-}
-
-Action get_change_ticket(Decoder& in, FormatVersion version) {
-    ChangeTicket command{in.text(), in.text(), TicketOperation{in.u8()}, in.varint()};
-    if (version >= outcome_format) FieldReader{in}.get(command.halt_after);
-    return command;
-}
-
-Action get_unreceive(Decoder& in) {
-    Unreceive command;
-    command.queue = in.text();
-    command.handles = get_handles(in);
-    return command;
-}
-
-template <class WithMembers>
-Action get_fields(Decoder& in) {
-    WithMembers command;
-    FieldReader{in}.get(command);
-    return command;
-}
-
-Result<Action> get_deliver_outbox(Decoder& in, FormatVersion version) {
-    DeliverOutbox command;
-    command.queue = in.text();
-    command.outbox = in.varint();
-    FieldReader{in}.get(command.messages);
-    command.block = in.text();
-    CMQ_TRY(decode_properties(command.block));
-    command.ends = in.u8() != 0;
-    command.after = in.varint();
-    command.source = in.text();
-    command.intake = static_cast<Intake>(in.u8());
-    command.bodies = get_texts(in);
-    if (version >= ledger_format) {
-        command.is_probe = in.u8() != 0;
-        for (auto& message : command.messages) message.origin_errors = in.text();
+    void get(std::vector<std::string_view>& texts) {
+        const auto count = in.varint();
+        texts.clear();
+        texts.reserve(std::min<std::uint64_t>(count, in.left()));
+        for (std::uint64_t i = 0; i < count && in.ok(); ++i) texts.push_back(in.text());
     }
-    return Action{std::move(command)};
-}
-
-/// Commands that are new in `shard_format`.
-Result<Action> get_shard_action(Decoder& in, unsigned tag, FormatVersion version) {
-    switch (tag) {
-        case tag_set_scale:
-            return get_fields<SetScale>(in);
-        case tag_change_layout:
-            return get_fields<ChangeLayout>(in);
-        case tag_adopt_directory:
-            return get_fields<AdoptDirectory>(in);
-        case tag_begin_split:
-            return get_fields<BeginSplit>(in);
-        case tag_decide_split:
-            return get_fields<DecideSplit>(in);
-        case tag_become_shard:
-            return get_fields<BecomeShard>(in);
-        case tag_trim_shard:
-            return get_fields<TrimShard>(in);
-        case tag_begin_epoch:
-            return get_fields<BeginEpoch>(in);
-        case tag_end_recovery:
-            return get_fields<EndRecovery>(in);
-        case tag_pause_shard:
-            return get_fields<PauseShard>(in);
-        case tag_retire_shard:
-            return get_fields<RetireShard>(in);
-        case tag_note_usage:
-            return get_fields<NoteUsage>(in);
-        case tag_drop_shard:
-            return get_fields<DropShard>(in);
-        case tag_deliver_outbox:
-            return get_deliver_outbox(in, version);
-        case tag_confirm_outbox:
-            return get_fields<ConfirmOutbox>(in);
+    template <class T>
+    void get(std::vector<T>& list) {
+        for (auto left = in.varint(); left > 0 && in.ok(); --left) get(list.emplace_back());
     }
-    return fail(Code::corrupt, "command: unknown tag " + std::to_string(tag));
-}
-
-Action get_create_namespace(Decoder& in, FormatVersion version) {
-    CreateNamespace command;
-    FieldReader{in}.get(command);
-    if (version >= shard_format) command.home.value = in.varint();
-    return command;
-}
-
-template <class Change>
-Action get_key_change(Decoder& in, FormatVersion version) {
-    Change command;
-    FieldReader{in}.get(command);
-    if (version < ledger_format) return command;
-    command.force = in.u8() != 0;
-    if constexpr (requires { command.name; }) FieldReader{in}.get(command.name);
-    return command;
-}
-
-/// Commands that are new in `tenant_format`, or later.
-Result<Action> get_tenant_action(Decoder& in, unsigned tag, FormatVersion version) {
-    switch (tag) {
-        case tag_create_namespace:
-            return get_create_namespace(in, version);
-        case tag_set_namespace:
-            return get_fields<SetNamespace>(in);
-        case tag_delete_namespace:
-            return get_fields<DeleteNamespace>(in);
-        case tag_create_key:
-            return get_fields<CreateKey>(in);
-        case tag_set_key:
-            return get_key_change<SetKey>(in, version);
-        case tag_rotate_key:
-            return get_fields<RotateKey>(in);
-        case tag_delete_key:
-            return get_key_change<DeleteKey>(in, version);
-        case tag_advance_rotation:
-            return get_fields<AdvanceRotation>(in);
-        case tag_reseal:
-            return get_fields<Reseal>(in);
-        case tag_declare_keys:
-            return get_fields<DeclareKeys>(in);
-        case tag_set_audit_retention:
-            return get_fields<SetAuditRetention>(in);
-        case tag_record_call:
-            return get_fields<RecordCall>(in);
+    template <class T>
+    void get(std::optional<T>& value) {
+        if (in.u8() != 0) implied(value);
     }
-    return get_shard_action(in, tag, version);
+    void get(auto& value) {
+        if constexpr (requires { command_fields(*this, value); }) {
+            command_fields(*this, value);
+        } else if constexpr (requires { value.second; }) {
+            (*this)(value.first, value.second);
+        } else {
+            members(value);
+        }
+    }
+};
+
+/// A kind of command, and the byte that names it in the log.
+struct TaggedKind {
+    std::uint8_t tag;
+    std::size_t index;  // in AnyAction
+    Action (*read)(CommandDecoder& visit);
+};
+
+template <class Kind>
+constexpr TaggedKind tagged_kind(std::uint8_t tag) {
+    return {tag, index_in<Kind, AnyAction>, [](CommandDecoder& visit) -> Action {
+                Kind command{};
+                visit(command);
+                return command;
+            }};
 }
 
-/// Commands that are new in version 3, or later.
-Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version) {
-    switch (tag) {
-        case tag_create_topic:
-            return get_create_topic(in, version);
-        case tag_publish:
-            return get_publish(in, version);
-        case tag_subscribe:
-            return get_subscribe(in, version);
-        case tag_unsubscribe:
-            return get_unsubscribe(in);
-        case tag_set_subscription:
-            return get_set_subscription(in, version);
-        case tag_settle:
-            return get_settle(in, version);
-        case tag_cancel_message:
-            return get_cancel_message(in);
-        case tag_move_messages:
-            return get_move_messages(in, version);
-        case tag_delete_selected:
-            return get_selected(in, version, &DeleteSelected::consumes);
-        case tag_release_selected:
-            return get_selected(in, version, &ReleaseSelected::delay,
-                                &ReleaseSelected::only_delayed);
-        case tag_redrive_selected:
-            return get_selected(in, version, &RedriveSelected::targets);
-        case tag_delete_results:
-            return Action{DeleteResults{in.text(), in.text(), in.varint(), in.u8() != 0}};
-        case tag_edit_message:
-            return get_edit(in);
-        case tag_change_ticket:
-            return get_change_ticket(in, version);
-        case tag_add_schedule:
-            return get_add_schedule(in);
-        case tag_remove_schedule:
-            return Action{RemoveSchedule{in.text()}};
-        case tag_run_schedule:
-            return get_run_schedule(in, version);
-        case tag_move_clock:
-            return get_move_clock(in, version);
-        case tag_end_transactions:
-            return get_end_transactions(in);
-        case tag_repair_query_limits:
-            return get_repair_query_limits(in);
-        case tag_skip_numbers:
-            return get_skip_numbers(in, version);
-    }
-    return get_tenant_action(in, tag, version);
-}
+constexpr std::uint8_t tag_called = 26;  // before a whole command: the client that asked for it
+constexpr std::uint8_t tag_reset_queue = 98;  // a ClearQueue that `resets`
 
-/// All commands but those that CommandReader decodes in place.
-Result<Action> get_action(Decoder& in, unsigned tag, FormatVersion version) {
-    switch (tag) {
-        case tag_found:
-            return Action{FoundCluster{in.text()}};
-        case tag_create_queue:
-            return get_attributes<CreateQueue>(in, version);
-        case tag_set_attributes:
-            return get_attributes<SetQueueAttributes>(in, version);
-        case tag_delete_queue:
-            return Action{DeleteQueue{in.text()}};
-        case tag_clear_queue:
-        case tag_reset_queue:
-            return Action{ClearQueue{in.text(), tag == tag_reset_queue}};
-        case tag_rewind_queue:
-            return get_rewind(in);
-        case tag_change_visibility:
-            return get_change_visibility(in, version);
-        case tag_unreceive:
-            return get_unreceive(in);
-        case tag_tick:
-            return Action{Tick{}};
-        case tag_add_node:
-            return get_add_node(in, version);
-        case tag_set_node:
-            return get_set_node(in, version);
-        case tag_drop_node:
-            return Action{DropNode{NodeId{in.varint()}}};
-        case tag_set_time:
-            return get_set_time(in);
-        case tag_raise_format:
-            return get_raise_format(in);
-    }
-    return get_later_action(in, tag, version);
-}
+// Logs keep these for ever: a number is never given a new meaning.
+constexpr std::array tagged_kinds{
+    tagged_kind<FoundCluster>(1),
+    tagged_kind<CreateQueue>(2),
+    tagged_kind<SetQueueAttributes>(3),
+    tagged_kind<DeleteQueue>(4),
+    tagged_kind<ClearQueue>(5),
+    tagged_kind<RewindQueue>(6),
+    tagged_kind<Send>(7),
+    tagged_kind<Receive>(8),
+    tagged_kind<DeleteMessages>(9),
+    tagged_kind<ChangeVisibility>(10),
+    tagged_kind<Unreceive>(11),
+    tagged_kind<Tick>(12),
+    tagged_kind<AddNode>(13),
+    tagged_kind<SetNode>(14),
+    tagged_kind<DropNode>(15),
+    tagged_kind<RaiseFormat>(16),
+    tagged_kind<SetTime>(17),
+    tagged_kind<CreateTopic>(18),
+    tagged_kind<Publish>(19),
+    tagged_kind<Subscribe>(20),
+    tagged_kind<SetSubscription>(21),
+    tagged_kind<Unsubscribe>(22),
+    tagged_kind<Settle>(23),
+    tagged_kind<CancelMessage>(24),
+    tagged_kind<MoveMessages>(25),
+    tagged_kind<AddSchedule>(27),
+    tagged_kind<RemoveSchedule>(28),
+    tagged_kind<RunSchedule>(29),
+    tagged_kind<MoveClock>(30),
+    tagged_kind<EndTransactions>(31),
+    tagged_kind<SkipNumbers>(32),
+    tagged_kind<RepairQueryLimits>(33),
+    tagged_kind<DeleteSelected>(34),
+    tagged_kind<RedriveSelected>(35),
+    tagged_kind<CreateNamespace>(36),
+    tagged_kind<SetNamespace>(37),
+    tagged_kind<DeleteNamespace>(38),
+    tagged_kind<CreateKey>(39),
+    tagged_kind<SetKey>(40),
+    tagged_kind<RotateKey>(41),
+    tagged_kind<DeleteKey>(42),
+    tagged_kind<DeclareKeys>(43),
+    tagged_kind<SetAuditRetention>(60),
+    tagged_kind<RecordCall>(61),
+    tagged_kind<AdvanceRotation>(70),
+    tagged_kind<Reseal>(71),
+    tagged_kind<SetScale>(80),
+    tagged_kind<ChangeLayout>(81),
+    tagged_kind<AdoptDirectory>(82),
+    tagged_kind<BeginSplit>(83),
+    tagged_kind<DecideSplit>(84),
+    tagged_kind<BecomeShard>(85),
+    tagged_kind<TrimShard>(86),
+    tagged_kind<BeginEpoch>(87),
+    tagged_kind<EndRecovery>(88),
+    tagged_kind<PauseShard>(89),
+    tagged_kind<DeliverOutbox>(90),
+    tagged_kind<ConfirmOutbox>(91),
+    tagged_kind<DeleteResults>(92),
+    tagged_kind<RetireShard>(93),
+    tagged_kind<DropShard>(94),
+    tagged_kind<NoteUsage>(97),
+    tagged_kind<ClearQueue>(tag_reset_queue),
+    tagged_kind<ReleaseSelected>(99),
+    tagged_kind<ChangeTicket>(100),
+    tagged_kind<EditMessage>(101),
+};
+
+/// A command that is not in `tagged_kinds` does not compile.
+template <class Kind>
+constexpr std::uint8_t tag_of =
+    std::ranges::find(tagged_kinds, index_in<Kind, AnyAction>, &TaggedKind::index)->tag;
 
 }  // namespace
 
 Result<Properties> decode_properties(std::string_view block) {
-    if (block.empty()) return Properties{};
-    Decoder in(block);
     Properties properties;
-    properties.routing_key = in.text();
-    properties.tags = get_texts(in);
-    properties.group = in.text();
-    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
-        const auto name = in.text();
-        properties.attributes.emplace_back(name, in.text());
-    }
-    if (in.left() > 0) properties.priority = in.u8();
-    if (!in.done()) return fail(Code::corrupt, "properties of a message: not what was written");
+    if (!block.empty()) CMQ_TRY(CommandDecoder::read_properties(block, properties));
     return properties;
 }
 
@@ -1098,7 +331,13 @@ void encode(const Command& command, std::string& out) {
     }
     const auto version = version_of(command.action);
     encoder.u8(byte_of(version)).varint(command.space.value);
-    std::visit(Put{{encoder}, version}, command.action);
+    const auto put = [&]<class Kind>(const Kind& action) {
+        auto tag = tag_of<Kind>;
+        if constexpr (std::is_same_v<Kind, ClearQueue>)
+            if (action.resets) tag = tag_reset_queue;
+        CommandEncoder{encoder.u8(tag), version}(action);
+    };
+    std::visit(put, command.action);
 }
 
 /// Picks the field inside the visit, so that the compiler leaves out the other traits.
@@ -1121,28 +360,37 @@ bool is_publish(std::string_view bytes) {
         return in.u8();
     };
     Decoder in(bytes);
-    if (const auto tag = tag_in(in); tag != tag_called) return tag == tag_publish;
+    if (const auto tag = tag_in(in); tag != tag_called) return tag == tag_of<Publish>;
     (void)in.text();  // the caller
     Decoder called(in.text());
-    return tag_in(called) == tag_publish;
+    return tag_in(called) == tag_of<Publish>;
 }
 
+/// Decodes the three frequent commands in place.
 Status CommandReader::read_action(Decoder& in, FormatVersion version) {
     auto& action = command_.action;
     if (auto* last = std::get_if<Send>(&action)) spare_bodies_.swap(last->bodies);
     if (auto* last = std::get_if<DeleteMessages>(&action)) spare_handles_.swap(last->handles);
     const auto tag = in.u8();
-    if (tag == tag_send)
-        return get_send(in, version, action.emplace<Send>(), std::move(spare_bodies_));
-    if (tag == tag_receive) {
-        get_receive(in, version, action.emplace<Receive>());
-    } else if (tag == tag_delete_messages) {
-        get_delete_messages(in, version, action.emplace<DeleteMessages>(),
-                            std::move(spare_handles_));
+    CommandDecoder visit{in, version};
+    if (tag == tag_of<Send>) {
+        auto& send = action.emplace<Send>();
+        send.bodies.swap(spare_bodies_);
+        visit(send);
+    } else if (tag == tag_of<Receive>) {
+        visit(action.emplace<Receive>());
+    } else if (tag == tag_of<DeleteMessages>) {
+        auto& command = action.emplace<DeleteMessages>();
+        command.handles.swap(spare_handles_);
+        visit(command);
     } else {
-        action = CMQ_TRY(get_action(in, tag, version));
+        const auto* kind = std::ranges::find(tagged_kinds, tag, &TaggedKind::tag);
+        if (kind == tagged_kinds.end())
+            return fail(Code::corrupt, "command: unknown tag " + std::to_string(tag));
+        action = kind->read(visit);
+        if (tag == tag_reset_queue) std::get<ClearQueue>(action).resets = true;
     }
-    return {};
+    return std::move(visit.status);
 }
 
 Status CommandReader::read_bare(std::string_view bytes) {

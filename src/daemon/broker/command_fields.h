@@ -1,0 +1,320 @@
+// broker/command_fields.h: the fields of commands, in the order in which the log keeps them.
+//
+// One list serves the encoder and the decoder (broker/codec.cpp):
+//
+//     visit(send.queue, send.delay);        // in every version
+//     visit.since(jobs_format, send.at);    // only if the command has this version or a later one
+//
+// To add a field, end its command's list with a `since`, and make the command's `traits()` return
+// that version when the field is set. A command without a list has `members` (tenant_fields.h).
+//
+// A field's type decides its bytes, as in FieldWriter, except that each number in a
+// std::vector<std::uint64_t> takes eight bytes. Released layouts also need these forms:
+//
+//     fixed(number)            four or eight bytes instead of a varint
+//     saturated(count)         a varint; the decoder clamps one that does not fit
+//     choice(optional)         one byte, which is 0 if the bool or enum is not set
+//     padded(optional)         a flag, then the value, or else an empty one
+//     flags(optionals...)      one byte with a bit for each; a bool has a second bit for its value
+//     implied(optional)        the value without a flag, because the version says that it is set
+//     assume(field, value)     no bytes; the decoder sets the field
+//     members(command)         what `members` lists
+//     tagged(table, changes)   the attributes that have tags (api/attribute_table.h)
+//     block(bytes)             encoded Properties, which the decoder checks
+//     properties(value, bytes) the same, encoded from `value`; the decoder sets both
+#pragma once
+
+#include "api/attributes.h"
+#include "broker/command.h"
+#include "broker/tenant_fields.h"
+
+namespace cmq::broker {
+
+// Parts of commands.
+
+/// Visits the values of the optionals that are set, which `flags` has recorded.
+void flagged_fields(auto& visit, auto&... optionals) {
+    ((optionals ? visit(*optionals) : void()), ...);
+}
+
+/// Visits the byte of flags for `numbers`, then those that are set.
+void flagged_numbers(auto& visit, auto&... numbers) {
+    visit.flags(numbers...);
+    flagged_fields(visit, numbers...);
+}
+
+/// Lists the attributes of a queue or topic; without `has_later`, only those of version 1.
+void attribute_fields(auto& visit, MaybeConst<AttributeChanges> auto& v, bool has_later) {
+    visit.flags(v.max_messages, v.polling_wait, v.visibility_timeout, v.max_message_bytes,
+                v.retention, v.rewind, v.trace);
+    flagged_fields(visit, v.max_messages, v.polling_wait, v.visibility_timeout, v.max_message_bytes,
+                   v.retention, v.rewind);
+    if (!has_later) return;
+    visit.flags(v.retry_delay, v.max_retry_delay, v.max_receives, v.max_age, v.query_interval,
+                v.max_queries, v.fifo);
+    flagged_fields(visit, v.retry_delay, v.max_retry_delay, v.max_receives, v.max_age);
+    visit(v.dead_letters);
+    flagged_fields(visit, v.query_interval, v.max_queries);
+    if (visit.version >= sqs_format) {
+        flagged_numbers(visit, v.delay);
+        visit.choice(v.dedup_by_content);
+        visit.choice(v.dedup_by_group);
+        visit(v.sqs_ranges, v.labels);
+    }
+    visit.since(jobs_format, v.any_range);
+    visit.tagged(queue_table, v);
+}
+
+void command_fields(auto& visit,
+                    MaybeConst<decltype(AttributeChanges::labels)::value_type> auto& label) {
+    visit(label.first);
+    visit.padded(label.second);
+}
+
+/// Lists the attributes of version 3. The later ones have tags.
+void command_fields(auto& visit, MaybeConst<SubscriptionChanges> auto& v) {
+    flagged_numbers(visit, v.parallel, v.max_messages, v.max_bytes);
+}
+
+/// Lists all properties but the priority, which follows unless it is 0.
+void command_fields(auto& visit, MaybeConst<Properties> auto& v) {
+    visit(v.routing_key, v.tags, v.group, v.attributes);
+}
+
+void command_fields(auto& visit, MaybeConst<Endpoint> auto& v) {
+    visit(v.protocol, v.address, v.secret);
+}
+void command_fields(auto& visit, MaybeConst<Report> auto& v) { visit(v.run, v.errors, v.bodies); }
+void command_fields(auto& visit, MaybeConst<Selected> auto& v) { visit(v.sequence, v.id); }
+
+// Queues.
+
+void command_fields(auto& visit, MaybeConst<CreateQueue> auto& v) {
+    visit(v.queue);
+    attribute_fields(visit, v.attributes, visit.version >= topic_format);
+}
+
+void command_fields(auto& visit, MaybeConst<SetQueueAttributes> auto& v) {
+    visit(v.queue);
+    attribute_fields(visit, v.attributes, visit.version >= topic_format);
+}
+
+void command_fields(auto& visit, MaybeConst<DeleteQueue> auto& v) { visit(v.queue); }
+void command_fields(auto& visit, MaybeConst<RewindQueue> auto& v) { visit(v.queue, v.to); }
+
+/// The command's tag says whether it `resets`.
+void command_fields(auto& visit, MaybeConst<ClearQueue> auto& v) { visit(v.queue); }
+
+// Messages.
+
+void command_fields(auto& visit, MaybeConst<Send> auto& v) {
+    visit(v.queue, v.delay, v.dedup_id, v.bodies);
+    if (visit.version < topic_format) return;
+    visit(v.stream.source, v.stream.positions);
+    visit.properties(v.properties, v.block);
+    if (visit.version >= sqs_format) {
+        visit(v.dedup_by, v.skips_delay);
+        visit.fixed(v.counted_bytes);
+    }
+    visit.since(jobs_format, v.at);
+    visit.since(ledger_format, v.ticket, v.attempts, v.follows);
+    visit.since(successor_format, v.redeliveries, v.first_job, v.lines);
+    visit.since(outcome_format, v.halt_after);
+}
+
+void command_fields(auto& visit, MaybeConst<Receive> auto& v) {
+    visit(v.queue);
+    visit.saturated(v.count);
+    visit.since(transaction_format, v.visibility_timeout);
+    if (visit.version == sqs_format) {
+        visit.assume(v.sqs_rules, true);
+        visit(v.attempt);
+    }
+    visit.since(outcome_format, v.worker, v.peers);
+    visit.since(format_19, v.just_failed);
+}
+
+void command_fields(auto& visit, MaybeConst<DeleteMessages> auto& v) {
+    visit(v.queue, v.handles);
+    if (visit.version >= ledger_format) {
+        visit(v.may_be_late);
+        visit.implied(v.report);
+    } else {
+        visit.assume(v.may_be_late, visit.version >= sqs_format);
+    }
+}
+
+void command_fields(auto& visit, MaybeConst<ChangeVisibility> auto& v) {
+    visit(v.queue);
+    visit.fixed(v.handle);
+    visit(v.timeout);
+    if (visit.version >= topic_format && visit.version < jobs_format) visit.implied(v.delay);
+    visit.since(jobs_format, v.reason, v.dead_letter, v.delay);
+    if (visit.version == ledger_format) visit.implied(v.report);
+    visit.since(successor_format, v.needs_lease, v.report);
+}
+
+void command_fields(auto& visit, MaybeConst<Unreceive> auto& v) { visit(v.queue, v.handles); }
+
+void command_fields(auto& visit, MaybeConst<CancelMessage> auto& v) {
+    visit(v.queue, v.id);
+    visit.padded(v.delay);
+}
+
+void command_fields(auto& visit, MaybeConst<EndTransactions> auto& v) {
+    visit(v.queue, v.committed, v.rolled_back);
+}
+
+void command_fields(auto& visit, MaybeConst<MoveMessages> auto& v) {
+    visit(v.queue, v.to, v.from);
+    visit.saturated(v.count);
+    visit.since(ledger_format, v.concludes, v.targets);
+    visit.since(successor_format, v.allows_oversize);
+}
+
+void command_fields(auto& visit, MaybeConst<DeleteSelected> auto& v) {
+    visit(v.queue, v.messages);
+    visit.since(ledger_format, v.consumes);
+}
+
+void command_fields(auto& visit, MaybeConst<ReleaseSelected> auto& v) {
+    visit(v.queue, v.messages);
+    visit.since(ledger_format, v.delay, v.only_delayed);
+    visit.since(successor_format, v.attempts);
+}
+
+void command_fields(auto& visit, MaybeConst<RedriveSelected> auto& v) {
+    visit(v.queue, v.messages);
+    visit.since(ledger_format, v.targets);
+}
+
+void command_fields(auto& visit, MaybeConst<EditMessage> auto& v) {
+    visit(v.queue, v.message, v.bodies, v.replaced.index);
+    visit.fixed(v.replaced.slot);
+    visit.block(v.block);
+}
+
+void command_fields(auto& visit, MaybeConst<DeleteResults> auto& v) {
+    visit(v.queue, v.ticket, v.through, v.closes);
+}
+
+void command_fields(auto& visit, MaybeConst<ChangeTicket> auto& v) {
+    visit(v.queue, v.ticket, v.operation, v.after);
+    visit.since(outcome_format, v.halt_after);
+}
+
+void command_fields(auto& visit, MaybeConst<DeliverOutbox> auto& v) {
+    visit(v.queue, v.outbox, v.messages);
+    visit.block(v.block);
+    visit(v.ends, v.after, v.source, v.intake, v.bodies);
+    visit.since(ledger_format, v.is_probe);
+    for (auto& message : v.messages) visit.since(ledger_format, message.origin_errors);
+}
+
+// Topics.
+
+void command_fields(auto& visit, MaybeConst<CreateTopic> auto& v) {
+    // The encoder writes this value, and the decoder replaces it.
+    bool has_later = visit.version >= sqs_format || version_of(v.attributes) >= topic_format;
+    visit(v.topic, v.filter, has_later);
+    attribute_fields(visit, v.attributes, has_later);
+}
+
+void command_fields(auto& visit, MaybeConst<Publish> auto& v) {
+    visit(v.topic, v.dedup_id);
+    visit.properties(v.properties, v.block);
+    visit(v.bodies);
+    visit.since(sqs_format, v.dedup_by, v.has_envelope);
+}
+
+void command_fields(auto& visit, MaybeConst<Subscribe> auto& v) {
+    visit(v.topic, v.name, v.to, v.tags, v.bindings, v.lifetime, v.attributes, v.retry, v.content);
+    visit.since(sqs_format, v.policy, v.policy_of_body);
+    visit.tagged(subscription_table, v.attributes);
+    visit.since(format_19, v.may_lack_queue);
+}
+
+void command_fields(auto& visit, MaybeConst<SetSubscription> auto& v) {
+    visit(v.topic, v.name, v.tags, v.bindings, v.to, v.attributes);
+    visit.choice(v.retry);
+    visit.choice(v.content);
+    visit.padded(v.secret);
+    if (visit.version >= sqs_format) {
+        visit.padded(v.policy);
+        visit.choice(v.policy_of_body);
+    }
+    visit.tagged(subscription_table, v.attributes);
+    visit.since(ledger_format, v.keep_old_secret);
+}
+
+void command_fields(auto& visit, MaybeConst<Unsubscribe> auto& v) { visit(v.topic, v.name); }
+
+void command_fields(auto& visit, MaybeConst<Settle> auto& v) {
+    visit(v.queue, v.delivered, v.untried, v.failed, v.retry_after, v.failure, v.anew);
+    visit.since(jobs_format, v.reason);
+}
+
+// Schedules and time.
+
+void command_fields(auto& visit, MaybeConst<AddSchedule> auto& v) {
+    visit(v.name, v.queue, v.body, v.every, v.cron, v.time_zone);
+}
+
+void command_fields(auto& visit, MaybeConst<RemoveSchedule> auto& v) { visit(v.name); }
+
+void command_fields(auto& visit, MaybeConst<RunSchedule> auto& v) {
+    visit(v.id, v.due, v.next, v.bodies);
+    if (visit.version >= content_format) visit.implied(v.failure);
+}
+
+void command_fields(auto&, MaybeConst<Tick> auto&) {}
+void command_fields(auto& visit, MaybeConst<SetTime> auto& v) { visit(v.now, v.wall, v.confirmed); }
+
+void command_fields(auto& visit, MaybeConst<MoveClock> auto& v) {
+    visit(v.by);
+    visit.choice(v.still);
+    visit.since(ledger_format, v.keeps_leases);
+    if (visit.version >= successor_format) visit.implied(v.hold);
+}
+
+// The cluster.
+
+void command_fields(auto& visit, MaybeConst<FoundCluster> auto& v) { visit(v.secret); }
+void command_fields(auto& visit, MaybeConst<DropNode> auto& v) { visit(v.node); }
+void command_fields(auto& visit, MaybeConst<RaiseFormat> auto& v) { visit(v.to, v.heard); }
+void command_fields(auto& visit, MaybeConst<RepairQueryLimits> auto& v) { visit(v.limits); }
+
+void command_fields(auto& visit, MaybeConst<AddNode> auto& v) {
+    visit(v.token, v.token_expires, v.peer_address, v.endpoint, v.zone, v.replaces, v.knows, v.key);
+    visit.since(shard_format, v.copies);
+}
+
+void command_fields(auto& visit, MaybeConst<SetNode> auto& v) {
+    visit(v.node, v.peer_address, v.endpoint, v.zone);
+    visit.since(timed_format, v.key);
+    visit.since(tenant_format, v.name);
+}
+
+void command_fields(auto& visit, MaybeConst<SkipNumbers> auto& v) {
+    visit(v.now);
+    visit.since(ledger_format, v.audited_as);
+}
+
+// Commands that have gained fields beyond their `members`.
+
+void command_fields(auto& visit, MaybeConst<CreateNamespace> auto& v) {
+    visit.members(v);
+    visit.since(shard_format, v.home);
+}
+
+void command_fields(auto& visit, MaybeConst<SetKey> auto& v) {
+    visit.members(v);
+    visit.since(ledger_format, v.force, v.name);
+}
+
+void command_fields(auto& visit, MaybeConst<DeleteKey> auto& v) {
+    visit.members(v);
+    visit.since(ledger_format, v.force);
+}
+
+}  // namespace cmq::broker
