@@ -1,0 +1,65 @@
+// cmd/server/doctor_checks.h: the checks of `cmq doctor` that need no diagnosis from a broker.
+#pragma once
+
+#include <cstdlib>
+
+#include "cli/cli.h"
+#include "diagnosis/diagnosis.h"
+
+namespace cmq::cmd {
+
+using diagnosis::Finding, diagnosis::Findings;
+
+/// A healthy broker answers within this time.
+inline constexpr std::chrono::milliseconds soon{3'000};
+
+/// Checks the user's variables and contexts.
+void check_user_file(const Commands& commands, Findings& findings);
+/// Checks the permissions, disk and ports of a stopped broker.
+/// errors  not_found: there is no broker's data; io, forbidden.
+Status check_data(const std::filesystem::path& data, Findings& findings);
+
+/// What a node tells about itself without a key.
+struct NodePage {
+    std::string url;
+    std::string metrics;
+    std::chrono::seconds ahead{0};  // of its clock, compared with ours
+    std::string cluster{};          // the id of its cluster; empty: it does not say
+    std::vector<broker::PeerLink> links{};
+
+    std::optional<double> value(const std::string& name) const {
+        const auto at = ('\n' + metrics).find('\n' + name + ' ');
+        if (at == metrics.npos) return {};
+        return std::strtod(metrics.c_str() + at + name.size() + 1, nullptr);
+    }
+    /// When its process started, which tells nodes apart.
+    std::optional<double> start() const { return value("process_start_time_seconds"); }
+    std::string version() const { return label("cmq_build_info{version=\""); }
+    /// Returns the value of the label that follows `begin`.
+    std::string label(std::string_view begin) const {
+        const auto at = metrics.find(begin);
+        if (at == metrics.npos) return {};
+        const auto from = at + begin.size();
+        return metrics.substr(from, metrics.find('"', from) - from);
+    }
+};
+
+/// The time for each of `questions` when they share what is left until `deadline`.
+std::chrono::milliseconds time_for_each(const std::optional<Steady>& deadline,
+                                        std::size_t questions);
+/// Options with which a request is tried once, for `limit` at most.
+client::Options impatient(client::Options options, std::chrono::milliseconds limit = soon);
+Result<NodePage> ask_page(const client::Endpoint& endpoint, const std::filesystem::path& ca_file,
+                          std::chrono::milliseconds limit = soon);
+/// Whether something listens there, although TLS failed.
+bool listens(client::Endpoint endpoint, std::chrono::milliseconds limit = soon);
+/// Tries each endpoint, and returns the pages of those for HTTP that answer.
+std::vector<NodePage> check_endpoints(const std::vector<client::Endpoint>& endpoints,
+                                      const client::Options& options, Findings& findings);
+void check_ca_file_expiry(const std::filesystem::path& file, Findings& findings);
+/// Checks a node's release and certificates.
+void check_page(const NodePage& page, Findings& findings);
+void check_one_cluster(const std::vector<NodePage>& pages, Findings& findings);
+void check_clocks(const std::vector<NodePage>& pages, Findings& findings);
+
+}  // namespace cmq::cmd
