@@ -179,7 +179,8 @@ Status Putting::run(Context& context) {
     }
     add_trace();
     CMQ_TRY(split_types(common.attributes));
-    return deliver(context, CMQ_TRY(context.form()));
+    auto form = CMQ_TRY(context.form());
+    return deliver(context, std::move(form));
 }
 
 Status Putting::deliver(Context& context, Form form) {
