@@ -89,8 +89,4 @@ bool is_silence(Code code) {
 
 bool is_queue_missing(const Error& error) { return api::is(error, broker::Reason::queue_missing); }
 
-bool is_format_too_old(const Error& error) {
-    return api::is(error, broker::Reason::format_too_old);
-}
-
 }  // namespace cmq::cmd

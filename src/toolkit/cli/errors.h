@@ -115,7 +115,6 @@ bool await_retry(const client::Options& broker, const Error& error,
 bool is_silence(Code code);
 
 bool is_queue_missing(const Error& error);
-bool is_format_too_old(const Error& error);  // the cluster is still being upgraded
 
 /// The value, or the explained error.
 template <class T>
