@@ -1,5 +1,5 @@
 // `cmq docs man` and `cmq docs completions` write the files that are installed beside the binary.
-#include "cli/docs.h"
+#include "cli/docs/docs.h"
 
 #include <filesystem>
 #include <fstream>

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "cli/cluster_view.h"
+#include "cli/cluster/cluster_view.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "client/client.h"

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "base/text.h"
+#include "cli/cluster/shard_table.h"
 #include "cli/errors.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
-#include "cli/shard_table.h"
 #include "client/client.h"
 #include "client/connection.h"
 #include "cmd/commands.h"

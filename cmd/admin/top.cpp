@@ -10,12 +10,12 @@
 
 #include "base/clock.h"
 #include "cli/attributes.h"
+#include "cli/cluster/shard_table.h"
 #include "cli/errors.h"
 #include "cli/interrupt.h"
 #include "cli/output.h"
 #include "cli/print.h"
 #include "cli/screen.h"
-#include "cli/shard_table.h"
 #include "cmd/commands.h"
 #include "flow/inspect/observing.h"
 

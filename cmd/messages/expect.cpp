@@ -250,11 +250,12 @@ struct Expect final : Command {
     static void describe_headings(Arguments& arguments) {
         arguments.heading("Expected messages",
                           {"--count", "--exactly", "--match", "--none", "--no-extra", "--order-by",
-                           "--unique-by", "--consume", "--fail-on-warning"});
+                           "--unique-by", "--consume"});
         arguments.heading("Topics", {"--topic", "--tag", "--binding-key"});
         arguments.heading("Time", {"--within", "--settle", "--advance"});
         arguments.heading("Strict mode", {"--strict", "--ends-empty", "--ignore", "--quiet-period",
                                           "--lease-grace"});
+        arguments.heading("Warnings", {"--fail-on-warning"});
         arguments.heading("Files", {"--file", "--var", "--ready-file", "--junit"});
     }
 

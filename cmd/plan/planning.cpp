@@ -705,7 +705,8 @@ private:
         if (wish.keep_old_secret && before.to.starts_with("http") &&
             before.secret != broker::redacted) {
             // An older broker would ignore the setting.
-            if (lacks(feature::old_secrets, CMQ_TRY(client_.queue(wish.full_name()))))
+            const auto backlog = CMQ_TRY(client_.queue(wish.full_name()));
+            if (lacks(feature::old_secrets, backlog))
                 return wanted_.wrong(wish.place, "keep_old_secret needs a newer broker");
             options.keep_old_secret = wish.keep_old_secret;
         }

@@ -177,7 +177,7 @@ private:
         const auto present = CMQ_TRY(client.topics().subscription(topic, name));
         const auto backlog = CMQ_TRY(client.queue(full_name()));
         // An older broker would drop the old secret at once.
-        CMQ_TRY(require(feature::old_secrets, backlog, {}, &client.session()));
+        CMQ_TRY(require(feature::old_secrets, backlog, {}, &session_of(client)));
         if (secret.empty() && !present.old_secret_expires &&
             keep_old_secret != std::chrono::seconds{0})
             return fail(Code::invalid, "it has no old secret; give the new one with --secret-file");
@@ -330,7 +330,7 @@ private:
     Status change(client::Client& client) const {
         // An older broker would ignore the request. Other errors recur below.
         if (const auto present = client.queue(queue))
-            CMQ_TRY(require(feature::pauses, *present, {}, &client.session()));
+            CMQ_TRY(require(feature::pauses, *present, {}, &session_of(client)));
         client::SubscribeOptions options;
         options.attributes.pause = seconds();
         if (!is_queue) return client.topics().set_subscription(topic, name, options);

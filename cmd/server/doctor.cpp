@@ -8,7 +8,7 @@
 #include "api/cluster.h"
 #include "base/clock.h"
 #include "base/text.h"
-#include "cli/cluster_view.h"
+#include "cli/cluster/cluster_view.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/text.h"

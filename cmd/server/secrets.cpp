@@ -4,7 +4,7 @@
 
 #include "api/tenants.h"
 #include "base/text.h"
-#include "cli/cluster_view.h"
+#include "cli/cluster/cluster_view.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "client/client.h"

@@ -284,7 +284,7 @@ struct With final : Command {
         arguments.show_defaults({{"--port", "free ports"}, {"--data", "a temporary directory"}});
     }
 
-    void describe(Arguments& arguments) override {
+    static void describe_purpose(Arguments& arguments) {
         arguments.about(
             "Starts a broker, runs the command, and removes the broker and all its data when the "
             "command exits. The exit status is that of the command. Several instances can run at "
@@ -312,6 +312,10 @@ struct With final : Command {
             "CMQ_WITH names a directory with one data directory per node: 1, 2 and so on. `cmq "
             "stop --data $CMQ_WITH/2` stops a node, and `kill -9 $(head -1 $CMQ_WITH/2/lock)` "
             "kills it. See cmq-test-faults(7).");
+    }
+
+    void describe(Arguments& arguments) override {
+        describe_purpose(arguments);
         arguments.words_behind("command", words, "command to run, and its arguments");
         arguments.option("--queue", queues, "create this queue; repeatable");
         arguments.option("--seed", seed, "apply this seed file first, as `cmq apply` does")

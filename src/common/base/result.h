@@ -51,6 +51,7 @@ struct Error {
         no_time_zone,
         shard_down,
         spares_pending,
+        unknown_option,
         no_listener,  // The last three say why no connection was made.
         handshake,
         certificate,

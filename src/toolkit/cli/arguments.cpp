@@ -237,7 +237,7 @@ Error Sorting::no_such_option(const std::string& word) {
     } else if (const auto* slot = next_positional(); slot && !name.starts_with("--")) {
         text += "; if it is " + label_of(*slot->argument) + ", put -- before it";
     }
-    return {Code::invalid, text};
+    return {Code::invalid, text, Error::Cause::unknown_option};
 }
 
 }  // namespace

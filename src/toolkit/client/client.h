@@ -204,11 +204,11 @@ public:
     Topics topics() { return Topics(*session_); }
     Tenants tenants() { return Tenants(*session_); }
     Admin admin() { return Admin(*session_); }
-    Session& session() { return *session_; }
 
 private:
     friend class SkippingFaults;
     friend class Ticket;
+    friend Session& session_of(Client& client) { return *client.session_; }
     friend void set_deadline(Client& client, Steady deadline);
     friend Status edit_message(Client& client, std::string_view queue, const Selected& message,
                                std::string_view old_sha256, std::string_view body);

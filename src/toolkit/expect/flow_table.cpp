@@ -83,7 +83,7 @@ std::string row_title(const FlowRow& row) {
 
 std::string error_text(const broker::FlowError& error) {
     constexpr std::string_view start = "dropped: ";
-    if (!error.text.starts_with(start) || error.kind != "drop") return error.text;
+    if (error.kind != "drop" || error.text.size() < start.size()) return error.text;
     return std::string(start) + drop_in_words(error.text.substr(start.size()));
 }
 

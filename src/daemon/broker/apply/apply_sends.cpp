@@ -653,10 +653,13 @@ bool has_only_watchers(const Core& core, const Queue& queue, const Topic& topic)
     return !topic.subscriptions.empty() && std::ranges::all_of(topic.subscriptions, watches);
 }
 
-/// Notes in Queue::flow of the topic each message that, watchers aside, passes only the filters of
-/// pending subscriptions. It has a budget for filters of its own, so it cannot refuse the publish.
-void note_unconfirmed(const Core& core, Queue& queue, Topic& topic, const Publish& publish,
-                      std::span<const std::string_view> messages) {
+/// Notes for a strict test the messages that only watchers get: the topic has no other subscriber,
+/// or they pass only the filters of pending ones. It has a budget for filters of its own, so it
+/// cannot refuse the publish.
+void note_unheard(Core& core, Queue& queue, Topic& topic, const Publish& publish,
+                  std::span<const std::string_view> messages) {
+    if (has_only_watchers(core, queue, topic))
+        core.hold->watched_only[queue.id()] += messages.size();
     Candidates candidates(publish.properties, messages, core.format);
     const auto chosen = topic.routes.match(publish.properties);
     for (std::uint32_t at = 0; at < messages.size(); ++at) {
@@ -895,9 +898,7 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         return tl::unexpected(std::move(*refusal));
     if (auto answer = sent_before(core, queue, publish, context.now))
         return count_duplicate(queue, publish, *std::move(answer));
-    if (core.hold && has_only_watchers(core, queue, *topic))
-        core.hold->watched_only[queue.id()] += messages.size();
-    if (core.hold) note_unconfirmed(core, queue, *topic, publish, messages);
+    if (core.hold) note_unheard(core, queue, *topic, publish, messages);
     const auto planned = topic->subscriptions.empty()
                              ? refuse(Reason::nobody_subscribes)
                              : plan_copies(*topic, publish, messages, core.format);

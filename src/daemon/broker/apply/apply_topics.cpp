@@ -119,6 +119,13 @@ void set(Core& core, Subscription& subscription, const Endpoint& to) {
     core.topics.set_endpoint(subscription, to);
 }
 
+/// Returns false for a command that only renews the subscription.
+bool changes_anything(const SetSubscription& command) {
+    return command.tags || command.bindings || command.to || command.retry || command.content ||
+           command.secret || command.policy || command.policy_of_body || command.keep_old_secret ||
+           names_any(subscription_table, command.attributes);
+}
+
 /// A new retry strategy replaces the delays that SNS has set. A webhook that gives up the content
 /// `envelope` is no longer one of SNS.
 SubscriptionChanges changes_of(const Core& core, const SetSubscription& command, Content present) {
@@ -480,11 +487,7 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
             check(core, context.space, *attributes, protocol, subscription.attributes.dead_letters))
         return tl::unexpected(std::move(*refusal));
     const auto old_secret = CMQ_TRY(old_secret_after(core, command, subscription, protocol));
-    const bool changes = command.tags || command.bindings || command.to || command.retry ||
-                         command.content || command.secret || command.policy ||
-                         command.policy_of_body || command.keep_old_secret ||
-                         names_any(subscription_table, command.attributes);
-    if (changes) {
+    if (changes_anything(command)) {
         core.topics.change(subscription, std::move(filter));
         if (core.format >= successor_format) note_former_secret(subscription, command);
         // The key of another cluster is never shown, but the secret of a webhook is.

@@ -3,7 +3,7 @@
 #include <set>
 
 #include "base/text.h"
-#include "cli/docs.h"
+#include "cli/docs/docs.h"
 
 namespace cmq::cmd {
 namespace {

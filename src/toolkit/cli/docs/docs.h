@@ -1,4 +1,4 @@
-// cli/docs.h: manual pages and completions from the commands' own descriptions. Pure.
+// cli/docs/docs.h: manual pages and completions from the commands' own descriptions. Pure.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// cli/cluster_view.h: turns a client's description of a cluster into what the rules of
+// cli/cluster/cluster_view.h: turns a client's description of a cluster into what the rules of
 // diagnosis/diagnosis.h read.
 #pragma once
 

@@ -1,4 +1,4 @@
-#include "cli/cluster_view.h"
+#include "cli/cluster/cluster_view.h"
 
 #include "api/scale_rows.h"
 #include "base/text.h"

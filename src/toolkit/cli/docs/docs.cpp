@@ -1,5 +1,5 @@
 // Manual pages use the man macros; cmq.yaml.5 comes from the table of keys.
-#include "cli/docs.h"
+#include "cli/docs/docs.h"
 
 #include <algorithm>
 

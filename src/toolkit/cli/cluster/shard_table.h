@@ -1,4 +1,4 @@
-// cli/shard_table.h: the shards of a cluster, as `cluster status` and `top` print them.
+// cli/cluster/shard_table.h: the shards of a cluster, as `cluster status` and `top` print them.
 #pragma once
 
 #include <cstdint>
