@@ -5,12 +5,12 @@
 
 namespace cmq::cmd {
 
-/// Returns "unknown" for a build outside a git checkout.
+/// Returns the git commit of this build, or "unknown" for a build outside a git checkout.
 std::string_view build_commit();
 
 bool is_optimized();
 
-/// The warning of commands whose users may count on speed.
+/// The warning that speed-sensitive commands print in an unoptimized build.
 inline constexpr std::string_view not_optimized =
     "this binary is not optimized; for full speed, run `make demo` in the source directory, then "
     "`sudo make install` or use build/release/cmq";

@@ -14,23 +14,23 @@ namespace cmq::cmd {
 
 struct RemainingAccess {
     struct Item {
-        std::string what, command;  // the command ends the access
+        std::string what, command;  // a description of the access, and the command that ends it
         bool expires_with_key = false;
     };
     std::vector<Item> items{};
-    /// The ids under which the holder changed other keys, and so may have widened or enabled them.
+    /// The key ids with which the holder changed other keys, perhaps to widen or enable them.
     std::set<std::string> key_editors{};
-    Status search{};  // an error: the list may be incomplete
+    Status search{};  // the outcome of the search; after an error, `items` may be incomplete
 };
 
-/// A key that disables or deletes itself cannot ask afterwards, so this asks beforehand. Returns
-/// nothing if `id` is not the caller's key.
+/// Returns the access that will outlive the caller's own key, or nothing if `id` is another key.
+/// Call it before the revocation, since a disabled or deleted key can no longer ask the broker.
 std::optional<RemainingAccess> access_after_own_revocation(const client::Options& connection,
                                                            const std::string& id);
 
-/// Call after a key was disabled or deleted, or got an expiry or other rights. Prints nothing if
-/// no access is known to outlive the key. A failed search is a warning, since the revocation is in
-/// force.
+/// Prints the access that outlives a key, if any is known. Call it after the key was disabled or
+/// deleted, or got an expiry or other rights. A failed search is only a warning, since the
+/// revocation is in force.
 void report_remaining_access(const client::Options& connection, const broker::KeyChanged& changed,
                              std::ostream& err, std::optional<RemainingAccess> found = {});
 

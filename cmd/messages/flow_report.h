@@ -13,12 +13,12 @@ namespace cmq::cmd {
 
 class FlowReport {
 public:
-    /// Reads the broker's totals at the start of the run. `client` outlives this.
+    /// Reads the broker's message totals at the start of a test. `client` must outlive the report.
     FlowReport(client::Client& client, const std::vector<expect::Expectation>& expectations);
 
-    /// Returns the warnings of a strict test; none if the broker cannot supply the totals.
+    /// Returns warnings of lost messages for --strict; none if the broker has no message totals.
     std::vector<std::string> warnings(const std::vector<std::string>& ignored) const;
-    /// If an outcome is a failure, prints the table, and appends it to each such outcome.
+    /// If an outcome is a failure, prints the message flow table and appends it to each failure.
     void add_to(std::vector<expect::Outcome>& outcomes, std::ostream& err) const;
 
 private:

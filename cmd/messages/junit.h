@@ -1,8 +1,8 @@
-// cmd/messages/junit.h: the file of `cmq expect --junit`.
+// cmd/messages/junit.h: writes the JUnit XML report of `cmq expect --junit`.
 //
-// From the start of a run it says "did not finish", so that no end of the run leaves the report of
-// an earlier one. A pipe or a device cannot take anything back, and gets only the final report.
-// All functions do nothing for an empty path.
+// From the start of a run the report says "did not finish", so that an aborted run never leaves the
+// report of an earlier run. A pipe or a device cannot be rewritten, so it gets only the final
+// report. All functions do nothing for an empty path.
 #pragma once
 
 #include <filesystem>
@@ -14,17 +14,17 @@
 
 namespace cmq::cmd {
 
-/// Returns the --junit of a `cmq expect`, also of one that is the command of `cmq with`, even if
-/// other arguments are invalid. `words` begin with the program. Empty: there is none.
+/// Returns the value of --junit in a command line, or an empty path. `words` begin with the program
+/// name. Also works if `cmq with` runs the `cmq expect`, or if other arguments are invalid.
 std::filesystem::path junit_file_of(const std::vector<std::string>& words);
 
-/// errors  invalid: the report would replace `input`.
+/// Fails with `invalid` if writing the report to `file` would overwrite `input`.
 Status check_junit(const std::filesystem::path& file, const std::filesystem::path& input);
-/// Creates the directory, and writes "did not finish". errors  io.
+/// Creates the directory of `file`, and writes a report that says "did not finish". errors  io.
 Status begin_junit(const std::filesystem::path& file);
 /// Adds the cause to a report that still says "did not finish".
 void explain_unfinished_junit(const std::filesystem::path& file, const std::string& cause);
-/// errors  io.
+/// Writes the final report. errors  io.
 Status finish_junit(const std::filesystem::path& file,
                     const std::vector<expect::Outcome>& outcomes);
 

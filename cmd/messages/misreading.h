@@ -1,4 +1,4 @@
-// Finds a command line or an input that probably means something else than was intended.
+// cmd/messages/misreading.h: detects arguments and input that the user probably did not intend.
 #pragma once
 
 #include <string>
@@ -8,15 +8,15 @@
 
 namespace cmq::cmd {
 
-/// Warns if `body` names an existing file as curl (`@FILE`) or the AWS CLI (`file://FILE`) does,
-/// unless it follows `--`. `how` is what gives a file's contents here, with the word FILE in it.
+/// Warns if `body` names an existing file in the syntax of curl (`@FILE`) or the AWS CLI
+/// (`file://FILE`), unless it follows `--`. `how` is cmq's syntax for that, with the word FILE.
 void warn_of_file_as_body(const Context& context, const std::string& body, std::string how);
 
-/// Warns of `-` after `--`, where a script passes data and expects no special meaning.
+/// Warns if `body` is `-` and follows `--`, where a script expects `-` to be plain data.
 void warn_of_dash_as_body(const Context& context, const std::string& body);
 
-/// Warns if `value`, the positional argument `name`, is a time of day that was typed right after
-/// the day of `option`.
+/// Warns if the positional argument `name` has a time of day as its `value` and directly follows
+/// the date of `option`: the user probably forgot to quote date and time together.
 void warn_of_unquoted_time(const Context& context, const std::string& option, std::string_view name,
                            const std::string& value);
 

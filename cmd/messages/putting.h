@@ -20,16 +20,16 @@ struct Putting : Command {
     std::string target;  // a queue or topic
     std::optional<std::string> body;
     std::optional<std::filesystem::path> file;
-    client::SendOptions common;  // of all; a line of --ndjson may have its own
+    client::SendOptions common;  // for all messages; a line of --ndjson may have its own
     bool has_lines = false, has_nuls = false, has_objects = false, is_base64 = false;
     bool is_exact = false;
     bool has_rows = false;  // --csv
     CsvRules csv;
 
     virtual Outbox::Target to() const = 0;
-    /// errors  not_found: there is no such target.
+    /// Checks that the queue or topic exists. errors  not_found.
     virtual Status find(client::Client& client) const = 0;
-    /// The pace for a stream of messages.
+    /// Returns how far the sends of a stream may run ahead of their answers.
     virtual Outbox::Pace pace(Context&, client::Client&) { return Outbox::Pace::ahead; }
     /// Called with each message of a stream before it is sent.
     virtual void adapt(Context&, OutgoingMessage&) {}
@@ -50,16 +50,16 @@ protected:
     ResultCollector* results_ = nullptr;  // while jobs are being sent
 
     bool is_stream() const { return has_lines || has_nuls || has_objects || has_rows; }
-    /// errors  those before the first message is read.
+    /// Connects and sends the input. Errors after connecting are returned in `Sent::finished`.
     Result<Sent> put(Context& context, Progress::Where where, Outbox::Stored stored);
     Result<client::Client> connect(const Context& context);
     Outbox open_outbox(Context& context, client::Client& client, Outbox::Stored stored);
     void say_reading(const Context& context) const;
     Result<std::string> read_single(const Context& context) const;
-    /// Reads and checks a whole table at once, so that a bad one sends nothing.
+    /// Opens the input. A CSV table is read and checked whole, so that a bad one sends nothing.
     Result<RecordReader> open_records(const Context& context) const;
     Status put_single(Context& context, Outbox& outbox) const;
-    /// After a signal no more is read, and the ids of what is stored are printed.
+    /// Sends each input record. A signal ends the reading; ids of stored messages are printed.
     Status put_stream(Context& context, client::Client& client, Progress::Where where,
                       Outbox& outbox, const Interrupt& interrupt);
     /// Refuses, or warns of, a JSON document that is read line by line.
@@ -77,11 +77,11 @@ private:
     bool has_warned_of_base64_ = false;
 
     bool takes_bytes() const { return is_exact || is_base64; }
-    /// Without BODY the input must not be a terminal: a person has probably forgotten it.
+    /// Checks the input options. Refuses a terminal as input: BODY was probably forgotten.
     Status check(const Context& context) const;
     /// Adds the W3C trace context of the program that runs this command.
     void add_trace();
-    /// Bytes that are not UTF-8 are more often text in another encoding than binary data.
+    /// Refuses non-UTF-8 without --exact or --base64: it is more often misencoded text than binary.
     Status check_text(std::string_view text) const;
     Records kind_of_records() const;
     /// Sends a batch when it is full, or when no further input is available yet.

@@ -1,7 +1,7 @@
-// cmd/plan/defaults.h: the settings that a seed file omits, and that are not at their default.
+// cmd/plan/defaults.h: finds the non-default settings that a seed file omits, to reset them.
 //
-// A default is what a new object from the same file would get. Settings that have it already stay
-// unnamed, as a cluster that is being upgraded may not know them.
+// A default is what a new object from the same file would get. A setting that is already at its
+// default is not sent, since a cluster that is being upgraded may not know that setting.
 #pragma once
 
 #include <optional>
@@ -15,21 +15,24 @@ namespace cmq::cmd {
 /// What happens to the settings that the file omits.
 enum class Omitted { keep, reset };
 
+/// The settings of a file's entry, extended so that omitted settings return to their defaults.
 template <class Changes>
 struct Defaulted {
-    Changes changes{};  // those of the file, and the defaults of `keys`
-    Words keys{};       // as in a file
+    Changes changes{};  // the file's settings, and the default for each of `keys`
+    Words keys{};       // the omitted settings that are reset, named as in the file
 };
 
-/// Whether a new queue or topic gets `sqs_sizes` because the file says nothing about sizes.
+/// Returns whether `given` sets no message size limit; a new queue or topic then gets `sqs_sizes`.
 bool leaves_sizes_open(const broker::AttributeChanges& given);
 
+/// Returns `given`, plus the default for each omitted setting that `present` has at another value.
 Defaulted<broker::AttributeChanges> queue_defaults(
     const broker::AttributeChanges& given, const broker::Attributes& present,
     const std::optional<broker::TransactionPolicy>& transactions);
 Defaulted<broker::AttributeChanges> topic_defaults(const broker::AttributeChanges& given,
                                                    const broker::Attributes& present);
-/// Leaves out the secret, which the broker cannot remove. No tags are written as one empty tag.
+/// Returns `given` with defaults for the omitted settings, except the signing secret, which the
+/// broker cannot remove. An empty list of tags is written as one empty tag.
 Defaulted<client::SubscribeOptions> subscription_defaults(
     const client::SubscribeOptions& given, const client::SubscriptionDetails& present);
 

@@ -1,4 +1,4 @@
-// cmd/plan/export.h: writes what a broker has as a file for `cmq apply`.
+// cmd/plan/export.h: exports a broker's resources as a file for `cmq apply`.
 #pragma once
 
 #include "cli/cli.h"
@@ -7,7 +7,7 @@ namespace cmq::cmd {
 
 /// Writes the queues, topics, subscriptions and schedules of one namespace.
 Status write_all(Context& context, client::Client& client);
-/// Writes each namespace with its quotas, its keys and the above. Needs an operator.
+/// Writes each namespace with its quotas, keys and resources. Needs a key with the operator role.
 Status write_namespaces(Context& context, client::Client& client);
 
 }  // namespace cmq::cmd

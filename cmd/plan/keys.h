@@ -1,4 +1,4 @@
-// cmd/plan/keys.h: the steps for the keys of one namespace.
+// cmd/plan/keys.h: plans the steps of `cmq apply` for the access keys of one namespace.
 #pragma once
 
 #include <filesystem>
@@ -8,12 +8,12 @@
 
 namespace cmq::cmd {
 
-/// `name` is what the broker calls the namespace.
+/// Returns the steps that make a namespace's keys match `space`. `name` is its name at the broker.
 Result<Steps> plan_keys(const PlanContext& context, client::Client& client,
                         const NamespaceWish& space, const std::string& name);
 
 /// Checks that the id and the secret of a new key can be saved as `stem`.id and `stem`.key.
-/// errors  exists: nothing is overwritten; io.
+/// errors  exists: one of the files exists already; io.
 Status check_can_save(const std::filesystem::path& stem);
 
 }  // namespace cmq::cmd

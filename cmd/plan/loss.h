@@ -11,29 +11,31 @@
 namespace cmq::cmd {
 
 struct LossForecast {
-    std::string certain{};        // "would drop 2 of 5 messages"; --refuse-loss refuses it
-    std::string possible{};       // "may drop ...": that needs further bad luck
-    std::uint64_t undeleted = 0;  // stored messages and tickets in `certain`; 1 if nobody can count
-    std::uint64_t expiring = 0;   // messages in `possible` that a shorter retention puts at risk
+    std::string certain{};   // "would drop 2 of 5 messages"; --refuse-loss refuses such a change
+    std::string possible{};  // "may drop ...": a loss that depends on later events
+    std::uint64_t undeleted = 0;  // messages and tickets that are certainly lost; 1 if uncountable
+    std::uint64_t expiring = 0;   // messages that a shorter retention may drop later
 };
 
-/// `name` is a queue, or TOPIC.SUBSCRIPTION.
+/// Asks the broker what `changes` would drop. `name` is a queue, or TOPIC.SUBSCRIPTION.
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
                                    const broker::AttributeChanges& changes,
                                    client::DeclaredQueues declared = {});
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
                                    const client::SubscribeOptions& changes,
                                    client::DeclaredQueues declared = {});
-/// It is empty if the broker cannot tell: only later messages are at stake.
+/// Asks the broker what `changes` to a topic would drop. Returns an empty forecast if the broker
+/// cannot tell, since only future messages are at stake.
 LossForecast forecast_topic_loss(client::Client& client, const std::string& topic,
                                  const broker::AttributeChanges& changes,
                                  client::DeclaredQueues declared = {});
 
+/// The option --refuse-loss, and the check that warns of a change that drops data, or refuses it.
 struct LossCheck {
-    bool refuses = false;
+    bool refuses = false;  // --refuse-loss was given
 
     void describe(Arguments& arguments);
-    /// Warns of a forecast for `name`. errors  exists: it `refuses` instead.
+    /// Warns of `loss` in the queue `name`. errors  exists: `refuses` is set and a loss is certain.
     Status report(const std::string& name, const LossForecast& loss, std::ostream& err) const;
     Status run(client::Client& client, const std::string& name, const auto& changes,
                std::ostream& err) const {

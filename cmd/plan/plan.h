@@ -2,7 +2,8 @@
 //
 //     file --> Description --make_plan, which asks the broker--> Plan --> checked, shown, or done
 //
-// Planning changes nothing. A run is not atomic, so whatever would stop it halfway is found here.
+// Planning changes nothing. A run is not atomic, so whatever would stop it halfway is detected
+// during planning.
 #pragma once
 
 #include <optional>
@@ -15,28 +16,29 @@
 
 namespace cmq::cmd {
 
-/// In a file, this and a number stand for a namespace that has only that number as its name.
+/// A file refers to a namespace that has a number but no name as "namespace-NUMBER".
 inline constexpr std::string_view unnamed_namespace_prefix = "namespace-";
 
 struct NamespacePlan {
-    std::string space{};  // empty: the one that the command acts in
+    std::string space{};  // the namespace; empty: the one that the command acts in
     Steps steps{};
-    std::optional<broker::NamespaceView> view{};  // its present usage, and its future quotas
+    std::optional<broker::NamespaceView> view{};  // current usage, and the planned quotas
 };
 using Plan = std::vector<NamespacePlan>;
 
+/// Compares `wanted` with the broker, and returns the steps that make the broker match.
 /// errors  invalid, exists, forbidden: with file, line and column.
 Result<Plan> make_plan(Context& context, const Description& wanted, const PlanOptions& options);
 
-/// Returns a client that acts in `space`, unless that is empty.
+/// Returns a client that acts in the namespace `space`; if that is empty, `options` decide.
 Result<client::Client> connect_to(client::Options options, const std::string& space);
 /// Returns the key with which `client` signs; `id` is its id.
 Result<broker::KeyDefinition> caller_of(client::Client& client, const std::string& id);
-Pairs quota_settings(const broker::Quotas& quotas);  // as in a file
+Pairs quota_settings(const broker::Quotas& quotas);  // as names and values of a seed file
 
-/// errors  throttled: a quota would refuse a step.
+/// Fails with `throttled` if a quota would refuse a step of the plan.
 Status check_quotas(const Plan& plan, std::ostream& err);
-/// Also checks the caller's rights, and the place for new secrets.
+/// Checks that quotas and the caller's rights allow each step, and that new secrets can be saved.
 Status check_can_run(const Plan& plan, const PlanOptions& options, std::ostream& err);
 
 }  // namespace cmq::cmd

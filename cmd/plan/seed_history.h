@@ -1,7 +1,7 @@
-// cmd/plan/seed_history.h: tells an edit of a seed file from a value that it merely repeats.
+// cmd/plan/seed_history.h: detects which settings of a seed file were edited since its last use.
 //
-// A broker applies its seed at each start, which undoes what commands have changed since. That must
-// not drop messages or tickets, unless somebody has asked for it by editing the seed.
+// A broker applies its seed file at each start, which undoes what commands have changed since.
+// Doing so must not drop messages or tickets, unless somebody has asked for it by editing the seed.
 //
 // Each node keeps digests of the values that it applied last, as nodes may have different versions
 // of the file. The audit log shows whether another node or `cmq apply` has applied an edit since.
@@ -25,7 +25,7 @@ namespace cmq::cmd {
 /// A queue or subscription of a seed file.
 struct SeedEntry {
     std::string space, name;
-    /// By key. A row of a table is written as in the audit log, so that 1d equals 24h.
+    /// The settings by key. Attributes are normalized as in the audit log, so that 1d equals 24h.
     std::map<std::string, std::string> values{};
 };
 SeedEntry seed_entry(const Resources& part, const QueueWish& queue);
@@ -33,10 +33,10 @@ SeedEntry seed_entry(const Resources& part, const SubscriptionWish& subscription
 
 class SeedHistory {
 public:
-    /// Reads the record in a node's directory. One that is missing or damaged is empty.
+    /// Reads the history from a node's data directory. A missing or damaged file counts as empty.
     explicit SeedHistory(const std::filesystem::path& data);
 
-    /// Returns the keys of `differences` whose values have been applied before.
+    /// Returns the settings among `differences` whose values in the seed were applied before.
     Words unedited(client::Client& client, const SeedEntry& entry,
                    const std::vector<Difference>& differences) const;
     /// Notes that `seed` has been applied. errors  io.
@@ -44,19 +44,19 @@ public:
 
 private:
     struct Applied {
-        std::uint64_t audited = 0;  // the newest record of the audit log at that time
+        std::uint64_t audited = 0;  // number of the newest audit record when the entry was applied
         std::set<std::uint64_t> digests{};
     };
     std::filesystem::path file_;
-    std::map<std::string, Applied> entries_;  // by SPACE/NAME
+    std::map<std::string, Applied> entries_;  // keyed by NAMESPACE/NAME
 };
 
-/// The `undeleted` and `expiring` of a LossForecast; the first outweighs the second.
+/// What applying a seed would drop: LossForecast::undeleted, then LossForecast::expiring.
 using SeedLoss = std::pair<std::uint64_t, std::uint64_t>;
-/// Returns what an entry drops without these keys.
-/// errors  invalid: the other keys do not work without them.
+/// Returns what applying a seed entry would drop if the settings `keys` were skipped.
+/// errors  invalid: the other settings are not valid without `keys`.
 using LossWithout = std::function<Result<SeedLoss>(const Words& keys)>;
-/// Returns the keys to skip, so that the entry drops no more than its edited values do.
+/// Returns the settings to skip, so that applying `entry` drops no more than its edits alone do.
 Result<Words> keys_to_skip(const SeedEntry& entry, const Words& unedited,
                            const LossWithout& loss_without);
 

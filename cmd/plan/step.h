@@ -1,4 +1,4 @@
-// cmd/plan/step.h: what a plan is made of.
+// cmd/plan/step.h: the steps of a plan for `cmq apply`, and what the planning functions share.
 #pragma once
 
 #include <cstdint>
@@ -17,33 +17,33 @@
 
 namespace cmq::cmd {
 
-/// One change to make, or something that is as wanted already.
+/// One change that `cmq apply` makes to an object, or a note that the object needs none.
 struct Step {
     enum class Action { create, send, change, keep, remove };
     Action action = Action::keep;
-    std::string kind, name;                        // "queue", "orders"
-    std::vector<Difference> differences{};         // from what exists, or from the defaults
-    std::function<Status(client::Client&)> run{};  // nothing to do: empty
-    std::string loses{};                           // with `remove`: "3 messages"
-    std::uint64_t undecided = 0;                   // transactions that `remove` deletes
-    Words omitted{};  // keys that the file lacks, and that keep a value other than the default
-    Words hidden{};   // keys that could not be compared
-    broker::Usage adds{};
-    std::string refusal{};               // why the caller may not run it; empty: it may
-    std::filesystem::path new_secret{};  // where it saves one, relative to --save-secrets
+    std::string kind, name;                 // "queue", "orders"
+    std::vector<Difference> differences{};  // from the existing object, or else from the defaults
+    std::function<Status(client::Client&)> run{};  // makes the change; empty if there is none
+    std::string loses{};                           // what `remove` deletes: "3 messages"
+    std::uint64_t undecided = 0;                   // undecided transactions that `remove` deletes
+    Words omitted{};        // settings that the file omits, and that keep a non-default value
+    Words hidden{};         // settings that could not be compared with the broker's
+    broker::Usage adds{};   // what the step adds to the namespace's quota usage
+    std::string refusal{};  // why the caller may not run the step; empty if allowed
+    std::filesystem::path new_secret{};  // where a new key is saved, relative to --save-secrets
     std::string conflict{};              // why the file's entry is skipped
     bool has_unchecked_secret = false;
     LossForecast loss{};
-    std::shared_ptr<broker::KeyChanged> revoked{};  // the answer to `run`, if that revokes a key
+    std::shared_ptr<broker::KeyChanged> revoked{};  // the broker's answer, if `run` revokes a key
 };
 using Steps = std::vector<Step>;
 
-enum class Others { stay, go };  // what the file does not name
+enum class Others { stay, go };  // whether objects that the file does not name are deleted
 
 enum class Occasion {
     apply,
-    seed,   // skips every conflict that a command has caused
-    reset,  // creates deleted keys again
+    seed,   // A broker applies its seed file; entries that conflict with a command are skipped.
+    reset,  // `cmq reset` applies the seed file; deleted keys are created again.
 };
 
 class SeedHistory;
@@ -51,12 +51,12 @@ class SeedHistory;
 struct PlanOptions {
     Others others = Others::stay;
     Omitted omitted = Omitted::keep;
-    std::filesystem::path secrets{};  // the directory for those of new keys
+    std::filesystem::path secrets{};  // the directory for the secrets of new keys
     Occasion occasion = Occasion::apply;
-    const SeedHistory* history = nullptr;  // of a seed
+    const SeedHistory* history = nullptr;  // only when a seed file is applied
 };
 
-/// What all parts of a plan go by.
+/// The options, connection and caller that all planning functions share.
 struct PlanContext {
     PlanOptions options;
     client::Options connection;
@@ -64,7 +64,7 @@ struct PlanContext {
     broker::KeyDefinition caller;
     std::ostream& err;
 
-    /// Returns why the broker would refuse the caller; empty: it would not.
+    /// Returns why the broker would refuse the caller a command with `needs`; empty if allowed.
     std::string refusal(const broker::Needs& needs, std::string_view target = {}) const {
         if (caller.rights.role < needs.role)
             return "this key lacks the role " + std::string(broker::name_of(needs.role));
@@ -83,6 +83,7 @@ inline Step skipped_step(std::string kind, std::string name, std::string conflic
     return {.kind = std::move(kind), .name = std::move(name), .conflict = std::move(conflict)};
 }
 
+/// Turns the error not_found into an empty optional.
 template <class Details>
 Result<std::optional<Details>> if_there(Result<Details> found) {
     if (found) return std::optional(*std::move(found));
@@ -90,7 +91,7 @@ Result<std::optional<Details>> if_there(Result<Details> found) {
     return tl::unexpected(std::move(found).error());
 }
 
-/// A namespace that the plan has yet to create has nothing.
+/// Turns not_found into an empty list, as for a namespace that the plan has yet to create.
 template <class List>
 Result<List> or_empty(Result<List> found) {
     return CMQ_TRY(if_there(std::move(found))).value_or(List{});

@@ -1,4 +1,4 @@
-// cmd/resources/outbox_notice.h: what a prompt says about messages that survive their source.
+// cmd/resources/outbox_notice.h: warns that messages in transit outlive a deleted queue or topic.
 #pragma once
 
 #include <string>
@@ -7,10 +7,11 @@
 
 namespace cmq::cmd {
 
-/// Returns a sentence for the prompt that deletes `source`; empty if the cluster has one shard.
+/// Returns a sentence about messages in transit to other shards, for the prompt that confirms the
+/// deletion of `source`. Returns an empty string if the cluster has one shard.
 inline std::string outbox_notice(client::Client& client, const std::string& source) {
     const auto space = client.tenants().name_space();
-    if (space && space->shards.empty()) return {};  // After an error, the sentence is still true.
+    if (space && space->shards.empty()) return {};  // After an error the notice is shown anyway.
     return " Messages that wait for another shard are still delivered; to discard them, first "
            "run: cmq queue purge " +
            source + '.';

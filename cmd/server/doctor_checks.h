@@ -23,7 +23,7 @@ Status check_data(const std::filesystem::path& data, Findings& findings);
 struct NodePage {
     std::string url;
     std::string metrics;
-    std::chrono::seconds ahead{0};  // of its clock, compared with ours
+    std::chrono::seconds ahead{0};  // how far the node's clock is ahead of ours
     std::string cluster{};          // the id of its cluster; empty: it does not say
     std::vector<broker::PeerLink> links{};
 
@@ -32,7 +32,7 @@ struct NodePage {
         if (at == metrics.npos) return {};
         return std::strtod(metrics.c_str() + at + name.size() + 1, nullptr);
     }
-    /// When its process started, which tells nodes apart.
+    /// Returns when the node's process started, which tells nodes apart.
     std::optional<double> start() const { return value("process_start_time_seconds"); }
     std::string version() const { return label("cmq_build_info{version=\""); }
     /// Returns the value of the label that follows `begin`.
@@ -44,16 +44,17 @@ struct NodePage {
     }
 };
 
-/// The time for each of `questions` when they share what is left until `deadline`.
+/// Returns the timeout for each of `questions` requests that share the time until `deadline`.
 std::chrono::milliseconds time_for_each(const std::optional<Steady>& deadline,
                                         std::size_t questions);
-/// Options with which a request is tried once, for `limit` at most.
+/// Returns options with which a request is tried once, for `limit` at most.
 client::Options impatient(client::Options options, std::chrono::milliseconds limit = soon);
+/// Fetches a node's /metrics page, which needs no key.
 Result<NodePage> ask_page(const client::Endpoint& endpoint, const std::filesystem::path& ca_file,
                           std::chrono::milliseconds limit = soon);
-/// Whether something listens there, although TLS failed.
+/// Returns whether something listens at `endpoint`, by trying plain HTTP after TLS has failed.
 bool listens(client::Endpoint endpoint, std::chrono::milliseconds limit = soon);
-/// Tries each endpoint, and returns the pages of those for HTTP that answer.
+/// Tries each endpoint, and returns the metrics pages of the HTTP endpoints that answer.
 std::vector<NodePage> check_endpoints(const std::vector<client::Endpoint>& endpoints,
                                       const client::Options& options, Findings& findings);
 void check_ca_file_expiry(const std::filesystem::path& file, Findings& findings);

@@ -1,4 +1,4 @@
-// cmd/server/join.h: the options and the output that the commands share which set up a node.
+// cmd/server/join.h: options and output shared by the commands that set up a node.
 #pragma once
 
 #include "cli/cli.h"

@@ -1,9 +1,10 @@
-// cmd/server/reset.h: returns a development broker to its seed.
+// cmd/server/reset.h: resets a development broker to the state that its seed describes.
 //
 //     cmq reset, curl --> POST /_cmq/reset --> the main thread of `cmq serve` --> its own API
 //
-// Whatever the seed names and a consumer can receive from is emptied in place, so that waiting
-// receives go on. All else is deleted, and the seed is applied. Any step can be repeated.
+// Queues and subscriptions that the seed names and consumers can receive from are emptied in place,
+// so that long polls continue. Everything else is deleted, and the seed is applied. Any step can be
+// repeated.
 #pragma once
 
 #include "base/result.h"
@@ -14,8 +15,9 @@
 
 namespace cmq::cmd {
 
-/// context   connects to the broker, and gets the steps of applying the seed.
-/// at_start  what the file of `seed` had then; it counts if the file cannot be read again.
+/// Resets the development broker `served` to the state that its seed describes.
+/// context   connects to the broker, and prints the steps of applying the seed.
+/// at_start  the seed file's contents at start-up; used if the file cannot be read again.
 /// errors    exists: this node has joined a cluster, and does not know its seed.
 Status reset_broker(Context& context, const Served& served, Seed seed, const Description& at_start);
 

@@ -19,7 +19,7 @@ namespace cmq::cmd {
 
 /// A value of --ready: a listener on a loopback port, or a consumer of a queue.
 struct ReadyCondition {
-    std::uint16_t port = 0;  // 0 for a queue
+    std::uint16_t port = 0;  // 0 if the condition is about `queue`
     std::string queue{};
 
     static Result<ReadyCondition> parse(const std::string& text);
@@ -27,7 +27,8 @@ struct ReadyCondition {
     std::string what_is_missing() const;
 };
 
-/// Each service has a thread, which labels its output and raises SIGCHLD if it ends early.
+/// Runs the background programs (services) of `cmq with`. Each service has a thread, which labels
+/// its output and raises SIGCHLD if it ends early.
 class ServiceGroup {
 public:
     explicit ServiceGroup(std::map<std::string, std::string> variables)
@@ -44,10 +45,10 @@ public:
 private:
     struct Member {
         std::string command{}, label{};
-        std::map<int, std::string> partial_lines{};  // by the descriptor that they go to
+        std::map<int, std::string> partial_lines{};  // unfinished output lines, by descriptor
         std::deque<std::string> last_lines{};
         std::unique_ptr<PolledChild> child{};
-        std::string report{};  // of an early end
+        std::string report{};  // set if the service has ended early
         std::thread thread{};
 
         void print(int to, std::string_view bytes);

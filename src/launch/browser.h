@@ -17,7 +17,8 @@ namespace cmq::cmd {
 /// is a display. In a command, blanks separate words, and %s stands for the address.
 std::vector<std::string> browser_commands(const config::Surroundings& surroundings);
 
-/// Replaces `file` and leaves it there, as nothing tells when the browser has read it.
+/// Writes a redirect to `address` into `file`, and opens that with the first of `commands` that
+/// works. The file is left behind, as nothing tells when the browser has read it.
 /// errors  io: the file cannot be written; not_found: each command is missing, or fails at once.
 Status open_in_browser(const std::vector<std::string>& commands, const std::string& address,
                        const std::filesystem::path& file);

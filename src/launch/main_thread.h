@@ -9,7 +9,7 @@
 
 namespace cmq::cmd {
 
-/// Wakes the main thread for a reset. Its default action is none, so taking it changes nothing.
+/// Wakes the main thread for a reset. SIGURG is ignored by default, so using it changes nothing.
 inline constexpr int reset_signal = SIGURG;
 
 /// Keeps files private, disables core dumps, which would hold secrets, and blocks the signals that

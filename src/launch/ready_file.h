@@ -9,11 +9,11 @@
 
 namespace cmq::cmd {
 
-/// Called again and again while a pipe has no reader: waits a moment. False: give up writing.
+/// Called repeatedly while a pipe has no reader. It sleeps briefly, and returns false to give up.
 using GoesOn = std::function<bool()>;
 
-/// Writes a file that programs wait for: it appears with all its text. An existing pipe or terminal
-/// is written to directly.
+/// Writes `file` atomically, so that a program that waits for it sees the whole text. An existing
+/// pipe or terminal is written to directly.
 Status write_for_waiting(store::Files& files, const std::filesystem::path& file,
                          const std::string& text, const GoesOn& goes_on);
 

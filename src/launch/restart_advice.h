@@ -7,10 +7,10 @@
 
 namespace cmq::cmd {
 
-/// Returns " --data DIR" for `cmq serve --dev` and `cmq stop`; empty if they find it without.
+/// Returns " --data DIR" for `cmq serve --dev` and `cmq stop`; empty for the default directory.
 std::string data_option(const std::filesystem::path& data);
-/// Returns the command that starts the broker at `url` again, with its messages. Its data directory
-/// is that of a context, or of `ca_file`. Nothing: there is none, or its broker runs.
+/// Returns the command that restarts the local broker at `url` with its messages, or nothing if
+/// that broker runs or neither `ca_file` nor a saved context leads to its data directory.
 std::optional<std::string> how_to_restart(const std::string& url,
                                           const std::filesystem::path& ca_file);
 

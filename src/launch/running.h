@@ -11,11 +11,12 @@
 
 namespace cmq::cmd {
 
-/// Neither call can fail: a broker also starts and stops on a full disk.
+/// Writes running.json; clear_running removes it. Neither can fail, because a broker must also
+/// start and stop on a full disk.
 void record_running(const Served& served);
 void clear_running(const std::filesystem::path& data);
 
-/// Returns the broker of `data` if it runs now, without asking it. errors  io.
+/// Returns the broker that runs in the directory `data`, if any, without contacting it. errors  io.
 Result<std::optional<Served>> running_now(store::Files& files, const std::filesystem::path& data);
 
 /// Returns the broker of `data` once it answers, or nothing if no broker of this machine holds the

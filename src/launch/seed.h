@@ -1,4 +1,4 @@
-// launch/seed.h: what a broker is given at its start, and what a reset returns to.
+// launch/seed.h: the resources that a broker creates at its start, and again at a reset.
 #pragma once
 
 #include <filesystem>
@@ -9,11 +9,12 @@
 
 namespace cmq::cmd {
 
+/// The queues and the `cmq apply` file that a broker is set up with at its start.
 struct Seed {
     Words queues{};
     std::filesystem::path file{};  // empty: none
     Pairs variables{};
-    std::filesystem::path directory{};  // relative paths start here
+    std::filesystem::path directory{};  // the base directory of relative paths
 
     bool is_empty() const { return queues.empty() && file.empty(); }
     /// Adds the queues of `later`, and takes its file if it has one.
@@ -23,7 +24,7 @@ struct Seed {
 /// Returns a seed whose paths are relative to the working directory.
 Seed seed_here(Words queues, std::filesystem::path file, Pairs variables);
 
-/// Adds to the seed of the broker that runs in `data`, until it stops. errors  io.
+/// Adds `seed` to the recorded seed of the broker that runs in `data`, until it stops. errors  io.
 Status record_seed(const std::filesystem::path& data, const Seed& seed);
 Result<std::optional<Seed>> recorded_seed(const std::filesystem::path& data);
 inline std::filesystem::path seed_record(const std::filesystem::path& data) {

@@ -2,8 +2,8 @@
 //
 //     prepare_node --> check_can_start --> await_cluster --> open_node
 //
-// All that can fail comes before the last step: once the node is open, the format may have risen.
-// launch/main_thread.h has what comes before and after these steps.
+// All that can fail comes before the last step: once the node is open, it may have raised the
+// cluster's format version. launch/main_thread.h has what comes before and after these steps.
 #pragma once
 
 #include <filesystem>
@@ -53,7 +53,7 @@ struct ServeOptions {
     bool verbose = false;
     struct {
         bool remote_queue_metrics = false, no_console = false;
-    } pages;  // that need no key
+    } pages;  // the HTTP pages that need no key
 };
 
 /// The broker that this process runs. The steps below fill it in.
@@ -63,7 +63,7 @@ struct LocalBroker {
     std::string given_key;             // by CMQ_SECRET_KEY
     bool keeps_ports = false;          // for the next start
     config::ServerText text;           // of the configuration, as it was at the start
-    std::unique_ptr<node::Node> node;  // none: not opened
+    std::unique_ptr<node::Node> node;  // null until `open_node`
     Served served;
 };
 

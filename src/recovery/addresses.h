@@ -12,7 +12,7 @@
 
 namespace cmq::cmd {
 
-/// The options of the same names.
+/// The command-line options that set the addresses and certificate names of a node.
 struct AddressOptions {
     std::optional<std::string> listen{};
     std::string advertise{}, peer_address{};
@@ -20,7 +20,7 @@ struct AddressOptions {
     bool no_advertise = false;
 };
 
-/// What the command has found out.
+/// The address and ports that the command has determined for the node.
 struct AddressFacts {
     std::string own{};  // the address from which this machine reaches the cluster; empty: none
     std::uint16_t https_port = 0, peer_port = 0;
@@ -34,14 +34,15 @@ struct AddressPlan {
     friend bool operator==(const AddressPlan&, const AddressPlan&) = default;
 };
 
-/// The first step of `plan_addresses`, for callers that must look for free ports there.
+/// Returns the listen address that `plan_addresses` will choose, so callers can find free ports.
 std::string listener_for(const std::optional<std::string>& listen, const std::string& own);
 
-/// An address that no option gives is that of the listener. A wildcard is replaced by the first of:
-/// `facts.own`, the host of the other advertised address, a name. errors  invalid.
+/// Chooses a node's listen address, advertised addresses and certificate names. An address that no
+/// option gives is that of the listener. A wildcard is replaced by the first of: `facts.own`, the
+/// host of the other advertised address, a name. errors  invalid.
 Result<AddressPlan> plan_addresses(const AddressOptions& options, const AddressFacts& facts);
 
-/// The options of `cmq backup`. They are for its first node.
+/// The address options of `cmq backup`, which apply to the first backup node.
 struct BackupAddress {
     std::optional<std::string> listen{};
     std::uint16_t port = 0;  // 0: that of `peer_address`, or else any
@@ -52,8 +53,8 @@ struct BackupPlan {
     std::uint16_t port = 0;
     friend bool operator==(const BackupPlan&, const BackupPlan&) = default;
 };
-/// `plan_addresses` for the backup node whose ports are `offset` above those of the options.
-/// `facts.peer_port` is used if they give none. errors  invalid.
+/// Chooses the addresses of the backup node whose ports are `offset` above those of `options`.
+/// `facts.peer_port` is used if `options` give no port. errors  invalid.
 Result<BackupPlan> plan_backup_node(const BackupAddress& options, std::size_t offset,
                                     const AddressFacts& facts);
 

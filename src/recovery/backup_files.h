@@ -1,4 +1,4 @@
-// recovery/backup_files.h: what backup and restore both do with the files of a copy.
+// recovery/backup_files.h: what backup and restore both do with the files of a backup.
 #pragma once
 
 #include <cstdint>
@@ -11,15 +11,16 @@
 
 namespace cmq::cmd {
 
-inline constexpr auto unfinished = "unfinished";
+inline constexpr auto unfinished = "unfinished";  // the subdirectory for an incomplete copy
 /// The root of an ext4 volume has this directory, which only root may read.
 inline constexpr auto lost_and_found = "lost+found";
 inline constexpr std::uint64_t MiB = 1u << 20;
 
-/// Files may come and go meanwhile.
+/// Returns the total size of the files under `directory`. Files may come and go during the scan.
 std::uint64_t bytes_in(const std::filesystem::path& directory);
+/// Removes `directory` with all its contents.
 Status discard(const std::filesystem::path& directory);
-/// Returns the first problem.
+/// Returns the first problem in `report`; empty if there is none.
 std::string problem_in(const node::VerifyReport& report);
 /// Returns the newest dated backup in `directory` of each cluster other than that of `backup`,
 /// the newest first. Backups that cannot be read are skipped.

@@ -1,5 +1,5 @@
 // recovery/own_address.h: finds this machine's address, and lets a node that has joined or was
-// restored start at another one than its cmq.yaml names.
+// restored start at an address other than the one in its cmq.yaml.
 #pragma once
 
 #include <filesystem>
@@ -17,7 +17,7 @@ namespace cmq::cmd {
 std::string address_towards_peers(const std::vector<std::string>& peer_addresses);
 bool is_own_address(const std::string& host);
 
-/// Notes the address that a new cmq.yaml was made from, and whether the user left it to us.
+/// Records the address that a new cmq.yaml was made from, and whether it was detected or given.
 Status record_address(store::Files& files, const std::filesystem::path& data,
                       const std::string& host, bool is_detected);
 

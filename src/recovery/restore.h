@@ -20,7 +20,7 @@ struct RestoreOptions {
 struct Restored {
     engine::StateReport contents;
     std::vector<Configured> configured;  // one for each new node
-    Joining first;                       // where the first of them lives and listens
+    Joining first;                       // where the first new node lives and listens
     std::vector<ShardId> missing;        // the shards that a partial backup lacks
     ShardId saved{};                     // by restore_shard: the shard that was backed up
 };

@@ -9,38 +9,39 @@
 
 namespace cmq::broker {
 
-/// Values are part of the format. Each verb implies `inspect`, and `receive` implies `browse`,
-/// which users know as "peek" and is new in `ledger_format`.
+/// An operation that a key can be granted. Each verb implies `inspect`, and `receive` implies
+/// `browse`, which users know as "peek" and is new in `ledger_format`. The numbers are stored.
 enum class Verb : std::uint8_t { inspect = 1, send = 2, receive = 3, manage = 4, browse = 5 };
 
-/// Values are part of the format. Each role includes those before it: an admin may do everything
-/// in its namespace; an operator also manages nodes, namespaces, quotas and every namespace's keys.
+/// A key's administrative role. Each role includes those before it: an admin may do everything in
+/// its namespace; an operator also manages nodes, namespaces, quotas and every namespace's keys.
+/// The numbers are stored.
 enum class Role : std::uint8_t { none = 0, admin = 1, cluster_operator = 2 };
 
-/// A verb on the queues and topics with a name, or with a prefix if `pattern` ends in '*'. Case is
-/// ignored, as it is in names.
+/// Permits one verb on the queues and topics that match `pattern`: a name, or a prefix followed by
+/// '*'. Case is ignored, as it is in names.
 struct Grant {
     Verb verb = Verb::inspect;
     std::string pattern{};
     friend bool operator==(const Grant&, const Grant&) = default;
 };
 
-inline constexpr std::size_t grants_max = 100;  // of one key
+inline constexpr std::size_t grants_max = 100;  // the most grants that one key may have
 
 struct Rights {
     Role role = Role::none;
-    std::vector<Grant> grants{};  // empty with a role
+    std::vector<Grant> grants{};  // empty if the key has a role
     friend bool operator==(const Rights&, const Rights&) = default;
 
     bool allows(Verb verb, std::string_view name) const;
     bool has_grant_of(Verb verb) const;
     /// Whether these rights allow everything that `other` allows.
     bool covers(const Rights& other) const;
-    /// Returns what both allow.
+    /// Returns the intersection of these rights and `other`.
     Rights within(const Rights& other) const;
 };
 
-/// All verbs on every name.
+/// Returns rights that grant every verb on every name.
 Rights all_verbs();
 
 std::string_view name_of(Verb verb);
@@ -49,7 +50,7 @@ std::optional<Role> parse_role(std::string_view text);
 /// Parses "send:invoices" or "receive:billing-*". Nothing: the verb or the pattern is not valid.
 std::optional<Grant> parse_grant(std::string_view text);
 std::string to_text(const Grant& grant);
-/// Completes "... is not" in errors.
+/// Describes a valid grant, for error messages of the form "X is not ...".
 inline constexpr std::string_view grant_syntax =
     "VERB:NAME, where VERB is inspect, peek, send, receive or manage, and NAME is a queue or topic "
     "and "

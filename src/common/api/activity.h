@@ -14,11 +14,12 @@
 
 namespace cmq::broker {
 
-/// Nodes send each other the numbers. The kinds before `retry` make the broker busy.
+/// What messages are undergoing or waiting for. The kinds before `retry` are work in progress, so
+/// the broker is not idle. The numbers are sent between nodes.
 enum class ActivityKind : std::uint8_t {
     in_flight,
     pushing,
-    receiving,  // ready, and a consumer waits or is between two receives
+    receiving,  // The messages are ready, and a consumer waits or is between two receives.
     crossing,   // on the way to another shard
     firing,     // a timer or schedule is due, and the leader has yet to act on it
     splitting,
@@ -27,53 +28,59 @@ enum class ActivityKind : std::uint8_t {
     schedule,
     pause,
     rate,
-    expiry,  // may become dead letters by their age
+    expiry,  // The messages may be dead-lettered because of their age.
     blocked,
-    no_room,  // the target is full or missing
-    ready,    // and nobody receives them
+    no_room,  // The destination queue is full or missing.
+    ready,    // The messages are ready, but nobody receives them.
 };
-/// As the API names them.
+/// The API's name for each ActivityKind.
 inline constexpr std::array<std::string_view, 15> activity_kinds{
     "inFlight", "pushing", "receiving", "crossing", "firing",  "splitting", "retry", "delay",
     "schedule", "pause",   "rate",      "expiry",   "blocked", "noRoom",    "ready"};
 
+/// The messages of one queue, subscription or schedule that have the same ActivityKind.
 struct ActivityItem {
-    std::string name{};  // of a queue, subscription or schedule; NAMESPACE/NAME in another one
+    std::string name{};  // queue, subscription or schedule; NAMESPACE/NAME in other namespaces
     ActivityKind kind = ActivityKind::ready;
     std::uint64_t messages = 0;
-    std::optional<std::chrono::milliseconds> due_in{};  // of the first; positive
-    std::string target{};                               // with crossing and no_room
-    /// With in_flight while the clock is held: rises with each receive, delete and extension.
-    /// `due_in` is then the end of the first lease.
+    std::optional<std::chrono::milliseconds> due_in{};  // until the first message is due; positive
+    std::string target{};                               // the destination, for crossing and no_room
+    /// Counts the queue's receives, deletes and lease extensions. Only set for in_flight while a
+    /// test holds the broker's clock; `due_in` is then the end of the first lease.
     std::uint64_t touches = 0;
-    // Clients do not get these.
-    std::uint64_t queue = 0;         // its id
-    std::uint64_t target_space = 0;  // 0 unless an outbox holds the messages
+    // The next two fields are not sent to clients.
+    std::uint64_t queue = 0;  // the id of the queue
+    /// The target's namespace; 0 unless an outbox holds the messages.
+    std::uint64_t target_space = 0;
 
     bool is_work() const { return kind < ActivityKind::retry; }
 };
 
 inline constexpr std::size_t activity_items_max = 1'000;
 
-/// Something that fails a strict test. The broker reports it while its clock is held.
+/// An event that fails `cmq expect --strict`. The broker reports it while the test holds its clock.
 struct Incident {
-    std::string name{};  // as in ActivityItem, or of a topic
-    std::string kind{};  // "dropped", "refused", or "late": a lease was used after a step passed it
+    std::string name{};  // queue, subscription or topic; NAMESPACE/NAME in other namespaces
+    /// "dropped", "refused", "late" (a lease was used after its simulated end), or "undecided"
+    /// (transactions are neither committed nor rolled back).
+    std::string kind{};
     std::string reason{};
-    std::uint64_t count = 0;  // only rises, and need not start at 0
+    std::uint64_t count = 0;  // a running total that need not start at 0; "undecided": a gauge
 };
 
 /// The kinds of Activity::remarks. The first two count messages that are in the queue, and not in
-/// flight. The others count from the start of the hold.
+/// flight. The others count events since a test began to hold the broker's clock.
 namespace remarks {
-inline constexpr auto failed = "failed";             // Their last delivery is known to have failed.
-inline constexpr auto undeleted = "undeleted";       // Any others that were received.
-inline constexpr auto abandoned = "abandoned";       // abandonments_max times, without max_receives
-inline constexpr auto watched_only = "watchedOnly";  // published, and only watchers got them
+inline constexpr auto failed = "failed";  // messages whose last delivery is known to have failed
+inline constexpr auto undeleted = "undeleted";  // messages that were received, but not deleted
+/// Messages whose lease expired abandonments_max times, in a queue without max_receives.
+inline constexpr auto abandoned = "abandoned";
+/// Published messages that only the temporary subscriptions of `cmq expect` or `cmq tail` got.
+inline constexpr auto watched_only = "watchedOnly";
 }  // namespace remarks
 inline constexpr std::uint64_t abandonments_max = 5;
 
-/// Followed by digits, it names the temporary subscription of `cmq expect` or `cmq tail`.
+/// The temporary subscriptions of `cmq expect` and `cmq tail` are named "live-" plus digits.
 inline constexpr std::string_view watcher_prefix = "live-";
 inline bool is_watcher_name(std::string_view subscription) {
     return subscription.starts_with(watcher_prefix) && subscription != watcher_prefix &&
@@ -83,30 +90,33 @@ inline bool is_watcher_name(std::string_view subscription) {
 
 /// A message that a consumer holds.
 struct ActiveLease {
-    std::string name{};        // as in ActivityItem
-    std::uint64_t number = 0;  // unique in its queue
+    std::string name{};        // the queue or subscription; NAMESPACE/NAME in other namespaces
+    std::uint64_t number = 0;  // identifies the lease within its queue
     std::chrono::milliseconds due_in{};
     std::uint64_t extensions = 0;
     std::uint32_t consumer = 0;        // a ConsumerId
-    std::string program{}, address{};  // of that consumer, if the leader knows it
-    std::uint64_t queue = 0;           // its id; only for the leader
+    std::string program{}, address{};  // of the consumer, if the leader knows the consumer
+    std::uint64_t queue = 0;           // the id of the queue; used only on the leader
 };
 
+/// A snapshot of what a broker is working on, and of what waits for a time or a consumer.
 struct Activity {
-    std::vector<ActivityItem> items{};  // work first, then by due time
-    bool is_frozen = false;             // the clock
-    /// Changes when a message is received, or enters or leaves an outbox.
+    std::vector<ActivityItem> items{};  // work in progress first, then by due time
+    bool is_frozen = false;             // The broker's clock is stopped.
+    /// A number that changes when a message is received, or enters or leaves an outbox.
     std::uint64_t progress = 0;
     std::vector<Incident> incidents{};
-    bool is_held = false;  // the clock; only then do clients get `progress` and `incidents`
-    /// The clock is held, and the broker is new enough to report the next two.
+    bool is_held = false;  // A test holds the clock; clients then get `progress` and `incidents`.
+    /// Whether `leases` and `remarks` are set: the clock is held, and the broker is new enough.
     bool tracks_leases = false;
     std::vector<ActiveLease> leases{};
-    std::vector<Incident> remarks{};  // apart, as older clients fail for every kind of incident
+    /// Further observations. They are not in `incidents`, because older clients fail a test for
+    /// every incident.
+    std::vector<Incident> remarks{};
 
     bool is_idle() const { return std::ranges::none_of(items, &ActivityItem::is_work); }
 
-    /// Sorts the items, and removes those beyond the limit.
+    /// Sorts the items, and truncates each list to activity_items_max.
     void keep_first() {
         std::ranges::stable_sort(items, {}, [](const ActivityItem& item) {
             return std::tuple(!item.is_work(), !item.due_in, item.due_in);

@@ -1,7 +1,8 @@
 // api/answer_fields.h: the fields of answers, in the notation of api/fields.h.
 //
-// A list named `*_fields` serves a struct of the broker (broker/reply_fields.h) and one of the
-// client. Only the codec between nodes, the encoders and the client's decoder include this file.
+// A function named `*_fields` lists the fields of both a broker struct (broker/reply_fields.h) and
+// a client struct. Only the codec between nodes, the encoders and the client's decoder include this
+// file.
 #pragma once
 
 #include "api/activity.h"
@@ -109,7 +110,7 @@ void fields(auto& visit, Extends<QueueCounts> auto& queue) {
     visit({18, Since{18}}, "consumerNum", queue.consumers);
 }
 
-/// The client keeps what it needs of `queue` in the topic itself.
+/// Lists the fields of a topic. `queue` is separate, as the client keeps its fields in the topic.
 void topic_fields(auto& visit, auto& queue, auto& waiting, auto& topic) {
     visit("topicName", queue.name);
     visit("topicId", queue.id);
@@ -148,7 +149,7 @@ void fields(auto& visit, Extends<ScheduleView> auto& schedule) {
 
 // Subscriptions.
 
-/// The client keeps what it needs of `queue` in the view itself.
+/// Lists a subscription's fields. `queue` is separate, as the client keeps its fields in `view`.
 void subscription_fields(auto& visit, auto& queue, auto& view) {
     visit(1, view.queue);
     visit(2, "subscriptionName", view.name);
@@ -180,7 +181,7 @@ void subscription_fields(auto& visit, auto& queue, auto& view) {
     visit(5, view.secret);
     visit({17, Since{15}}, view.old_secret.value);
     visit({23, Since{16}}, view.former_secrets);
-    visit.computed(view);  // what may be shown of the secrets
+    visit.computed(view);  // what clients may see of the signing secrets
     if (visit.has("oldSecretExpireTime", !view.old_secret.value.empty()))
         visit({18, Since{15}}, "oldSecretExpireTime", view.old_secret.expires, Shown::seconds);
     if (visit.has("failure", !view.failure.empty())) {
@@ -199,7 +200,7 @@ void fields(auto& visit, Extends<SubscriptionCounts> auto& counts) {
     visit(3, "deadLetterMsgNum", counts.dead_lettered);
     visit(4, "droppedMsgNum", counts.dropped);
     visit(5, "failure", counts.failure, Shown::if_set | Shown::free_text);
-    // Between nodes these two follow the item of the list (cluster/route/call_codec.cpp).
+    // Between nodes, the next two fields come after the list item (cluster/route/call_codec.cpp).
     visit("paused", counts.is_paused, Shown::if_set);
     visit("dropList", counts.drops, Shown::if_set);
 }
@@ -274,7 +275,7 @@ void fields(auto& visit, Extends<ConsumerList> auto& list) {
     visit({5, Since{18}}, "withholdingList", list.withholdings, Shown::if_set);
 }
 
-/// These follow the fields that a peeked message shares with a received one.
+/// Lists the fields that a peeked message has after those that it shares with a received one.
 void peeked_fields(auto& visit, auto& message) {
     visit({11, Since{15}}, "blocked", message.is_blocked, Shown::if_set);
     visit({13, Since{15}}, "holder", message.holder, Shown::brief);
@@ -368,18 +369,18 @@ void fields(auto& visit, Extends<NodeHealth> auto& health) {
 
 void fields(auto& visit, Extends<NodeView> auto& node) {
     visit(1, "id", node.id);
-    visit.computed(node, node.id);  // its number and incarnation
+    visit.computed(node, node.id);  // the node's number and incarnation
     visit(2, "address", node.address);
     visit(3, "endpoint", node.endpoint);
     visit(4, "zone", node.zone);
     visit(5, node.role);
-    visit.computed(node);  // its role, or "spare"
+    visit.computed(node);  // the node's role, or "spare"
     visit(6, "state", node.state);
     visit(7, "lag", node.lag);
     visit(8, "in_sync", node.in_sync);
     visit(9, node.catching);
     visit(10, node.percent);
-    visit.computed(node, node.catching);  // its progress
+    visit.computed(node, node.catching);  // how far the node has caught up
     visit(11, "newest_format", node.knows);
     visit({12, Since{9}}, "digest", node.digest);
     if (!visit.within(Shown::brief)) {
@@ -441,7 +442,7 @@ void fields(auto& visit, Extends<ClusterView> auto& cluster) {
     visit(3, cluster.leader);
     visit(4, cluster.term);
     visit(5, cluster.commit);
-    visit.computed(cluster);  // its groups
+    visit.computed(cluster);  // the cluster's Raft groups
     visit(6, "format_version", cluster.format);
     if (has_shards) {
         visit({7, Since{13}}, "shards", cluster.shards, Shown::required);
@@ -498,7 +499,7 @@ void fields(auto& visit, Extends<JoinToken> auto& token) { visit(1, "joinToken",
 void rotation_fields(auto& visit, auto& rotation) {
     visit(1, "phase", rotation.phase);
     visit(2, rotation.root_key);
-    visit.computed(rotation);  // that key in hexadecimal
+    visit.computed(rotation);  // the root key in hexadecimal
     visit(3, "caCertificates", rotation.authorities, Shown::free_text);
     visit(4, "nodeList", rotation.nodes);
     visit(5, "lackingNodeList", rotation.lacking);
@@ -648,7 +649,7 @@ void fields(auto& visit, Extends<KeyView> auto& view) {
     visit("namespaceId", view.key.space, Shown::digits);
     visit("description", view.key.description, Shown::any_bytes);
     visit("enabled", view.key.enabled);
-    visit.computed(view);  // its rights
+    visit.computed(view);  // the key's rights
     visit(3, "createTimeMs", view.created);
     visit("expireTimeMs", view.key.expires);
     visit(5, "lastUseTimeMs", view.last_used);

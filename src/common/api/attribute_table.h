@@ -10,7 +10,7 @@
 //     varint count | count times: varint tag | value        in ascending order of tags
 //
 // with the values that differ from their defaults, or the changes that are named. A number is a
-// zigzag, a boolean is a byte, and a text begins with its length.
+// zigzag varint, a boolean is a byte, and a text begins with its length.
 #pragma once
 
 #include <algorithm>
@@ -34,25 +34,27 @@ namespace cmq::broker {
 
 inline constexpr FormatVersion last_fixed_format{11}, first_tagged_format{12};
 
-/// A `limit` is a count, and a `rate` is messages an hour. The options of both take 0 for none.
+/// The unit of a numeric attribute. A `limit` is a count, and a `rate` is messages per hour; on the
+/// command line, 0 means unlimited for both.
 enum class Unit { seconds, bytes, count, limit, rate };
 
+/// Describes one numeric attribute.
 template <class Values, class Changes>
 struct NumberRow {
-    std::string_view name;    // of the HTTP API; API 3.0 begins it with a capital letter
-    std::string_view option;  // of the command line; without dashes its JSON key; empty: none
-    std::string_view title;   // in the output of `show`; empty: the table does not show it
+    std::string_view name;    // the HTTP API's parameter; API 3.0 capitalizes its first letter
+    std::string_view option;  // command-line option, and without dashes the JSON key; empty: none
+    std::string_view title;   // the label in the output of `show`; empty: no generic line
     std::string_view help;
     Unit unit;
     Range range;
     std::optional<std::int64_t> Changes::*change;
     std::int64_t Values::*value;
-    FormatVersion since;  // the version that introduced it
-    unsigned tag;         // unique in its table; never changes and is never reused
-    Risk risk;            // what a change can lose, or why it cannot
+    FormatVersion since;  // the format version that introduced the attribute
+    unsigned tag;         // identifies the attribute in encodings; never changed or reused
+    Risk risk;            // what changing the attribute can lose, or why it loses nothing
 };
 
-/// Off by default. The members are those of NumberRow.
+/// Describes a boolean attribute, which is false by default. The members are as in NumberRow.
 template <class Values, class Changes>
 struct BooleanRow {
     std::string_view name, option, title, help;
@@ -63,11 +65,11 @@ struct BooleanRow {
     Risk risk;
 };
 
-/// A secret is stored and replicated, but no answer to a client, output or export contains it. Its
-/// option names a file.
+/// Whether a text attribute is secret. A secret is stored and replicated, but no answer to a
+/// client, output or export contains it. Its command-line option takes a file name.
 enum class Secrecy { open, secret };
 
-/// Empty by default.
+/// Describes a text attribute, which is empty by default.
 template <class Values, class Changes>
 struct TextRow {
     std::string_view name, option, title, help;
@@ -88,7 +90,7 @@ struct AttributeTable {
     using Values = ItsValues;
     using Changes = ItsChanges;
 
-    FormatVersion oldest;  // attributes of this version are in every row and answer
+    FormatVersion oldest;  // attributes of this version are in every stored row and answer
     std::span<const NumberRow<Values, Changes>> numbers;
     std::span<const TextRow<Values, Changes>> texts;
     std::span<const BooleanRow<Values, Changes>> booleans;
@@ -109,12 +111,13 @@ struct AttributeTable {
 
 constexpr bool is_tagged(const auto& row) { return row.since > last_fixed_format; }
 
-/// Whether answers and exports list a boolean: the oldest always, the others when they are on.
+/// Returns whether answers and exports list a boolean attribute. The oldest attributes are always
+/// listed, and newer ones only when they are true.
 bool is_listed(const auto& row, const auto& values) {
     return row.since <= topic_format || values.*row.value;
 }
 
-/// An array of rows in the order of their tags, which is the order of the fixed positions.
+/// A copy of `rows` sorted by tag, which is also the order in which fixed attributes are encoded.
 template <const auto& rows>
 inline constexpr auto by_tag = [] {
     auto sorted = rows;
@@ -122,7 +125,7 @@ inline constexpr auto by_tag = [] {
     return sorted;
 }();
 
-/// Applies `changes`. Stops at the first one out of range and returns a refusal with its wire name.
+/// Applies `changes` to `values`. Stops at the first one out of range, and returns its refusal.
 template <class Table>
 std::optional<Refusal> change(const Table& table, typename Table::Values& values,
                               const typename Table::Changes& changes) {
@@ -176,7 +179,7 @@ void for_each_set(const Table& table, const Fields& fields, auto visit) {
     });
 }
 
-/// Returns the rows that `changes` move away from `present` in a direction that can lose something.
+/// Returns the attributes that `changes` move from `present` in a direction that can lose data.
 template <class Table>
 std::vector<RiskTaken> risks_of(const Table& table, const typename Table::Values& present,
                                 const typename Table::Changes& changes) {
@@ -210,8 +213,8 @@ void encode_tagged(const auto& table, const auto& fields, FormatVersion version,
     for (const auto& [tag, bytes] : entries) out.varint(tag).raw(bytes);
 }
 
-/// Reads it into `fields`, whose tagged attributes must be at their defaults. Makes `in` fail at a
-/// tag that is out of order or that `version` does not have.
+/// Reads the list of tagged attributes into `fields`, where they must be at their defaults. Makes
+/// `in` fail at a tag that is out of order or that `version` does not have.
 template <class Table, class Fields>
 void decode_tagged(const Table& table, Fields& fields, FormatVersion version, Decoder& in) {
     if (version <= last_fixed_format) return;
@@ -250,6 +253,7 @@ constexpr bool has_distinct_rows(const auto& table) {
     return matches == table.size();
 }
 
+/// Converts to any type, so that field_count can try initializers.
 struct AnyField {
     template <class Field>
     operator Field() const;

@@ -1,4 +1,4 @@
-// api/consumers.h: who receives from a queue. Only its leader knows (engine/serve/consumers.h).
+// api/consumers.h: a queue's consumers, which only the leader tracks (engine/serve/consumers.h).
 #pragma once
 
 #include <cstddef>
@@ -12,7 +12,7 @@
 
 namespace cmq::broker {
 
-inline constexpr std::size_t consumer_label_bytes_max = 128;  // of a name, and of a program
+inline constexpr std::size_t consumer_label_bytes_max = 128;  // for each field of ConsumerLabel
 inline constexpr std::size_t queue_consumers_max = 1'000;
 
 /// A digest of a consumer's host, key and label; 0: the consumer is unknown.
@@ -22,7 +22,7 @@ using ConsumerId = std::uint32_t;
 struct ConsumerLabel {
     std::string program{}, name{};
 };
-using SharedLabel = std::shared_ptr<const ConsumerLabel>;  // null: it says nothing
+using SharedLabel = std::shared_ptr<const ConsumerLabel>;  // null: the client gave no label
 
 inline SharedLabel make_label(std::string_view program, std::string_view name = {}) {
     if (program.empty() && name.empty()) return nullptr;
@@ -30,7 +30,7 @@ inline SharedLabel make_label(std::string_view program, std::string_view name = 
         ConsumerLabel{std::string(program.substr(0, consumer_label_bytes_max)), std::string(name)});
 }
 
-/// Returns the first product of a User-Agent. The rest may differ between a client's requests.
+/// Returns the first word of a User-Agent header. Later words may vary between a client's requests.
 inline std::string_view program_in_agent(std::string_view agent) {
     return agent.substr(0, agent.find(' '));
 }
@@ -38,22 +38,22 @@ inline std::string_view program_in_agent(std::string_view agent) {
 struct ConsumerView {
     ConsumerId id = 0;
     ConsumerLabel label{};
-    std::string address{}, key{};  // of its latest receive
+    std::string address{}, key{};  // client address and key id of the latest receive
     std::uint64_t held = 0;        // messages in flight
-    std::uint64_t waiting = 0;     // parked receives
+    std::uint64_t waiting = 0;     // long polls that wait for a message
     Stamp last_seen{};
 };
 
-/// A worker is a consumer that names itself with a random id, so that a message it has failed goes
-/// to another one (broker/apply/withholding.h). 0: the consumer is no worker.
+/// The random id of a worker: a consumer that identifies itself, so that a message that failed
+/// there goes to another worker (broker/apply/withholding.h). 0: the consumer is not a worker.
 using WorkerId = Id<struct WorkerTag>;
 
-/// How a worker's runs have ended; lower is better. Values are stored.
+/// A worker's health, judged by how its jobs have ended; lower is better. The numbers are stored.
 enum class Standing : std::uint8_t {
     succeeding = 0,
     untried = 1,
-    failing = 2,  // It has had only failures, or three different messages have failed in a row.
-    broken = 6,   // Both are true.
+    failing = 2,  // The worker has had only failures, or three different messages failed in a row.
+    broken = 6,   // Both conditions of `failing` hold.
 };
 
 struct Worker {
@@ -64,21 +64,21 @@ struct Worker {
 /// An active worker that is succeeding or untried.
 struct HealthyWorker {
     std::uint64_t id = 0;
-    bool is_busy = false;  // It holds a message, or has just finished one.
+    bool is_busy = false;  // The worker holds a message, or has just finished one.
 };
 
-/// Ready messages that a worker is asking for in vain, because they wait for a better worker.
+/// Counts the ready messages that are withheld from a worker and kept for a healthier one.
 struct Withholding {
     std::uint64_t worker = 0, messages = 0;
-    /// Three different jobs have failed there in a row. Otherwise the messages have one attempt
-    /// left.
+    /// Why the messages are withheld. True: three different jobs in a row have failed at this
+    /// worker. False: the messages have only one attempt left.
     bool is_failing = false;
 };
 
-/// The state fills in only `id` and `held`, and the leader the rest.
+/// The consumers of a queue. The state machine fills in `id` and `held`; the leader adds all else.
 struct ConsumerList {
-    std::vector<ConsumerView> consumers{};  // those that hold most come first
-    std::uint64_t unattributed = 0;         // messages in flight that none of them holds
+    std::vector<ConsumerView> consumers{};  // sorted by messages in flight, the most first
+    std::uint64_t unattributed = 0;         // messages in flight that no listed consumer holds
     bool tracks_workers = false;            // true since version 18
     std::vector<HealthyWorker> healthy_workers{};
     std::vector<Withholding> withholdings{};  // since version 19

@@ -15,46 +15,48 @@
 
 namespace cmq::broker {
 
-inline constexpr Range unattended_time{0, forever, 300};  // s
-inline constexpr std::chrono::hours drop_window{1};       // for which a drop is reported
+inline constexpr Range unattended_time{0, forever, 300};  // Diagnose::idle, in seconds
+inline constexpr std::chrono::hours drop_window{1};       // how long a drop is reported
 
+/// A request for the findings (problems and suggestions) that the caller may see.
 struct Diagnose {
-    std::chrono::seconds idle{unattended_time.usual};  // for which messages may go unreceived
-    Namespace space{};                                 // of the caller
+    std::chrono::seconds idle{unattended_time.usual};  // how long messages may wait unreceived
+    Namespace space{};                                 // the caller's namespace
     Rights rights{};
-    std::vector<std::string> subjects{};  // whose findings are never left out
+    std::vector<std::string> subjects{};  // names whose findings are never cut from the list
 
     bool is_for_operator() const { return rights.role == Role::cluster_operator; }
 };
 
+/// One problem or suggestion that `cmq doctor` reports.
 struct Finding {
-    std::string kind{};  // for programs: never changes
+    std::string kind{};  // a stable identifier for programs, such as "queue-full"
     std::string what{};
-    std::string why{};                 // it matters
+    std::string why{};                 // why the finding matters
     std::string remedy{};              // a shell command, perhaps with a comment
     std::string severity = "warning";  // or "critical", or "suggestion"
     std::string subject_type{}, subject{}, namespace_name{};
-    std::uint64_t more = 0;  // findings of this kind that are left out after this one
-    bool attention = false;  // not all is well, but only `cmq doctor --strict` fails for it
+    std::uint64_t more = 0;  // how many further findings of this kind are omitted
+    bool attention = false;  // something is wrong, but only `cmq doctor --strict` fails for it
 
     bool is_problem() const { return severity != "suggestion" && !attention; }
 };
 
 struct Diagnosis {
-    std::vector<Finding> findings{};       // those of a kind are adjacent, the worst kinds first
-    std::vector<std::string> unchecked{};  // "WHAT: WHY"
+    std::vector<Finding> findings{};       // grouped by kind, the most severe kinds first
+    std::vector<std::string> unchecked{};  // the checks that could not run, each as "WHAT: WHY"
 };
 
-/// Asks for a page of ShardFacts; in namespace 0, about all namespaces. Only nodes do. Since
-/// version 16.
+/// Asks a shard for a page of ShardFacts; namespace 0 means all namespaces. Only nodes send this
+/// request. Since version 16.
 struct CollectFacts {
-    std::uint64_t from = 0;  // the id of a queue
+    std::uint64_t from = 0;  // the queue id at which the page starts
 };
 
 struct RecentDrop {
     std::string reason{};
-    std::uint64_t messages = 0;   // since the last `drop_window` without any
-    std::chrono::seconds ago{0};  // of the last one
+    std::uint64_t messages = 0;   // dropped since the last `drop_window` that had no drops
+    std::chrono::seconds ago{0};  // time since the last drop
 };
 
 /// The message of a queue whose first attempt lies furthest back.
@@ -63,70 +65,73 @@ struct OldestAttempt {
 
     std::uint64_t id = 0, receives = 0;
     State state = State::ready;
-    std::chrono::seconds age{0};  // without pauses and the first retry delay
+    std::chrono::seconds age{0};  // since the first receive, less pauses and the first retry delay
 };
 
 /// The messages that consumers, an endpoint or a target queue have taken in about ten minutes.
 struct Throughput {
-    std::uint64_t taken = 0;                     // 0: the deliveries have stalled
-    std::uint64_t arrived = 0;                   // meanwhile
-    std::chrono::seconds span{0};                // of both counts
-    std::chrono::seconds age{0};                 // of the oldest message that was taken
-    std::optional<std::chrono::seconds> last{};  // so long ago; nothing: no success is known
+    std::uint64_t taken = 0;       // messages taken within `span`; 0: deliveries have stalled
+    std::uint64_t arrived = 0;     // messages that arrived within `span`
+    std::chrono::seconds span{0};  // the period that `taken` and `arrived` cover
+    std::chrono::seconds age{0};   // of the oldest message that was taken
+    std::optional<std::chrono::seconds> last{};  // time since the last success, if one is known
 };
 
 /// The oldest messages of a queue, which are dropped unless they are taken in time.
 struct ExpiryStep {
-    std::chrono::seconds in{0};   // by then all of them have expired
-    std::uint64_t messages = 0;   // includes those of earlier steps
-    std::uint64_t reachable = 0;  // as many as a timed pause, the rate and delays let out by then
-    bool is_near = false;         // They are in the last quarter of their retention.
+    std::chrono::seconds in{0};   // time until all messages of this step have expired
+    std::uint64_t messages = 0;   // cumulative: includes the messages of earlier steps
+    std::uint64_t reachable = 0;  // deliverable in time, given a timed pause, the rate and delays
+    bool is_near = false;         // The messages are in the last quarter of their retention.
 };
 
-/// Describes whatever holds messages or passes them on.
+/// The diagnostic facts about one queue, topic, subscription or other holder of messages.
 // NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): short-lived, and grouped by meaning
 struct QueueFacts {
     enum class Type : std::uint8_t { queue, topic, subscription, transactions, outbox, schedule };
     enum class Push : std::uint8_t { none, active, unconfirmed };
 
     std::uint64_t id = 0;
-    Namespace space{};  // the customer's
+    Namespace space{};  // the customer's namespace, not a hidden one
     Type type = Type::queue;
-    std::string name{};                    // of an outbox: that of its source
-    std::string target{}, dead_letters{};  // queues; empty: none
-    std::string failure{};                 // of the last delivery
+    std::string name{};                    // for an outbox, the name of its source
+    std::string target{}, dead_letters{};  // destination and dead-letter queue; empty: none
+    std::string failure{};                 // why the last delivery failed
     Push push = Push::none;
     std::uint64_t subscriptions = 0;
     std::uint64_t messages = 0, ready = 0, in_flight = 0, parked = 0;
-    std::uint64_t bytes = 0, rewind_bytes = 0;  // the latter is an estimated part of the former
+    std::uint64_t bytes = 0, rewind_bytes = 0;  // all bytes; the estimated part kept for rewind
     std::chrono::seconds waited{0};             // the longest that a message has been ready
     bool is_paused = false, has_rate = false;
     std::uint64_t messages_max = 0, message_bytes_max = 0, bytes_max = 0;
     std::uint64_t in_flight_max = 0, receives_max = 0;  // 0: no limit
-    std::uint64_t most_received = 0, receives = 0;      // the id of that message, and how often
-    bool blocks_group = false;                          // others wait behind that message
-    std::vector<std::uint64_t> damaged{};               // ids of messages
+    /// The id of the message that was received most often, and its number of receives.
+    std::uint64_t most_received = 0, receives = 0;
+    bool blocks_group = false;             // The message `most_received` blocks its FIFO group.
+    std::vector<std::uint64_t> damaged{};  // the ids of damaged messages
     std::vector<RecentDrop> drops{};
     // Since version 17:
-    std::string accepted{};        // as in Attributes
-    bool waits_by_design = false;  // for the end of a timed pause, or for its rate
+    std::string accepted{};        // the kinds of finding not to report, comma-separated
+    bool waits_by_design = false;  // messages wait for a timed pause to end, or for the rate limit
     OldestAttempt attempt{};
-    std::optional<std::chrono::seconds> consumer_seen{};  // so long ago; nothing: none is listed
+    /// The time since a consumer was last seen; nothing if no consumer is listed.
+    std::optional<std::chrono::seconds> consumer_seen{};
     // Since version 18:
     Throughput throughput{};
-    std::vector<ExpiryStep> expiry{};                   // the earliest first; at most a day ahead
-    std::chrono::seconds oldest{0};                     // the age of the first message in `expiry`
-    std::optional<std::chrono::seconds> failing_for{};  // of an endpoint that has worked before
-    std::optional<std::uint64_t> body_bytes{};          // of a schedule's message
-    bool delay_fits = false;                            // It is shorter than the retention.
-    /// The lease of one of its first dead letters had expired. Since version 19.
+    std::vector<ExpiryStep> expiry{};  // the earliest first; at most a day ahead
+    std::chrono::seconds oldest{0};    // the age of the first message in `expiry`
+    /// How long the push endpoint has been failing; set only if the endpoint has worked before.
+    std::optional<std::chrono::seconds> failing_for{};
+    std::optional<std::uint64_t> body_bytes{};  // of a schedule's message
+    bool delay_fits = false;                    // The delay is below the retention.
+    /// One of the queue's first 64 messages is a dead letter whose lease expired. Since version 19.
     bool has_timed_out_letter = false;
 };
 
 struct ShardFacts {
     std::vector<QueueFacts> queues{};
-    std::optional<std::uint64_t> next{};  // for CollectFacts::from; nothing: that was all
-    bool is_partial = false;              // some names are frozen for a split or a recovery
+    std::optional<std::uint64_t> next{};  // the next page's CollectFacts::from; nothing: last page
+    bool is_partial = false;  // Some queues or topics are frozen for a shard split or recovery.
     // Only on the first page:
     std::vector<NamespaceView> namespaces{};
     std::vector<std::string> key_warnings{}, file_operators{};

@@ -14,7 +14,7 @@
 
 namespace cmq::api {
 
-/// The errors that are not a broker::Reason, or that are one of several for a reason.
+/// Names the API errors that have no broker::Reason, or that share one reason with other errors.
 enum class Row : std::uint8_t {
     parameter_format,
     not_repeatable,
@@ -50,6 +50,7 @@ enum class Row : std::uint8_t {
     none_deleted,
 };
 
+/// Identifies a row of the error table, by a broker::Reason or by a Row.
 struct ErrorId {
     constexpr ErrorId(broker::Reason reason) : value(static_cast<int>(reason)), is_reason(true) {}
     constexpr ErrorId(Row row) : value(static_cast<int>(row)) {}
@@ -58,33 +59,35 @@ struct ErrorId {
     bool is_reason = false;
 };
 
+/// Describes one error of the API: its numbers, and its texts for each audience.
 struct ErrorRow {
     ErrorId id;
     int code, number;  // Numbers from 11000 on are not part of the CMQ contract.
     Code status;
-    std::string_view text;        // on the wire, and frozen; %s stands for a parameter
+    std::string_view text;  // the text on the wire, which never changes; %s stands for a parameter
     std::string_view sentence{};  // for people; empty if `text` is clear
-    std::string_view remedy{};    // for the command line; KIND and NAME stand for the subject
+    std::string_view remedy{};    // advice on the command line; KIND and NAME are placeholders
     std::string_view console{};   // replaces `sentence` in the console
 };
 std::span<const ErrorRow> error_table();
-/// The reasons out_of_range, batch_size and too_many_filters have no row: their field chooses one.
+/// Returns the table's row for `id`. The reasons out_of_range, batch_size and too_many_filters are
+/// not valid here: their row depends on Refusal::field.
 const ErrorRow& error_row(ErrorId id);
-/// Returns whether the broker refused with the number of `id`.
+/// Returns whether `error` is the broker's refusal `id`, judged by its error number.
 bool is(const Error& error, ErrorId id);
 
 std::string kind_of(Error::Subject subject);
-/// Returns `error` as one about this queue or topic, which a broker's answer does not name.
+/// Adds the queue or topic that `error` concerns, since a broker's answer does not name it.
 Error about(Error error, Error::Subject subject, std::string_view name);
 
-/// May precede the action of a request that has the parameter `namespace`. An earlier release then
-/// refuses the action, instead of carrying it out in the namespace of the key.
+/// A prefix for the action name of a request that has the parameter `namespace`. An earlier release
+/// then refuses the action, instead of carrying it out in the namespace of the key.
 inline constexpr std::string_view namespace_guard = "namespace:";
-/// Begins the failure of a schedule if it is not about a run.
+/// The prefix of a schedule's failure text when the planning failed, rather than a run.
 inline constexpr std::string_view plan_failure = "cannot compute the next run: ";
 
-/// Reads a broker's refusal: 4440 and "(10100)queue is not existed, or deleted" give the message
-/// "queue does not exist (10100)".
+/// Converts a broker's refusal to an Error: 4440 and "(10100)queue is not existed, or deleted" give
+/// the message "queue does not exist (10100)".
 Error error_of(int code, std::string_view message);
 /// Returns whether a broker's `message` begins with the number of `id`.
 bool has_number(std::string_view message, ErrorId id);
@@ -92,17 +95,17 @@ bool has_number(std::string_view message, ErrorId id);
 bool may_have_number(std::string_view answer, ErrorId id);
 bool says_majority_lost(std::string_view answer);
 bool says_console_off(std::string_view answer);
-/// Returns whether another cluster refuses a pushed message for one of its values.
+/// Returns whether another cluster's error `message` refuses a pushed message for a bad value.
 bool says_bad_value(std::string_view message);
 
-/// What the stored failure of a schedule, subscription or outbox says.
+/// The cause of a failure, parsed from the failure text of a schedule, subscription or outbox.
 struct Obstacle {
     Error::Cause cause = Error::Cause::none;
     bool is_full = false;
 };
 Obstacle obstacle_in(std::string_view failure);
 bool is_plan_failure(std::string_view failure);
-/// These read the refusal of a ConfirmOutbox.
+/// Returns whether the refusal text of a ConfirmOutbox says that the message's body is damaged.
 bool says_damaged(std::string_view refusal);
 bool says_expired(std::string_view refusal);
 /// Returns the reason that a dead letter keeps for this error of the HTTP client.

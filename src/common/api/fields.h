@@ -20,11 +20,11 @@
 
 namespace cmq::broker {
 
-/// The first version of answers (cluster/route/call_codec.h) that has a field. A client accepts
-/// JSON without that field.
+/// The first version of the encoding between nodes (cluster/route/call_codec.h) that has a field. A
+/// client accepts JSON without such a field.
 enum class Since : std::uint8_t {};
 
-/// The position of a field between nodes, from 1. It never changes.
+/// The position of a field in the binary encoding between nodes, from 1. It never changes.
 struct FieldPosition {
     constexpr FieldPosition(int place, Since first = {}) : number(place), since(first) {}
     int number;
@@ -35,14 +35,14 @@ struct FieldPosition {
 /// in milliseconds, and the client rejects a text with control characters.
 struct Shown {
     enum : unsigned {
-        added = 1U << 0,      // An older broker leaves it out.
-        if_set = 1U << 1,     // It is left out if it is empty, false or 0.
+        added = 1U << 0,      // An older broker omits the field.
+        if_set = 1U << 1,     // The field is omitted if it is empty, false or 0.
         seconds = 1U << 2,    // The time is in seconds.
-        digits = 1U << 3,     // The number is in a string.
+        digits = 1U << 3,     // The number is written as a JSON string.
         free_text = 1U << 4,  // The text may have control characters.
-        any_bytes = 1U << 5,  // Likewise, and invalid UTF-8 is replaced.
-        required = 1U << 6,   // It is required although it has a Since, or is a std::optional.
-        // The lists of nested structs ask for these with `within`.
+        any_bytes = 1U << 5,  // As free_text, and invalid UTF-8 is replaced.
+        required = 1U << 6,   // The field is required even with a Since or a std::optional.
+        // The field lists of nested structs test the next two flags with `within`.
         brief = 1U << 7,
         topics = 1U << 8,
     };
@@ -52,10 +52,10 @@ struct Shown {
 template <class T, class Base>
 concept Extends = std::is_base_of_v<Base, T>;
 
-/// Passes the rows that have a name on to `Visitor::field`.
+/// The base of the JSON visitors: calls `Visitor::field` for each field that has a JSON name.
 template <class Visitor>
 struct JsonFieldVisitor {
-    unsigned context = 0;  // the Shown flags of the enclosing rows
+    unsigned context = 0;  // the Shown flags of the enclosing fields
     bool within(unsigned flag) const { return (context & flag) != 0; }
 
     void operator()(FieldPosition, const auto&) {}

@@ -15,8 +15,8 @@ namespace cmq::broker {
 
 inline constexpr std::size_t flow_rows_max = 10'000, flow_text_bytes_max = 400;
 
-/// The kinds of FlowError of which a strict test warns: a program has looked up a missing queue; a
-/// topic's message was only for a webhook that had not confirmed its subscription.
+/// The kinds of FlowError that `cmq expect --strict` warns of: a program looked up a missing queue;
+/// a published message matched only a webhook that had not confirmed its subscription.
 inline constexpr std::string_view flow_lookup = "lookup", flow_unconfirmed = "unconfirmed";
 
 /// The latest event of one kind that kept a message from its consumer.
@@ -26,10 +26,11 @@ struct FlowError {
     std::uint64_t count = 0;  // rises with each such event
 };
 
+/// The running message totals of one queue, topic or subscription.
 struct FlowCounts {
     /// The log index at which counting began. Totals compare only within one epoch.
     std::uint64_t epoch = 0;
-    bool is_whole = false;  // counting began with a creation or a reset, not with a node's start
+    bool is_whole = false;  // counting began at creation or reset, so the totals are complete
     std::uint64_t arrived = 0, filtered = 0, deduplicated = 0, received = 0, deleted = 0, dead = 0;
     std::vector<FlowError> errors{};
 
@@ -45,7 +46,7 @@ struct FlowCounts {
 struct FlowRow {
     std::string type{};  // "topic", "subscription" or "queue"
     std::string name{};
-    FlowCounts counts{};     // has the epoch 0 if nothing has this name
+    FlowCounts counts{};     // counts.epoch is 0 if no object has this name
     std::uint64_t left = 0;  // undeleted messages
 };
 

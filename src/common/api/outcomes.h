@@ -1,6 +1,6 @@
 // api/outcomes.h: what became of a message whose lease was ended or extended.
 //
-// The names are texts, so that a node or a client can pass on one that it does not know.
+// Outcomes are strings, so that a node or a client can pass on an outcome that it does not know.
 #pragma once
 
 #include <cstdint>
@@ -12,13 +12,14 @@ namespace outcomes {
 inline constexpr auto extended = "extended";
 inline constexpr auto retry = "retry";
 inline constexpr auto dead_lettered = "deadLettered";
-inline constexpr auto in_transit = "deadLetterInTransit";  // to another shard
+inline constexpr auto in_transit = "deadLetterInTransit";  // on its way to another shard
 inline constexpr auto at_next_receive = "deadLetterAtNextReceive";
-inline constexpr auto waiting_for_room = "waitingForRoom";  // It is retried meanwhile.
-inline constexpr auto failed = "failed";                    // A job ended without a dead letter.
-inline constexpr auto cancelled = "cancelled";              // The job's ticket has halted.
-inline constexpr auto gone = "gone";                        // It left its queue during the lease.
-inline constexpr auto not_held = "notHeld";                 // Nothing more is known.
+/// The dead-letter queue has no room for the message, which is retried meanwhile.
+inline constexpr auto waiting_for_room = "waitingForRoom";
+inline constexpr auto failed = "failed";        // A job ended without a dead letter.
+inline constexpr auto cancelled = "cancelled";  // The job's ticket (batch of jobs) has halted.
+inline constexpr auto gone = "gone";            // The message left its queue during the lease.
+inline constexpr auto not_held = "notHeld";     // No such lease is held; no more is known.
 }  // namespace outcomes
 
 namespace lease_ends {
@@ -29,8 +30,8 @@ inline constexpr auto take_back = "takeBack";  // The receive was undone.
 
 struct LeaseOutcome {
     std::string outcome{};       // one of `outcomes`; empty before version 18
-    std::int64_t delay = 0;      // s from the end of the lease until the message is ready
-    std::string dead_letters{};  // the queue to which it has gone, or will go
+    std::int64_t delay = 0;      // seconds from the end of the lease until the message is ready
+    std::string dead_letters{};  // the dead-letter queue to which the message went, or will go
     std::string ended_by{};      // one of `lease_ends`, if the lease had ended before the request
     friend bool operator==(const LeaseOutcome&, const LeaseOutcome&) = default;
 };

@@ -1,4 +1,4 @@
-// api/push_status.h: which HTTP statuses of a push are final with --final-4xx.
+// api/push_status.h: the HTTP statuses after which a push is not retried under --final-4xx.
 #pragma once
 
 #include <cstdint>
@@ -6,15 +6,16 @@
 
 namespace cmq::api {
 
-/// A subscription's failure is this text and the status. Rows keep it.
+/// The failure text of a subscription is this prefix and the HTTP status. Checkpoints store it.
 inline constexpr std::string_view status_failure_prefix = "answered with HTTP status ";
 
-/// Nothing tells a proxy's own 407 from one that it relays; 408 and 429 ask for a retry.
+/// Returns whether a push that gets `status` is not retried under --final-4xx. A proxy's own 407
+/// looks like one that it relays, and 408 and 429 ask for a retry.
 constexpr bool is_final_status(std::int64_t status) {
     return status / 100 == 4 && status != 407 && status != 408 && status != 429;
 }
 
-/// Whether a subscription's `failure` names such a status.
+/// Returns whether a subscription's `failure` text names a status for which is_final_status holds.
 bool says_final_status(std::string_view failure);
 
 }  // namespace cmq::api

@@ -7,9 +7,9 @@
 
 namespace cmq::broker {
 
-/// A quota refuses with the same reason as the nearest limit of the API, and with this field.
+/// The Refusal::field of a refusal by a quota, whose reason is that of the most similar API limit.
 inline constexpr std::string_view quota_field = "quota";
-/// Follows the field of a refusal for lack of space while the shard keeps deleted messages.
+/// Appended to Refusal::field when space is short and the shard keeps deleted messages for rewind.
 inline constexpr std::string_view rewind_note =
     "; deleted messages take up space until their queue's rewind time is over";
 

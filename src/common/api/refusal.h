@@ -11,106 +11,109 @@ namespace cmq::broker {
 /// Why a command changed nothing. Each enumerator is one wire error; api/error_table.cpp has the
 /// numbers and texts.
 enum class Reason : std::uint8_t {
-    queue_name_format,  // field: queueName
+    queue_name_format,  // Refusal::field is "queueName".
     queue_missing,
     queue_exists,
     too_many_queues,
-    out_of_range,  // field names the parameter
+    out_of_range,  // Refusal::field names the parameter.
     rewind_beyond_retention,
     body_empty,
     body_too_large,
-    batch_size,          // field names the parameter: 1 .. 16
-    batch_too_large,     // sum of bodies
-    delay_out_of_range,  // field: the cause, or how many messages a new retention would cut off
-    queue_full,          // heap limit
-    too_many_held,       // in flight, or delayed
+    batch_size,       // A batch must have 1 to 16 items; Refusal::field names the parameter.
+    batch_too_large,  // The bodies of a batch are too large in total.
+    /// A delay is out of range. Refusal::field has the cause, or the number of delayed messages
+    /// that a new retention would cut off.
+    delay_out_of_range,
+    queue_full,     // The queue holds its maximum number of messages.
+    too_many_held,  // too many messages are in flight or delayed
     no_message,
     handle_invalid,
     cannot_rewind,  // rewindSeconds is 0
     rewind_time,    // outside the rewindable range
     too_many_rewinds,
-    message_missing,  // gone, or never in this queue
-    dedup_id_used,    // a short while ago, for another content
+    message_missing,  // The message is gone, or was never in this queue.
+    dedup_id_used,    // the id was recently used for different content
     not_pushed,       // the subscription has no endpoint to which messages are pushed
     topic_name_format,
     topic_missing,
     topic_exists,
     too_many_topics,
-    topic_in_use,  // it has subscriptions
+    topic_in_use,  // The topic still has subscriptions.
     subscription_name_format,
     subscription_missing,
     subscription_exists,
     too_many_subscriptions,
     nobody_subscribes,
     nothing_matches,   // no subscription wants the message's tags or routing key
-    too_many_streams,  // other clusters that push to one queue
-    dead_letters,      // field says which rule is broken
+    too_many_streams,  // Too many other clusters push to one queue.
+    dead_letters,      // The dead-letter settings break the rule that Refusal::field states.
     not_delayed,       // the message cannot be cancelled: it was delivered, or never was there
     too_many_groups,
     schedule_missing,
     schedule_exists,
     too_many_schedules,
-    too_many_filters,  // field: msgTag, filterTag, bindingKey
-    too_many_words,    // of a routing key or binding
-    no_routing_key,    // the topic routes by it
+    too_many_filters,  // Refusal::field is msgTag, filterTag or bindingKey.
+    too_many_words,    // A routing key or binding key has too many words.
+    no_routing_key,    // The topic routes by routing key, and the message has none.
     no_binding,
-    node_missing,  // no such node in the directory, or the directory is not founded yet
+    node_missing,  // The node is not in the node registry, or the registry does not exist yet.
     token_used,
     token_expired,
-    too_many_nodes,  // or too many used tokens that have not expired
-    node_too_old,    // its program does not know the version in force
-    format_too_old,  // the version in force does not have what is asked for
-    // Not from the state machine: why the cluster was not changed, or why a command did not reach
-    // the state machine, or may have reached it.
-    no_cluster,        // this broker knows nothing of clusters
-    change_under_way,  // one change of members at a time
-    last_voter,        // nobody would be left to lead
-    one_zone,          // all copies that are left would lie in one zone
-    not_caught_up,     // too far behind for what is asked, or no voter
-    no_successor,      // the node leads, and no other can take over
+    too_many_nodes,  // too many nodes, or too many used join tokens that have not expired
+    node_too_old,    // The node's release does not support the cluster's format version.
+    format_too_old,  // The cluster's format version does not support the request.
+    // The next reasons arise outside the state machine: a membership change was refused, or a
+    // command was not applied, or its outcome is unknown.
+    no_cluster,        // This broker runs without cluster support.
+    change_under_way,  // Another membership change is in progress.
+    last_voter,        // the change would remove the last voter
+    one_zone,          // all remaining replicas would be in one zone
+    not_caught_up,     // The node lags too far behind for the request, or is not a voter.
+    no_successor,      // The node is the leader, and no other node can take over.
     throttled,         // too many bytes or requests at once
-    disk_low,          // the disk's reserve is reached: sends are refused, the rest goes on
-    not_leader,        // this node does not lead; another one may, see Refusal::leader
-    copies_missing,    // every copy must confirm, and one is missing
-    unknown_outcome,   // proposed, and then leadership was lost
+    disk_low,          // Free disk space is down to the reserve, so sends are refused.
+    not_leader,        // This node is not the leader; Refusal::leader may name the leader.
+    copies_missing,    // every replica must confirm, and one is missing
+    unknown_outcome,   // The command was proposed, and then the node lost its leadership.
     stopping,
     too_frequent,     // too many control actions in a short time
     key_refused,      // the key is unknown to the leader, disabled, or of another namespace
-    no_transactions,  // the queue keeps order within groups, which they would break
-    watch_gap,        // messages left the queue before a watcher read them; field: the cause
-    not_permitted,    // the key lacks a right; field: which, or empty
-    // From the state machine again.
+    no_transactions,  // transactions would break the order of a FIFO queue's groups
+    watch_gap,      // Messages left the queue before a watcher read them; Refusal::field says why.
+    not_permitted,  // The key lacks a right, which Refusal::field may name.
+    // The next reasons come from the state machine.
     namespace_missing,
     namespace_exists,
-    namespace_in_use,  // field: by what
+    namespace_in_use,  // The namespace cannot be deleted; Refusal::field says what uses it.
     too_many_namespaces,
     key_missing,
     key_exists,
-    too_many_keys,  // field: the limit
-    rotation,       // of the cluster secrets cannot go on; field: why
-    // About shards. The first two never reach a client, and nothing was done.
-    moved,      // the name belongs to Refusal::shard
-    moving,     // the name is frozen for a split, or its shard is not serving yet
-    no_spares,  // field: how many are needed, or empty
+    too_many_keys,  // Refusal::field has the limit.
+    rotation,       // The cluster's secret rotation cannot continue; Refusal::field says why.
+    // Reasons about shards. `moved` and `moving` never reach a client, and mean that nothing was
+    // done.
+    moved,      // The queue or topic belongs to the shard Refusal::shard.
+    moving,     // The queue or topic is frozen for a split, or its shard is not serving yet.
+    no_spares,  // There are too few spare nodes; Refusal::field may say how many are needed.
     shard_missing,
-    cannot_split,       // field: why
-    shard_unavailable,  // field: which
+    cannot_split,       // The shard cannot be split; Refusal::field says why.
+    shard_unavailable,  // Refusal::field names the shard.
     last_operator,      // no operator's key would be left
     ticket_missing,
     too_many_tickets,
-    cannot_remove,    // a shard; field: why
-    removal_waits,    // the same, but it will pass
-    ticket_conflict,  // field: why
-    cannot_edit,      // a message; field: why
+    cannot_remove,    // The shard cannot be removed; Refusal::field says why.
+    removal_waits,    // The shard cannot be removed yet; Refusal::field says why.
+    ticket_conflict,  // The request conflicts with the ticket's state; Refusal::field says why.
+    cannot_edit,      // The message cannot be edited; Refusal::field says why.
 };
-/// Nodes send each other the numbers, so a new reason goes to the end, and here.
+/// The highest Reason. Nodes exchange the numbers, so add a new reason at the end and name it here.
 inline constexpr auto last_reason = Reason::cannot_edit;
 
 struct Refusal {
     Reason reason = Reason::out_of_range;
-    std::string field;  // the parameter at fault, as on the wire; with disk_low the cause
-    NodeId leader{};    // with not_leader: the present leader, if it is known; else 0
-    ShardId shard{};    // with moved
+    std::string field;  // the API parameter at fault, or a detail that depends on `reason`
+    NodeId leader{};    // for Reason::not_leader: the current leader; 0 if unknown
+    ShardId shard{};    // for Reason::moved: the shard that owns the queue or topic
 };
 
 }  // namespace cmq::broker

@@ -11,14 +11,15 @@
 
 namespace cmq::broker {
 
-/// A sender chooses its ticket at random: 32 hexadecimal digits in lower case.
+/// A ticket identifies a batch of jobs. An unnamed ticket is 32 random hex digits in lower case.
 inline constexpr std::size_t ticket_digits = 32;
 constexpr bool is_ticket(std::string_view text) {
     return text.size() == ticket_digits &&
            text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
 
-/// A named ticket keeps its inputs and results until it is deleted. Since version 17.
+/// The longest name of a ticket. A named ticket keeps its inputs and results until it is deleted.
+/// Since version 17.
 inline constexpr std::size_t ticket_name_bytes_max = 64;
 constexpr bool is_ticket_name(std::string_view text) {
     constexpr std::string_view allowed =
@@ -27,7 +28,7 @@ constexpr bool is_ticket_name(std::string_view text) {
            text.find_first_not_of(allowed) == std::string_view::npos && !is_ticket(text);
 }
 
-/// Values are stored, except `gone`: a job is gone if it is pending and its queue does not have it.
+/// How a job ended. The numbers are stored, except `gone`: a pending job that is not in its queue.
 enum class JobOutcome : std::uint8_t { pending, succeeded, failed, cancelled, moved, gone };
 inline constexpr auto job_outcome_names = std::to_array<std::string_view>(
     {"pending", "succeeded", "failed", "cancelled", "moved", "gone"});
@@ -35,56 +36,57 @@ inline constexpr auto job_outcome_names = std::to_array<std::string_view>(
 struct JobRun {
     std::int64_t status = 0;
     std::int64_t duration = 0;  // ms
-    bool is_cut = false;        // there was more output than a message holds
-    bool is_open = false;       // a process still had the output pipe open; since format 17
+    bool is_cut = false;        // The output was truncated, since it exceeded the message size.
+    bool is_open = false;  // A leftover process still had the output pipe open. Since version 17.
 };
 
 struct JobResult {
-    std::uint64_t sequence = 0;  // of the job in its queue
-    std::string body_start{};    // names the job for people
+    std::uint64_t sequence = 0;  // the job's position in its queue
+    std::string body_start{};    // the start of the job's body, which names the job for people
     std::uint32_t attempts_max = 0;
     JobOutcome outcome = JobOutcome::pending;
     std::uint32_t attempts = 0;
     std::string reason{};         // why the last attempt failed
     std::optional<JobRun> run{};  // nothing: no worker reported on the last attempt
     // Since version 17:
-    std::uint64_t line = 0, digest = 0;  // of the input; only in a named ticket
+    std::uint64_t line = 0, digest = 0;  // input line number and body hash; only in a named ticket
     std::uint32_t redeliveries_max = 0, redeliveries = 0;
-    bool is_cancelled = false;  // while it ran, so it gets no further attempt
+    bool is_cancelled = false;  // The job was cancelled while it ran, so it is not retried.
     bool lacks_output = false;  // the quota had no room for the output and errors of `run`
     // Since version 18:
-    bool is_counted_failure = false;  // It was added to TicketCounts::failed.
+    bool is_counted_failure = false;  // The job is counted in TicketCounts::failed.
     bool is_redriven = false;
-    std::string dead_letters{};  // the queue to which its latest dead letter went; empty: none
-    std::optional<std::uint64_t> dead_letter{};  // its sequence there; nothing: it is not known
+    std::string dead_letters{};  // the queue that got the job's latest dead letter; empty: none
+    std::optional<std::uint64_t> dead_letter{};  // its sequence number in `dead_letters`, if known
 };
 
-/// Of all jobs of a ticket.
+/// The totals over all jobs of one ticket (a batch of jobs).
 struct TicketCounts {
     std::uint64_t jobs = 0;
-    std::uint64_t finished = 0;   // may lack those that are gone
-    std::uint64_t succeeded = 0;  // with all their output
+    std::uint64_t finished = 0;   // jobs that have ended; may omit those with JobOutcome::gone
+    std::uint64_t succeeded = 0;  // jobs that succeeded and whose output is complete
     std::uint64_t collected = 0;
     // Since version 17:
     std::string name{};
-    std::string owner{};  // KeyDefinition::series of the key that made it; may be empty
+    std::string owner{};  // the creating key's original id (KeyDefinition::series); may be empty
     std::uint64_t bytes = 0;
-    std::int64_t age = 0;      // s
+    std::int64_t age = 0;      // seconds
     bool is_complete = false;  // the input of a named ticket has ended
     // Since version 18:
-    std::uint64_t halt_after = 0;             // so many failures; 0: never
-    std::uint64_t failed = 0, cancelled = 0;  // since the last retry began; cut output is a failure
+    std::uint64_t halt_after = 0;  // the number of failed jobs that halts the ticket; 0: no limit
+    /// Jobs counted since the ticket's last retry began. Truncated output counts as a failure.
+    std::uint64_t failed = 0, cancelled = 0;
     bool is_halted = false;
     bool is_printed = false;  // A sender has printed all results since the last change.
-    std::optional<std::int64_t> unchanged_for{};  // s; nothing: version 18 is not in force
-    /// Any command has printed all results since the last change; nothing: version 19 is not in
-    /// force.
+    std::optional<std::int64_t> unchanged_for{};  // seconds; nothing before format version 18
+    /// Whether any command has printed all results since the last change. Empty until format
+    /// version 19 is in force.
     std::optional<bool> is_read{};
 };
 
 struct TicketList {
     std::vector<TicketCounts> tickets{};
-    std::optional<std::uint64_t> next{};  // ask again from here; nothing: that was all
+    std::optional<std::uint64_t> next{};  // where the next page starts; nothing: this is the last
     bool can_halt = false;                // true since version 18
 };
 

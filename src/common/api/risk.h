@@ -1,7 +1,7 @@
 // api/risk.h: how a setting or an action declares what it can lose, or why it cannot.
 //
-// A declaration says only where to look. The broker then counts what is at stake in its present
-// state (broker/apply/losses.h).
+// A declaration names only the kinds of loss that are possible. The broker then counts what is at
+// stake in its present state (broker/apply/losses.h).
 #pragma once
 
 #include <array>
@@ -19,21 +19,21 @@ struct Loss {
         expiry = 1U << 0,         // Messages expire at once, or before a pause ends.
         overflow = 1U << 1,       // A subscription drops the oldest messages beyond its limits.
         history = 1U << 2,        // No rewind can restore deleted messages.
-        tickets = 1U << 3,        // Tickets end, with their results.
+        tickets = 1U << 3,        // Tickets (batches of jobs) are deleted with their results.
         late = 1U << 4,           // Messages expire while they wait for their turn.
         given_up = 1U << 5,       // The last attempt of a push or job fails.
         undeliverable = 1U << 6,  // A subscribed queue is missing, or does not take the size.
         transactions = 1U << 7,   // Undecided transactions are dropped.
-        removal = 1U << 8,        // An action removes what it names.
+        removal = 1U << 8,        // An action deletes the object that it names.
     };
 };
 inline constexpr auto loss_names =
     std::to_array<std::string_view>({"expiry", "overflow", "history", "tickets", "late", "givenUp",
                                      "undeliverable", "transactions", "removal"});
-/// What PeekLoss counts, and so all that a broker of format 17 can tell.
+/// The kinds of loss that PeekLoss counts; a broker of format 17 can predict no others.
 inline constexpr unsigned counted_by_peek_loss = Loss::expiry | Loss::overflow | Loss::history;
 
-/// Whether undeleted messages or tickets that exist now are sure to go.
+/// Returns whether `loss` will certainly drop undeleted messages or tickets that exist now.
 inline bool drops_stored(const PredictedLoss& loss) {
     return loss.is_certain && loss.count > 0 && loss.kind != "history";
 }
@@ -43,17 +43,18 @@ enum class When : std::uint8_t {
     lowered,
     raised,
     tightened,  // lowered, where 0 stands for no limit
-    relaxed,    // raised, likewise
+    relaxed,    // raised, where 0 stands for no limit
     changed,
-    set,  // to anything but 0, even its present value
+    set,  // The setting is given any value but 0, even its present value.
 };
 
-/// It has no default, so a row or an action without one does not compile.
+/// Declares which kinds of Loss a setting or action can cause, and in which direction of change.
+/// There is no default constructor, so a setting or action without a Risk does not compile.
 class Risk {
 public:
     constexpr explicit Risk(unsigned losses, When when = When::changed)
         : parts_{{{losses, when}, {}}} {}
-    /// Adds the losses of a second direction.
+    /// Returns a copy that also declares `losses` for a change in the direction `when`.
     constexpr Risk also(unsigned losses, When when) const {
         auto risk = *this;
         risk.parts_[1] = {losses, when};
@@ -61,7 +62,7 @@ public:
     }
     friend constexpr Risk loses_nothing(std::string_view reason);
 
-    constexpr std::string_view reason() const { return reason_; }  // why it is harmless
+    constexpr std::string_view reason() const { return reason_; }  // why nothing can be lost
     constexpr unsigned kinds() const { return parts_[0].losses | parts_[1].losses; }
     /// Returns the losses that a change from `before` to `after` can cause.
     constexpr unsigned kinds(std::int64_t before, std::int64_t after) const {
@@ -108,7 +109,7 @@ constexpr Risk loses_nothing(std::string_view reason) {
     return risk;
 }
 
-/// A setting that a change moves in a direction for which it declares `kinds`.
+/// A setting that is being changed in a risky direction, and the Loss bits that can result.
 struct RiskTaken {
     std::string_view name;
     unsigned kinds = 0;

@@ -1,5 +1,6 @@
-// api/scale_rows.h: the settings of `cmq cluster set` with their limits, and the names of
-// duties and stages. Apply, the API and the command line all read them here.
+// api/scale_rows.h: the settings of `cmq cluster set` with their limits, and the names of node
+// duties, shard stages and split stages. The state machine, the API and the command line all use
+// these tables.
 #pragma once
 
 #include <array>
@@ -14,7 +15,7 @@
 
 namespace cmq::broker {
 
-/// `cmq cluster set`, in the first shard. What is not given stays.
+/// The command behind `cmq cluster set`, applied in the first shard. Omitted settings are kept.
 struct SetScale {
     std::optional<std::int64_t> replicas{}, heal_after{}, rezone_after{};
     std::optional<std::int64_t> split_at_disk{}, split_at_load{}, split_load_for{}, copy_rate{};
@@ -33,8 +34,8 @@ struct ScaleRow {
     Unit unit;
     const char* name;    // in the API
     const char* key;     // in JSON output
-    const char* option;  // of the command
-    const char* limits;  // as an error names them
+    const char* option;  // of `cmq cluster set`
+    const char* limits;  // the valid range, worded for an error message
     const char* help;
 };
 

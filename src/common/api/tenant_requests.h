@@ -1,5 +1,5 @@
-// api/tenant_requests.h: the requests about namespaces, keys and the audit log that a client fills
-// in itself. broker/tenant_commands.h has the others, and what holds for all of them.
+// api/tenant_requests.h: the requests about namespaces, keys and the audit log that clients build.
+// broker/tenant_commands.h has the other such commands, and the rules common to all.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ struct CreateNamespace {
 struct SetNamespace {
     std::string space{};
     std::optional<std::string> name{};
-    Quotas quotas{};  // see `unlimited`
+    Quotas quotas{};  // the quotas to change; the value `unlimited` removes one
 
     Traits traits() const {
         const auto format = quotas.needs_ledger_format() ? ledger_format : tenant_format;
@@ -36,14 +36,14 @@ struct SetNamespace {
                       no_payload, Role::cluster_operator);
     }
 };
-/// What is not given stays.
+/// The command that changes an access key. Omitted fields keep their values.
 struct SetKey {
     std::string id{};
     std::optional<std::string> description{};
     std::optional<Rights> rights{};
     std::optional<bool> enabled{};
     std::optional<Stamp> expires{};     // 0: never
-    bool force = false;                 // even if no operator is left. Since version 16
+    bool force = false;                 // allows losing the last operator key. Since version 16
     std::optional<std::string> name{};  // empty: none. Since version 16
 
     bool only_disables() const {
@@ -60,26 +60,27 @@ struct SetKey {
 
 // The audit log.
 
-inline constexpr Range audit_retention{3'600, 10 * year, 7'776'000};  // s
+inline constexpr Range audit_retention{3'600, 10 * year, 7'776'000};  // seconds
 inline constexpr Range audit_records{100, 100'000, 10'000};           // kept for each namespace
 inline constexpr Range audit_page{1, 1'000, 100};
 inline constexpr std::size_t audit_text_bytes_max = 1'024;  // longer texts of a record are cut
-/// Since version 16, that limit is for each value of a detail but the grants, and this for all.
+/// Limits a record's whole `detail`. Since version 16, audit_text_bytes_max applies to each value
+/// in the detail, except the grants.
 inline constexpr std::size_t audit_detail_bytes_max = 32'768;
 
-/// Holds the records about nodes, namespaces and the audit log itself. Only operators see them.
+/// The pseudo-namespace of audit records on nodes, namespaces and the audit log; for operators.
 inline constexpr Namespace whole_cluster{0};
 
-/// A control command that took effect. It never contains a secret or a message body.
+/// The audit record of a control command that took effect. It has no secret or message body.
 struct AuditRecord {
-    std::uint64_t number = 0;  // rises over all namespaces; with one shard by 1, from 1
+    std::uint64_t number = 0;  // rises across all namespaces; with one shard it is 1, 2, 3, ...
     Stamp at{};
-    Namespace space{};             // that the command changed
-    std::string namespace_name{};  // at that time
-    std::string key{}, client{};   // id and address of the caller; empty: a node did it
-    std::string action{};          // as the API calls it
+    Namespace space{};             // the namespace that the command changed
+    std::string namespace_name{};  // the namespace's name when the command ran
+    std::string key{}, client{};   // the caller's key id and address; empty: a node was the caller
+    std::string action{};          // the name of the API action
     std::string target{}, detail{};
-    std::string parent_key{};  // that made `key`, if that is temporary. Since version 16
+    std::string parent_key{};  // if `key` is temporary, the key that created it. Since version 16
     friend bool operator==(const AuditRecord&, const AuditRecord&) = default;
 };
 
@@ -91,12 +92,12 @@ struct AuditLimits {
 
 struct AuditPage {
     std::vector<AuditRecord> records{};   // the newest first
-    std::optional<std::uint64_t> next{};  // for ListAudit::before; nothing: that was all
+    std::optional<std::uint64_t> next{};  // the next page's ListAudit::before; nothing: last page
     AuditLimits limits{};
 };
 
-/// What is not given stays. Records beyond the new limits are deleted at once. The answer is an
-/// AuditPage without records.
+/// The command that changes the limits of the audit log; omitted limits are kept. Records beyond
+/// the new limits are deleted at once. The answer is an AuditPage without records.
 struct SetAuditRetention {
     std::optional<std::int64_t> retention{}, records_max{};
 
@@ -106,11 +107,11 @@ struct SetAuditRetention {
     }
 };
 
-/// A page may be short, or empty, although a later one is not.
+/// Asks for a page of the audit log. A page may be short or empty even if more records follow.
 struct ListAudit {
-    std::optional<std::string> space{};  // only its records; nothing: all that the caller may see
-    std::string key{}, action{}, target{};  // empty: any
-    Stamp from{};                           // wall time
+    std::optional<std::string> space{};     // a namespace; nothing: all that the caller may see
+    std::string key{}, action{}, target{};  // filters; an empty filter matches any record
+    Stamp from{};                           // only records from this wall-clock time on
     std::optional<std::uint64_t> before{};  // only records with lower numbers
     std::uint64_t limit = audit_page.usual;
 };

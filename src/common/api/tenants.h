@@ -1,4 +1,4 @@
-// api/tenants.h: namespaces, their quotas and their keys, as the state shows them.
+// api/tenants.h: namespaces, their quotas and their keys, as the broker reports them.
 #pragma once
 
 #include <array>
@@ -15,15 +15,15 @@
 
 namespace cmq::broker {
 
-using Namespace = Id<struct NamespaceTag>;  // one customer; the first has 1
+using Namespace = Id<struct NamespaceTag>;  // identifies a tenant; numbered from 1
 inline constexpr Namespace default_namespace{1};
-inline constexpr Namespace namespace_max{(std::uint64_t{1} << 62) - 1};  // see space_of
+inline constexpr Namespace namespace_max{(std::uint64_t{1} << 62) - 1};  // top two bits: Kind
 
-/// Stands for whoever can read the root key: an operator of the default namespace that has no row,
-/// so that no command can lock it out.
+/// The key id of whoever can read the cluster's root key. This key is an operator of the default
+/// namespace, and is not stored with the other keys, so no command can lock it out.
 inline constexpr std::string_view owner_key_id = "AKIDclusterowner";
 
-/// Whether counts and bytes are limited in each shard, or in all together.
+/// Whether quotas on counts and bytes apply to each shard separately, or to the whole cluster.
 enum class QuotaScope : std::uint8_t { shard, cluster };
 inline std::string_view name_of(QuotaScope scope) {
     return scope == QuotaScope::cluster ? "cluster" : "shard";
@@ -34,11 +34,12 @@ inline std::optional<QuotaScope> parse_quota_scope(std::string_view text) {
     return std::nullopt;
 }
 
-/// The limits of a namespace; nothing: unlimited.
+/// The limits of a namespace. An empty optional means no limit.
 struct Quotas {
     std::optional<std::int64_t> queues{}, topics{}, keys{}, stored_bytes{};
     std::optional<std::int64_t> messages_per_second{}, control_per_second{};
-    // Since version 16. Only a change has `shard` or false; a namespace has nothing instead.
+    // Since version 16. The default values of `scope` (shard) and `suspended` (false) occur only in
+    // change requests, and are not stored.
     std::optional<std::int64_t> subscriptions{}, schedules{}, delayed{};
     std::optional<QuotaScope> scope{};
     std::optional<bool> suspended{};
@@ -50,10 +51,10 @@ struct Quotas {
         return subscriptions || schedules || delayed || scope || suspended.has_value();
     }
 };
-/// In a change of quotas, this value removes a limit, and nothing leaves it as it is.
+/// In a change of quotas, this value removes a limit; an empty optional leaves the limit as it is.
 inline constexpr std::int64_t unlimited = -1;
 
-/// Returns `quotas` without the values that only lift a limit of version 16.
+/// Returns `quotas` without the fields of version 16 that only ask for their default.
 inline Quotas without_new_defaults(Quotas quotas) {
     for (auto* limit : {&quotas.subscriptions, &quotas.schedules, &quotas.delayed})
         if (*limit == unlimited) limit->reset();
@@ -62,23 +63,25 @@ inline Quotas without_new_defaults(Quotas quotas) {
     return quotas;
 }
 
-/// In place of a namespace, this names the quotas that new ones get.
+/// The pseudo-namespace whose quotas are the defaults for new namespaces.
 inline constexpr std::string_view quota_defaults_name = "@defaults";
 
+/// What a namespace currently uses of each resource that Quotas can limit.
 struct Usage {
     std::uint64_t queues = 0, topics = 0, keys = 0;
     std::uint64_t stored_bytes = 0;  // includes deleted messages that a rewind can bring back
     std::uint64_t subscriptions = 0, schedules = 0;
-    std::uint64_t delayed = 0;  // includes those that are due or released, until they are received
+    std::uint64_t delayed = 0;  // delayed messages; due and released ones count until received
     friend bool operator==(const Usage&, const Usage&) = default;
 };
 
+/// Describes one quota for the API, the command line and the metrics.
 struct QuotaRow {
     std::optional<std::int64_t> Quotas::*limit;
     std::string_view name;                 // of the HTTP API
     std::string_view option, help;         // of the command line
-    std::uint64_t Usage::*used = nullptr;  // null: it is a rate
-    std::string_view resource{};           // of the metrics; empty for a rate
+    std::uint64_t Usage::*used = nullptr;  // the matching usage counter; null for a rate quota
+    std::string_view resource{};  // the resource's label in metrics; empty for a rate quota
 };
 inline constexpr std::array quota_rows{
     QuotaRow{&Quotas::queues, "maxQueues", "--max-queues", "maximum number of queues",
@@ -113,15 +116,15 @@ struct NamespaceView {
     Stamp created{};
     Quotas quotas{};
     Usage usage{};
-    std::vector<ShardId> shards{};  // that own parts of it, rising; none: there is only one shard
+    std::vector<ShardId> shards{};  // the shards that hold its data, sorted; empty with one shard
 };
 struct NamespaceList {
     std::uint64_t total = 0;
-    std::vector<NamespaceView> namespaces{};  // by number
-    LogIndex index{};  // as in KeyChanged, if a command has named, suspended or resumed one
+    std::vector<NamespaceView> namespaces{};  // sorted by namespace number
+    LogIndex index{};  // the command's log index, if it named, suspended or resumed a namespace
 };
 
-/// `text` is a name or a number. Returns null if there is no such namespace.
+/// Returns the namespace whose name or number is `text`, or null if there is none.
 inline const NamespaceView* namespace_among(const std::vector<NamespaceView>& all,
                                             std::string_view text) {
     const auto number = parse_digits(text);
@@ -131,34 +134,37 @@ inline const NamespaceView* namespace_among(const std::vector<NamespaceView>& al
     return nullptr;
 }
 
-/// What a key is made from. Times are wall clock times.
+/// An access key: its id, encrypted secret, rights and expiry. Times are wall clock times.
 struct KeyDefinition {
     std::string id{};
     Namespace space{};
-    std::string sealed_secret{};  // auth/root_keys.h
-    std::string sealed_token{};   // empty: requests need no token
+    std::string sealed_secret{};  // the secret, encrypted as in auth/root_keys.h
+    std::string sealed_token{};   // the encrypted session token; empty: requests need none
     std::string description{};
     Rights rights{};
     bool enabled = true;
-    bool allow_sha1 = true, allow_unsigned_at = true;  // see auth::Credential
+    /// Whether the key accepts SHA-1 signatures, and the unsigned '@' values that some SDKs send.
+    bool allow_sha1 = true, allow_unsigned_at = true;
     std::optional<Stamp> expires{};
-    std::string parent{};      // id of the key that made this temporary key; empty: it is permanent
-    bool for_console = false;  // a temporary key that may also revoke keys and make links
-    std::string
-        name{};  // unique in its namespace, whatever the case; empty: none. Since version 16
+    std::string parent{};  // id of the key that made this temporary key; empty: it is permanent
+    /// Marks a temporary key of the web console, which may also revoke keys and create
+    /// subscriptions, dead-letter policies and schedules.
+    bool for_console = false;
+    /// The key's name, unique in its namespace regardless of case; empty: none. Since version 16.
+    std::string name{};
     // Since version 17:
     std::string origin{};     // id of the first key in its series of rotations; empty: unknown
-    std::string successor{};  // id of the key that its latest rotation made
+    std::string successor{};  // id of the key that replaced this key in its latest rotation
     friend bool operator==(const KeyDefinition&, const KeyDefinition&) = default;
 
-    /// For a key from before version 17, this is a guess.
+    /// Returns whether a rotation has replaced this key; a guess for keys from before version 17.
     bool is_rotated() const {
         return origin.empty() ? parent.empty() && name.empty() && expires : !successor.empty();
     }
     const std::string& series() const { return origin.empty() ? id : origin; }
 };
 
-/// A revoked secret is remembered like a former name: this text, then its HMAC-SHA256 in Base64.
+/// A revoked secret is stored among former key names, as this prefix and its Base64 HMAC-SHA256.
 inline constexpr std::string_view revoked_secret_prefix = "revoked:";
 
 /// A subscription, dead-letter queue or schedule that a key made.
@@ -169,48 +175,48 @@ struct LinkView {
 };
 
 struct KeyView {
-    KeyDefinition key{};  // answers to queries leave out what is sealed
+    KeyDefinition key{};  // answers to queries omit the encrypted secret and token
     std::string namespace_name{};
     Stamp created{};
     bool is_from_file = false;         // declared in a file, and no command has changed it since
-    std::optional<Stamp> last_used{};  // filled in by the node that answers, not by the state
-    bool has_origin_in_file = false;   // it succeeds a key that a node's file declares
-    /// Only in a key's history: a command has removed the id or name that was asked for. The
-    /// key's namespace is 0 unless a key has that id again.
+    std::optional<Stamp> last_used{};  // set by the answering node, not by the state machine
+    bool has_origin_in_file = false;   // The key descends by rotation from a key in a node's file.
+    /// Whether a command has removed the id or name that was asked for; set only in answers about a
+    /// key's history. The key's namespace is then 0, unless another key has that id now.
     bool was_removed = false;
-    std::vector<std::string> unknown_rights{};  // of a newer broker; filled in by the client
+    std::vector<std::string> unknown_rights{};  // a newer broker's rights, unknown to this client
 };
 struct KeyList {
     std::uint64_t total = 0;
     std::vector<KeyView> keys{};  // by id
-    /// Changes in the nodes' files of keys that were ignored, for operators; on the first page.
+    /// Describes ignored changes in the nodes' key files. Only operators get it, on the first page.
     std::vector<std::string> warnings{};
 };
 
 /// The answer to a command that creates, changes or deletes a key.
 struct KeyChanged {
     KeyView view{};
-    LogIndex index{};               // of the command: a table of keys as of then has the change
-    std::vector<LinkView> links{};  // that remain, if the key was disabled or deleted
+    LogIndex index{};  // the command's log index; key tables from this index on have the change
+    std::vector<LinkView> links{};  // subscriptions and other routes that outlive a revoked key
     // Filled in by the node that the client asked:
     std::string secret{};                    // of a new key; it is never shown again
-    std::vector<std::uint64_t> lacking{};    // nodes that were not seen to have the change
-    std::vector<ShardId> unlisted_shards{};  // that did not answer, and may have more links
+    std::vector<std::uint64_t> lacking{};    // nodes that have not confirmed the change
+    std::vector<ShardId> unlisted_shards{};  // shards that did not answer, so `links` may lack some
 };
 
 /// The answer to DeclareKeys.
 struct KeysDeclared {
-    LogIndex index{};                    // a table of keys as of then has taken in the file
+    LogIndex index{};                    // key tables from this index on include the file
     std::vector<std::string> ignored{};  // entries of the file that are not in force, for people
 };
 
-/// All that a node needs to admit clients, after entry `as_of` changed any of it.
+/// The namespaces and keys by which a node authenticates clients, as last changed by entry `as_of`.
 struct TenantsView {
     LogIndex as_of{};
     std::vector<NamespaceView> namespaces{};  // without their usage
     SharedMap<KeyDefinition> keys{};
-    std::vector<std::uint64_t> imported{};  // nodes whose files of keys have been taken in
-    std::vector<std::string> deleted{};     // ids from files that no file may bring back
+    std::vector<std::uint64_t> imported{};  // the nodes whose key files have been imported
+    std::vector<std::string> deleted{};     // ids of deleted keys, which no key file may restore
 };
 
 }  // namespace cmq::broker

@@ -1,8 +1,9 @@
 // api/trace_context.h: the W3C trace context of a message
 // (https://www.w3.org/TR/trace-context/).
 //
-// It travels in the attributes "traceparent" and "tracestate", but is not content: tracing adds it
-// without the sender's knowledge, and changes it with every attempt.
+// The context travels in the attributes "traceparent" and "tracestate", but does not count as
+// message content: tracing adds the context without the sender's knowledge, and changes it with
+// every attempt.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +19,7 @@ namespace cmq::broker {
 
 inline constexpr std::string_view trace_parent_name = "traceparent";
 inline constexpr std::string_view trace_state_name = "tracestate";
-inline constexpr std::size_t trace_state_bytes_max = 512;  // what the standard asks to pass on
+inline constexpr std::size_t trace_state_bytes_max = 512;  // the size that W3C says to propagate
 
 /// Returns whether an attribute is trace context. A malformed traceparent and an oversized
 /// tracestate are ordinary attributes.
@@ -29,7 +30,7 @@ bool is_trace_context(std::string_view name, std::string_view value);
 /// not printable ASCII.
 std::string truncated_trace_state(std::string_view state);
 
-/// Adds a trace context to a message that has none; `state` may be empty. It stays within
+/// Adds a trace context to a message that has none; `state` may be empty. Never exceeds
 /// message_attributes_max, beyond which a broker of an older release would refuse the message.
 template <class Text>
 void add_trace_context(std::vector<std::pair<Text, Text>>& attributes, const Text& parent,

@@ -9,14 +9,13 @@
 
 namespace cmq::broker {
 
-/// The counts at one moment, or the difference between two moments.
+/// The message counts of a queue at one moment, or the difference between two moments.
 struct TrafficCounts {
-    std::int64_t in = 0;    // since the queue was created
-    std::int64_t out = 0;   // likewise; of a subscription, only what it has delivered
-    std::int64_t held = 0;  // undeleted
-    std::int64_t dropped =
-        0;  // those of `in` that the broker dropped; a queue's `out` has them, too
-    std::int64_t failed = 0;  // attempts, as in FailureSummary
+    std::int64_t in = 0;       // messages that have arrived since the queue was created
+    std::int64_t out = 0;      // messages that have left; for a subscription, only deliveries
+    std::int64_t held = 0;     // undeleted messages
+    std::int64_t dropped = 0;  // messages that the broker dropped; part of a queue's `out`
+    std::int64_t failed = 0;   // failed delivery attempts
 
     friend bool operator==(const TrafficCounts&, const TrafficCounts&) = default;
     friend TrafficCounts operator+(TrafficCounts a, TrafficCounts b) {
@@ -30,12 +29,12 @@ struct TrafficCounts {
 };
 
 struct QueueTraffic {
-    std::uint64_t queue = 0;  // its id in this shard
+    std::uint64_t queue = 0;  // the queue's id in this shard
     TrafficCounts counts{};
 };
 
 struct TrafficSample {
-    std::chrono::milliseconds age{0};  // at the time of the answer
+    std::chrono::milliseconds age{0};  // how old the sample was when the broker answered
     TrafficCounts counts{};
 };
 
@@ -47,8 +46,8 @@ struct TrafficSeries {
 
 inline constexpr std::size_t traffic_series_max = 100;
 
-/// The state answers with the present sample of each queue, by id. The leader adds the past
-/// (engine/serve/traffic_recorder.h), and keeps only the series that have changed lately.
+/// Recent samples of message counts. The state machine supplies each queue's current sample, by id.
+/// The leader adds past ones (engine/serve/traffic_recorder.h), and keeps recently changed series.
 struct TrafficHistory {
     std::vector<TrafficSample> total{};  // the newest first; empty: there is no such queue
     std::vector<TrafficSeries> series{};

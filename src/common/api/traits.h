@@ -1,7 +1,7 @@
 // api/traits.h: what the rest of the program must know about a command without applying it.
 //
-// Each command (broker/command.h) states all of it in its `traits()`. Nothing has a default: a
-// command without traits, or with one of them left out, does not compile.
+// Each command (broker/command.h) declares these properties in its `traits()`. No property has a
+// default: a command without traits, or with one of them left out, does not compile.
 #pragma once
 
 #include <array>
@@ -21,8 +21,8 @@ namespace cmq::broker {
 /// Idempotence: what happens if a request is carried out twice. It decides whether a request that
 /// got no answer is retried (cluster/route/routing.h).
 enum class Repetition : std::uint8_t {
-    harmless,   // a read, or a receive: the leases of a lost answer expire
-    no_effect,  // the second changes nothing, but may be refused
+    harmless,   // a read, or a receive, whose leases simply expire if the answer is lost
+    no_effect,  // The second execution changes nothing, but may be refused.
     harmful,
 };
 
@@ -31,29 +31,29 @@ enum class Issuer : std::uint8_t { client, internal };
 
 /// The rate limit that a command is charged to (cluster/route/rate_limit.h).
 enum class Cost : std::uint8_t {
-    free,     // none: the command makes room
+    free,     // no limit, because the command frees space
     control,  // one control request of its namespace
     send,     // one message for each body, to the target queue
-    publish,  // the same, to the target topic
-    receive,  // one message from the target queue; the reply tells of further ones
+    publish,  // one message for each body, to the target topic
+    receive,  // one message of the target queue; further ones are charged from the reply
 };
 
 /// What a command does to the set of messages. A receive waits for an earlier command of its TCP
 /// connection that enqueues; a repair uses the others to work out message ids from the log.
 enum class Effect : std::uint8_t {
     other,
-    enqueues,     // adds its own bodies to queues, or those of a transaction
-    empties,      // removes all messages of its target
-    uses_ids,     // uses up message ids, and the log does not show how many
-    may_use_ids,  // the same, but only if there are subscriptions
+    enqueues,     // The command adds its own bodies, or those of a transaction, to queues.
+    empties,      // The command removes all messages of its target.
+    uses_ids,     // The command allocates message ids, and the log does not show how many.
+    may_use_ids,  // The command allocates message ids only if there are subscriptions.
 };
 
 struct Endpoint;
 
-/// What a command carries that others look at. It points into the command.
+/// Exposes a command's message bodies, properties and push endpoint. It points into the command.
 struct Payload {
-    const std::vector<std::string_view>* bodies = nullptr;  // each takes a slot of the log entry
-    std::string_view properties{};       // of each body, encoded; only decoded commands have them
+    const std::vector<std::string_view>* bodies = nullptr;  // each body takes a log entry slot
+    std::string_view properties{};  // the encoded Properties of all bodies; set only after decoding
     const Endpoint* endpoint = nullptr;  // where messages will be pushed to
 };
 inline constexpr Payload no_payload;
@@ -74,19 +74,19 @@ struct Needs {
         needs.alternative = other;
         return needs;
     }
-    /// The command manages keys or makes a link, which would outlive a temporary key.
+    /// Marks a command whose effect would outlive a temporary key: it manages keys or adds a route.
     constexpr Needs lasting() const {
         auto needs = *this;
         needs.is_lasting = true;
         return needs;
     }
-    /// The call gives access that would outlive a temporary key, so not even the console's may.
+    /// Marks a command that grants lasting access. No temporary key may run it, even the console's.
     constexpr Needs granting() const {
         auto needs = *this;
         needs.grants_access = true;
         return needs;
     }
-    /// The command makes a link to `queue`, unless that is empty.
+    /// Marks a command that routes messages to `queue`. An empty `queue` changes nothing.
     constexpr Needs linking_to(std::string_view queue) const {
         auto needs = *this;
         for (auto& place : needs.sends_to) {
@@ -98,13 +98,14 @@ struct Needs {
     }
 
     Role role = Role::none;
-    std::optional<Verb> verb{}, second{};        // both on the target
-    std::optional<Verb> alternative{};           // will do instead of `verb`
+    std::optional<Verb> verb{}, second{};        // the key needs both verbs on the command's target
+    std::optional<Verb> alternative{};           // a verb that suffices instead of `verb`
     std::array<std::string_view, 3> sends_to{};  // queues; the key needs `send` on each
     bool is_lasting = false, grants_access = false;
 };
 inline constexpr Needs any_key = Role::none;
 
+/// What routing, rate limits and permission checks must know about a command.
 struct Traits {
     constexpr Traits(FormatVersion its_format, Repetition its_repetition, Issuer its_issuer,
                      Cost its_cost, Effect its_effect, std::string_view its_target,

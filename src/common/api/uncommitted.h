@@ -7,8 +7,9 @@
 
 namespace cmq::broker {
 
-/// Takes the origin of a dead letter. An expired transaction has the reason "retention". Otherwise
-/// only subscriptions give that reason, and their names have a dot.
+/// Returns whether a dead letter, given its source `queue` and `reason`, is an uncommitted
+/// transaction. An expired transaction has the reason "retention". Otherwise only subscriptions
+/// give that reason, and their names have a dot.
 inline bool was_never_committed(std::string_view queue, std::string_view reason) {
     return reason == uncommitted_reason ||
            (reason == "retention" && queue.find('.') == std::string_view::npos);

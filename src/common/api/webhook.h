@@ -14,7 +14,7 @@
 
 namespace cmq::broker {
 
-/// Stands for a value that is set, in answers to a key that may not see it.
+/// Replaces a secret value in answers to a key that may not see the value.
 inline constexpr std::string_view redacted = "***";
 
 /// Returns `text` with `redacted` for the path and query of its URL; either may hold a token.
@@ -30,14 +30,14 @@ struct WebhookHeader {
 /// errors  invalid: a malformed line, a reserved or repeated name, too many headers.
 Result<std::vector<WebhookHeader>> parse_webhook_headers(std::string_view text);
 
-/// errors  invalid: `text` is not USER:PASSWORD (RFC 7617).
+/// Fails with `invalid` unless `text` is USER:PASSWORD (RFC 7617).
 Status check_basic_auth(std::string_view text);
 
-/// Returns the signing key of Standard Webhooks: the decoded rest of a secret that begins with
-/// "whsec_", or the bytes of any other. errors  invalid: that rest is empty or not Base64.
+/// Returns the Standard Webhooks signing key of `secret`: the Base64-decoded part after "whsec_",
+/// or without that prefix the secret itself. errors  invalid: that part is empty or not Base64.
 Result<std::string> webhook_key(std::string_view secret);
 
-/// Whether the target is a web server or a function, to which the settings here apply.
+/// Returns whether `protocol` pushes to a web server or a function, so that webhook settings apply.
 inline bool is_webhook(Protocol protocol) {
     return protocol == Protocol::http || protocol == Protocol::function;
 }
@@ -46,7 +46,7 @@ inline bool is_webhook(Protocol protocol) {
 SubscriptionAttributes without_webhook_settings(SubscriptionAttributes attributes);
 
 struct WebhookProblem {
-    std::string_view attribute{};  // its name in the API
+    std::string_view attribute{};  // the API name of the faulty attribute
     std::string cause{};
 };
 /// Checks the headers, credentials and content type of a subscription. Returns the first problem.

@@ -1,7 +1,7 @@
 // base/byte_search.h: finds the first byte of a kind, sixteen bytes at a time.
 //
-// The vector extensions of g++ and clang compile to SSE2 on x86-64 and to NEON on arm64. Every such
-// processor has these, so nothing is chosen at run time.
+// The vector extensions of g++ and clang compile to SSE2 on x86-64 and to NEON on arm64. All such
+// processors have those instructions, so nothing is chosen at run time.
 #pragma once
 
 #include <algorithm>
@@ -35,7 +35,7 @@ std::size_t bytes_before(std::string_view text, Matches matches) {
         const auto near = std::bit_cast<Halves>(matches_at(at));
         if (near[0] != 0) return at + static_cast<std::size_t>(std::countr_zero(near[0])) / 8;
         if (near[1] != 0) return at + 8 + static_cast<std::size_t>(std::countr_zero(near[1])) / 8;
-        // Long strides come second, because in some texts the next match is always near.
+        // One vector is tested before the 64-byte strides, since some texts have dense matches.
         for (at += width; text.size() - at >= stride; at += stride) {
             const auto far =
                 std::bit_cast<Halves>(matches_at(at) | matches_at(at + width) |
@@ -43,7 +43,7 @@ std::size_t bytes_before(std::string_view text, Matches matches) {
             if ((far[0] | far[1]) != 0) break;
         }
     }
-    // Most short texts have no match. Two overlapping words cover what is left.
+    // Most short texts have no match. Two overlapping words cover the remaining bytes.
     if (constexpr auto half = width / 2; text.size() >= half) {
         Halves words;
         std::memcpy(words.data(), text.data() + std::min(at, text.size() - half), half);

@@ -41,7 +41,7 @@ public:
     }
     Callback(Callback&& other) noexcept { take(other); }
     Callback& operator=(Callback&& other) noexcept {
-        const Callback previous(std::move(*this));  // It may own `other`.
+        const Callback previous(std::move(*this));  // The old callable may own `other`.
         take(other);
         return *this;
     }
@@ -50,7 +50,7 @@ public:
     }
 
     explicit operator bool() const { return operations_ != nullptr; }
-    /// The callback must not be empty, and must not be moved while it runs.
+    /// Calls the callable. The callback must not be empty, and must not be moved while it runs.
     Returned operator()(Arguments... given) const {
         return operations_->call(storage_.data(), std::forward<Arguments>(given)...);
     }

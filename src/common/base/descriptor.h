@@ -17,12 +17,12 @@ public:
         return *this;
     }
     ~Descriptor() {
-        if (is_open()) ::close(number_);  // what had to be durable was synced before
+        if (is_open()) ::close(number_);  // Errors are ignored: durable data was synced.
     }
 
     int get() const { return number_; }
     bool is_open() const { return number_ >= 0; }
-    int release() { return std::exchange(number_, -1); }  // The caller must close it.
+    int release() { return std::exchange(number_, -1); }  // The caller must close the result.
 
 private:
     int number_ = -1;

@@ -10,7 +10,7 @@
 
 namespace cmq {
 
-/// Bytes that belong before position `at` of a text. A list of them is ordered by `at`.
+/// A shared byte range to be inserted before position `at` of a text. Lists are ordered by `at`.
 struct Excerpt {
     std::size_t at = 0;
     Blob owner;
@@ -18,7 +18,7 @@ struct Excerpt {
 };
 using Excerpts = std::vector<Excerpt>;
 
-/// Shorter parts are cheaper to copy.
+/// The smallest part that is worth an Excerpt; shorter parts are cheaper to copy.
 inline constexpr std::size_t excerpt_bytes_min = 12 << 10;
 
 inline std::size_t whole_size(std::string_view text, const Excerpts& excerpts) {
@@ -27,7 +27,7 @@ inline std::size_t whole_size(std::string_view text, const Excerpts& excerpts) {
     return bytes;
 }
 
-/// Returns the parts of the whole text in order. They point into both arguments.
+/// Returns the pieces of `text` interleaved with `excerpts`. The views point into both arguments.
 inline std::vector<std::string_view> parts_in_order(std::string_view text,
                                                     const Excerpts& excerpts) {
     std::vector<std::string_view> parts;
@@ -42,7 +42,7 @@ inline std::vector<std::string_view> parts_in_order(std::string_view text,
     return parts;
 }
 
-/// Returns the whole text without its first `skipped` bytes.
+/// Returns `text` with the excerpts inserted, without the first `skipped` bytes of the result.
 inline std::string whole_text(std::string_view text, const Excerpts& excerpts,
                               std::size_t skipped = 0) {
     std::string whole;

@@ -13,7 +13,7 @@
 
 namespace cmq {
 
-/// Names and values, in the order in which they were added. Views end with any change or move.
+/// HTTP header names and values, in insertion order. Any change or move invalidates all views.
 class HeaderFields {
     using Sizes = std::array<std::uint32_t, 2>;
 

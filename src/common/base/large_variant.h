@@ -1,8 +1,8 @@
 // base/large_variant.h: a std::variant of dozens of alternatives that is cheap to compile with.
 //
 // A source that constructs, copies or destroys a std::variant instantiates templates for each of
-// its alternatives, and their number grows with the square of the alternatives. Here one source
-// does that for all others:
+// its alternatives, and their number grows with the square of the alternatives. With LargeVariant,
+// only one source file instantiates them:
 //
 //     using Replies = std::variant<Done, Sent, ...>;           // in the header
 //     struct Reply : LargeVariant<Replies> { using LargeVariant::LargeVariant; };
@@ -53,7 +53,7 @@ public:
     LargeVariant& operator=(LargeVariant&&) noexcept;
     ~LargeVariant();
 
-    /// For templates that take any std::variant.
+    /// Returns the underlying std::variant, for templates that accept only that type.
     Variant& alternatives() { return *this; }
     const Variant& alternatives() const { return *this; }
 

@@ -1,4 +1,4 @@
-// base/large_variant_members.h: for the one source that instantiates a LargeVariant.
+// base/large_variant_members.h: LargeVariant's members, for the one source that instantiates them.
 #pragma once
 
 #include <array>

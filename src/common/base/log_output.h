@@ -1,4 +1,4 @@
-// base/log_output.h: the way of the log to standard error.
+// base/log_output.h: writes log lines to standard error, through a buffer if needed.
 //
 // A broker must not wait for whoever reads its log. So after `buffer_output`, lines for a pipe, a
 // socket or a terminal go through a bounded buffer, which a thread empties. A line that does not
@@ -19,23 +19,23 @@ namespace cmq::log {
 inline constexpr std::size_t buffer_bytes_max = 1U << 20;
 inline constexpr std::size_t audit_buffer_bytes_max = 4 * buffer_bytes_max;
 
-/// Starts the buffer for the rest of this process; a child of a later fork writes directly. What
-/// goes to std::cerr keeps its order with the log, and is essential. An exit calls `finish_output`.
+/// Turns on log buffering for this process; a child of a later fork writes directly. Output to
+/// std::cerr keeps its order with the log, as Urgency::essential. An exit calls `finish_output`.
 void buffer_output();
 
-/// An essential text is never dropped to make room.
+/// Decides which log lines are dropped when the buffer is full. Essential text is never dropped.
 enum class Urgency : std::uint8_t { ordinary, audit, essential };
 void write_output(std::string text, Urgency urgency);
 
-/// Waits until all is written, for two seconds at most.
+/// Waits until the log buffer is written, for two seconds at most.
 void flush_output();
-/// For the end of the process: flushes. If essential text is left then, drops all other lines and
-/// gives the reader five more seconds.
+/// Flushes the log at the end of the process. If essential text is still buffered then, drops all
+/// other lines and gives the reader five more seconds.
 void finish_output();
 
 std::uint64_t dropped_lines();
 
-/// Logs the error that ends the process, however often it was logged, and finishes the output.
+/// Logs the error that ends the process, bypassing the limit on repeats, and calls finish_output.
 void fatal(std::string_view event, std::initializer_list<Field> fields);
 
 }  // namespace cmq::log

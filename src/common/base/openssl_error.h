@@ -1,5 +1,5 @@
-// base/openssl_error.h: OpenSSL's failures as values. Its configuration can make it refuse any
-// algorithm or key, as the provider for FIPS does.
+// base/openssl_error.h: turns OpenSSL's failures into Error values. Depending on its configuration,
+// OpenSSL can refuse any algorithm or key, as the provider for FIPS does.
 #pragma once
 
 #include <string>

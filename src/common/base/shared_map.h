@@ -27,7 +27,7 @@ public:
     std::size_t size() const { return root_ ? root_->size : 0; }
     bool empty() const { return !root_; }
 
-    /// Returns null if there is no such item. The reference is valid until the next change.
+    /// Returns the item with `id`, or null. The reference is valid until the next change.
     const Item& find(std::string_view id) const {
         const auto* node = &or_empty(root_);
         auto path = xxh3(id, 0);
@@ -36,7 +36,7 @@ public:
         return item_in(*node, id);
     }
 
-    /// Both replace an item with the same id.
+    /// Inserts an item, or replaces the item with the same id.
     void put(const Item& item) { root_ = with(root_, levels, xxh3(item->id, 0), item->id, item); }
     void put(T value) { put(std::make_shared<const T>(std::move(value))); }
     void erase(std::string_view id) { root_ = with(root_, levels, xxh3(id, 0), id, nullptr); }
@@ -58,10 +58,10 @@ public:
 
 private:
     static constexpr std::size_t fan_out = 8;
-    static constexpr int levels = 4;  // above the buckets
+    static constexpr int levels = 4;  // the levels of inner nodes above the buckets
 
     struct Node;
-    using Link = std::shared_ptr<const Node>;  // null: it has no items
+    using Link = std::shared_ptr<const Node>;  // null: an empty subtree
     struct Node {
         std::array<Link, fan_out> children{};
         std::map<std::string_view, Item> bucket{};  // Each id points into its item.

@@ -1,4 +1,4 @@
-// base/text_input.h: text as editors, shells and other programs write it.
+// base/text_input.h: decodes text in the encodings that editors, shells and other programs write.
 //
 // Everything that reads text from a user decodes it here: lines, NDJSON, YAML, keys and tokens.
 // A byte order mark is dropped, and UTF-16 and UTF-32 become UTF-8. Other bytes pass unchanged, so
@@ -22,8 +22,8 @@ public:
     enum class Detection { bom, bom_or_nuls };
     explicit TextDecoder(Detection detection = Detection::bom_or_nuls) : detection_(detection) {}
 
-    /// Returns the text that `bytes` complete. A malformed UTF-16 or UTF-32 character becomes a
-    /// byte that is not valid UTF-8.
+    /// Decodes the next `bytes`, and returns the complete characters as UTF-8. A malformed UTF-16
+    /// or UTF-32 character becomes a byte that is not valid UTF-8.
     std::string add(std::string_view bytes);
     /// Returns the remaining text at the end of the input.
     std::string finish();

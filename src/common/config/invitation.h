@@ -1,4 +1,4 @@
-// config/invitation.h: all that a client needs, in one line. It contains a secret key.
+// config/invitation.h: encodes a client's connection settings, with a secret key, as one line.
 //
 //     "cmq-invite-" base64url( CRC32C of the rest, endpoints, id, key, CA; separated by NUL )
 #pragma once
@@ -12,13 +12,14 @@
 namespace cmq::config {
 
 inline constexpr std::string_view invitation_prefix = "cmq-invite-";
-inline constexpr std::string_view invitation_origin = "variable CMQ_INVITE";  // of its settings
+/// How messages name the source of the settings that came from an invitation.
+inline constexpr std::string_view invitation_origin = "variable CMQ_INVITE";
 
 struct Invitation {
     std::string endpoints{};
     std::string secret_id{};
     std::string secret_key{};
-    std::string authority{};  // PEM; empty: the system's
+    std::string authority{};  // the CA certificates in PEM; empty: the system's trust store is used
 };
 
 std::string encode_invitation(const Invitation& invitation);
@@ -27,7 +28,7 @@ std::string encode_invitation(const Invitation& invitation);
 Result<Invitation> decode_invitation(std::string_view text);
 
 /// Returns the certificates of a PEM file, without any private key beside them.
-/// errors  as read_text; invalid: there are none, or more than 32 KiB.
+/// errors  those of read_text; invalid: the file has no certificates, or more than 32 KiB of them.
 Result<std::string> authority_for_invitation(const std::filesystem::path& ca_file);
 
 /// Returns a path at which only this process can read `text`. Needs no writable file system.

@@ -1,6 +1,6 @@
 // config/lookalikes.h: warns of text that looks like syntax, in seeds, expectations and secrets.
 // Such text is valid and keeps its meaning. No warning shows a secret, a URL or a message body.
-// config/variables.h does the same for variables.
+// config/variables.h warns of text that looks like a variable.
 #pragma once
 
 #include <iosfwd>
@@ -15,13 +15,13 @@ void warn_at(std::string_view file, Place place, std::string_view what, std::ost
 /// Whether the values of this key are message bodies, which may be scripts or templates.
 bool is_body_key(std::string_view key);
 
-/// Warns of lists and wildcards that are only text, and of text that YAML drops.
+/// Warns of YAML strings that look like lists or wildcards, and of text that YAML silently drops.
 void warn_of_lookalikes(const Yaml& root, std::string_view file, std::ostream& err);
 
 /// Warns of a secret that was probably copied together with the text around it.
 void warn_of_pasted_secret(std::string_view secret, std::string_view file, std::ostream& err);
 
-/// Warns of that too, and of a secret that can be guessed.
+/// Warns if an access key's secret was probably pasted with surrounding text, or can be guessed.
 void warn_of_key_secret(std::string_view id, std::string_view secret, std::string_view file,
                         std::ostream& err);
 

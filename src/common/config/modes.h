@@ -10,9 +10,9 @@
 
 namespace cmq::config {
 
-enum class Modes { kept, ignored, unknown };
+enum class Modes { kept, ignored, unknown };  // whether a file system honours chmod
 
-/// Tries chmod on a temporary file in the directory `path`, or beside the file `path`.
+/// Finds out whether chmod works, on a temporary file in the directory `path` or beside the file.
 Modes probe_modes(const std::filesystem::path& path);
 
 /// Returns "run: chmod MODE PATH", or what to do where that has no effect.

@@ -1,4 +1,4 @@
-// config/times.h: the one reader of times that people write, on the command line and in files.
+// config/times.h: parses all times that users write, on the command line and in files.
 //
 // The console has its counterpart in data/values.js; tests/console/times.json holds the cases of
 // both. A schedule's zone is read by the broker (schedule/next_run.h).

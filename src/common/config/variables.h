@@ -16,20 +16,20 @@ namespace cmq::config {
 
 using VariableValues = std::map<std::string, std::string, std::less<>>;
 
-/// A letter or '_', then letters, digits and '_'.
+/// Returns whether `name` is a letter or '_', followed by letters, digits and '_'.
 bool is_variable_name(std::string_view name);
 
 /// Replaces each ${NAME} in keys and scalars by its value, and $${NAME} by ${NAME}. It also knows
 /// ${NAME:-default} and ${NAME:?message}, with or without the colon. Without `values` it replaces
-/// nothing. It warns of what looks like a variable and stays.
+/// nothing. It warns of text that looks like a variable but is not replaced.
 /// errors  invalid, with file, line and column: a name has no value, two keys become equal, or the
 ///         values add more than file_bytes_max.
 Result<Yaml> with_variables(Yaml root, const VariableValues& values, std::string_view file,
                             std::ostream& err);
 
-/// Only warns, for a kind of file that has no variables.
+/// Warns of text that looks like a variable, in a kind of file that does not support variables.
 void warn_of_variables(Yaml root, std::string_view file, std::ostream& err);
-/// The same for a configuration file. Whoever loads the file reports its errors.
+/// Reads a configuration file and warns of ${NAME} in it. The file's loader reports read errors.
 void warn_of_variables(const std::filesystem::path& file, std::ostream& err);
 
 }  // namespace cmq::config

@@ -1,4 +1,4 @@
-// config/yaml_scan.h: a quick look at YAML text before it is parsed.
+// config/yaml_scan.h: checks YAML text against size limits before it is parsed.
 //
 // yaml-cpp reads all tokens of a [...] or {...} into memory before it reports the first, at over
 // 200 bytes each. So the limits on nesting and on the number of values are checked here first, in
@@ -14,14 +14,14 @@ namespace cmq::config {
 inline constexpr std::size_t yaml_depth_max = 64;
 inline constexpr std::size_t yaml_values_max = 500'000;
 
-/// Offsets into the text; nothing: it has no such place.
+/// The offset in the text of the first problem of each kind; nothing if there is no such problem.
 struct YamlScan {
     std::optional<std::size_t> too_deep;    // the bracket beyond yaml_depth_max
     std::optional<std::size_t> too_many;    // the value beyond yaml_values_max
     std::optional<std::size_t> tab_indent;  // the first tab that indents a key or a list item
 };
 
-/// The lines of `text` end with LF.
+/// Looks for deep nesting, too many values and tab indents. The lines of `text` must end with LF.
 YamlScan scan_yaml(std::string_view text);
 
 }  // namespace cmq::config

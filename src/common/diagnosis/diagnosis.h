@@ -4,7 +4,7 @@
 //                                 ├─► Facts ─► diagnose ─┼─► the console
 //     all nodes ─────NodeHealth───┘                      └─► cmq_findings
 //
-// node/examination.h gathers the facts. What needs the client's side is in cmd/server/doctor.cpp.
+// node/examination.h gathers the facts. The client-side checks are in cmd/server/doctor.cpp.
 #pragma once
 
 #include <array>
@@ -24,10 +24,10 @@ using Findings = std::vector<Finding>;
 
 struct Rule {
     std::string_view kind, severity;
-    bool attention = false;  // as in Finding
+    bool attention = false;  // Something is wrong, but only `cmq doctor --strict` fails for it.
 };
-/// In the order of an answer. A warning fails scripts and raises alerts, so a new kind is a
-/// suggestion, with `attention` if something is wrong.
+/// All kinds of finding, in the order in which they are reported. A warning fails scripts and
+/// raises alerts, so a new kind must be a suggestion, with `attention` if something is wrong.
 inline constexpr auto rules = std::to_array<Rule>({
     {"shard-down", "critical"},
     {"shard-recovering", "critical"},
@@ -82,7 +82,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"no-spare", "suggestion"},
     {"replicas-unset", "suggestion"},
     {"keys-too-wide", "suggestion"},
-    {"wrong-signatures", "suggestion"},  // Anyone can cause it, so it must not ask for attention.
+    {"wrong-signatures", "suggestion"},  // no `attention`, since anyone can cause this finding
 });
 
 /// The kind under which `cmq doctor` and the metric show Diagnosis::unchecked.
@@ -94,15 +94,15 @@ struct Facts {
     Stamp now{};
     broker::ClusterView cluster{};
     std::map<ShardId, broker::ShardFacts> shards{};
-    bool has_all_queues = false;  // so one that is not in `shards` does not exist
+    bool has_all_queues = false;  // if true, a queue that is not in `shards` does not exist
     std::vector<std::string> unchecked{};
 };
 
-/// Returns the findings that the caller may see.
+/// Applies all rules to `facts`, and returns the findings that the caller may see.
 broker::Diagnosis diagnose(const Facts& facts);
 
-/// Keeps the first `most` findings of each run of one kind, and counts the others in Finding::more.
-/// Findings about `subjects` are always kept.
+/// Keeps the first `most` of consecutive findings of one kind, and counts the others in
+/// Finding::more. Findings about `subjects` are always kept.
 Findings abridged(Findings findings, std::size_t most,
                   const std::vector<std::string>& subjects = {});
 
@@ -113,7 +113,7 @@ std::size_t spares_up(const broker::ClusterView& cluster);
 /// Returns the findings that `cmq cluster status` adds to its table: replicas that differ, critical
 /// zones, and shards that do not serve or lack replicas.
 Findings warnings_about(const broker::ClusterView& cluster);
-/// Returns the finding `node-down` for a node that is known to run.
+/// Returns the finding `node-down`, worded for a node that runs but is cut off from its leader.
 Finding cut_off_warning(const broker::NodeView& node);
 
 /// Returns a phrase about a node of `cmq backup --follow`, such as

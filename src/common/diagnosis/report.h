@@ -1,5 +1,5 @@
-// diagnosis/report.h: what the rules share: an index of the facts, the wording of commands, and the
-// findings so far.
+// diagnosis/report.h: what the diagnosis rules share: an index of the facts, the wording of
+// commands, and the findings so far.
 #pragma once
 
 #include <chrono>
@@ -19,6 +19,7 @@ namespace cmq::diagnosis {
 using broker::QueueFacts;
 using Type = QueueFacts::Type;
 
+/// Collects the findings of the diagnosis rules, and gives the rules an index of the facts.
 class Report {
 public:
     explicit Report(const Facts& its_facts);
@@ -28,20 +29,21 @@ public:
     bool lacks_queue(broker::Namespace space, std::string_view name) const;
     bool takes_dead_letters(const QueueFacts& queue) const;
     bool may_see(const QueueFacts& queue) const;
-    /// Returns what stores messages in `shard` and the caller may see, the largest first.
+    /// Returns what stores messages in `shard` and is visible to the caller, the largest first.
     std::vector<const QueueFacts*> largest_in(ShardId shard) const;
     std::string namespace_name(broker::Namespace space) const;
 
     /// Returns "cmq VERB NAME OPTIONS", with the namespace if the caller could mean another.
     std::string command(std::string_view verb, const QueueFacts& queue,
                         const std::string& options = {}) const;
+    // The next five return a command line that a finding suggests as its remedy.
     std::string set(const QueueFacts& queue, const std::string& options) const;
     std::string create(broker::Namespace space, const std::string& name) const;
     std::string consume(const QueueFacts& queue) const;
     std::string enlarge(const QueueFacts& queue) const;
     std::string set_quota(broker::Namespace space, const std::string& options) const;
 
-    // These leave out what the caller may not see, and what is reported already.
+    // Each overload adds a finding, unless it is hidden from the caller or already reported.
     void add(Finding finding);
     void add(const QueueFacts& queue, Finding finding);
     void add(broker::Namespace space, Finding finding);
@@ -56,18 +58,19 @@ private:
     std::set<std::pair<std::string, std::string>> reported_{};
 };
 
-/// Returns whether consumers make progress, so that a sender that waits for room gets it.
+/// Returns whether consumers are draining `queue`, so that a sender that waits for room gets it.
 bool is_consumed(const QueueFacts& queue);
 
-std::string title_of(const QueueFacts& queue);        // queue "orders"
-std::string rounded_time(std::chrono::seconds time);  // 5 minutes
+std::string title_of(const QueueFacts& queue);        // e.g. queue "orders"
+std::string rounded_time(std::chrono::seconds time);  // e.g. "5 minutes"
 Finding about(std::string type, std::string subject, Finding finding);
 
-void check_backups(Report& report);  // backup_rules.cpp
-void check_cluster(Report& report);  // cluster_rules.cpp
-void check_queues(Report& report);   // queue_rules.cpp
-void check_limits(Report& report);   // limit_rules.cpp
-/// Reports the rewind of `queues` if it takes a tenth of their space, and `least` bytes.
+void check_backups(Report& report);
+void check_cluster(Report& report);
+void check_queues(Report& report);
+void check_limits(Report& report);
+/// Adds findings if deleted messages kept for rewind take at least `least` bytes and a tenth of the
+/// space of `queues`.
 void check_rewind(Report& report, const std::vector<const QueueFacts*>& queues,
                   std::uint64_t least);
 

@@ -21,23 +21,22 @@
 
 namespace cmq::net {
 
-/// Returns where the broker of `url` and `ca_file` has its socket, if it has one. Returns nothing
-/// if the directory of that file is not this user's with mode 0700, or a file is missing.
+/// Returns the path at which the broker of `url` and `ca_file` would have its Unix socket. Returns
+/// nothing if the directory of `ca_file` is not this user's with mode 0700, or a file is missing.
 std::optional<std::filesystem::path> local_socket_path(const std::string& url,
                                                        const std::filesystem::path& ca_file);
 
 /// Returns whether `path` is a socket of this user in a private directory, and not a link to one.
 bool is_own_socket(const std::filesystem::path& path);
 
-/// Listens at a local_socket_path, in place of a killed broker's socket.
-/// errors  io.
+/// Listens at a local_socket_path, replacing any socket that a killed broker left. errors  io.
 Result<Descriptor> listen_locally(const std::filesystem::path& path);
 
-/// Writes the first byte to an accepted connection.
+/// Writes the one-byte greeting that shows a newly accepted client that the broker is alive.
 void greet_local_client(int socket);
 
-/// Connects to the broker of `url` and `ca_file`, and reads its first byte. `opened` gets the
-/// socket before the wait, so that another thread can end that.
+/// Connects to the Unix socket of the broker of `url` and `ca_file`, and awaits its greeting byte.
+/// `opened` gets the socket before the wait, so that another thread can interrupt the wait.
 /// errors  timed_out: the broker is silent for `timeout`; unreachable: it has no socket to use.
 Result<Descriptor> connect_locally(const std::string& url, const std::filesystem::path& ca_file,
                                    std::chrono::milliseconds timeout,

@@ -1,5 +1,5 @@
-// net/proxy_variables.h: HTTPS_PROXY and its like. cmq obeys none of them, and says so when a
-// connection fails that other programs would have made through a proxy.
+// net/proxy_variables.h: detects HTTPS_PROXY and similar variables. cmq ignores them, and says so
+// when a connection fails that other programs would have made through a proxy.
 #pragma once
 
 #include <string>

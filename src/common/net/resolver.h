@@ -13,10 +13,10 @@
 
 namespace cmq::net {
 
-/// Numeric addresses, at least one. errors  unreachable: with the resolver's reason.
+/// A host's numeric addresses, at least one. errors  unreachable: with the resolver's reason.
 using Resolved = Result<std::vector<std::string>>;
 
-/// Calls `found` once, during this call or on another thread. Any thread.
+/// Resolves `host` and calls `found` once, during this call or on another thread. Thread-safe.
 void resolve_host(const std::string& host, const std::function<void(const Resolved&)>& found);
 
 }  // namespace cmq::net

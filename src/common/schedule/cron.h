@@ -32,7 +32,7 @@ private:
 
     Values minutes_, hours_, days_, months_, weekdays_;
     bool has_fixed_time_ = false;
-    bool either_day_counts_ = false;  // neither day field begins with `*`
+    bool either_day_counts_ = false;  // Day of month or weekday may match: neither begins with `*`.
 };
 
 }  // namespace cmq::schedule

@@ -1,4 +1,4 @@
-// store/open_directory.h: a directory that is found by its descriptor, whatever its name is by now.
+// store/open_directory.h: a directory held by its descriptor, so that a rename does not affect it.
 #pragma once
 
 #include <fcntl.h>
@@ -23,11 +23,11 @@ public:
         return fail(Code::io, path.string() + ": open: " + cause);
     }
 
-    /// Returns true only if the file system says so. After any other error nobody knows.
+    /// Returns whether the directory certainly has no entry `name`; false after any other error.
     bool lacks(const std::filesystem::path& name) const {
         return !inode_of(name) && (errno == ENOENT || errno == ENOTDIR);
     }
-    /// Returns nothing after an error.
+    /// Returns the inode number of the entry `name`, or nothing after an error.
     std::optional<ino_t> inode_of(const std::filesystem::path& name) const {
         struct stat about {};
         if (::fstatat(descriptor_.get(), name.c_str(), &about, 0) != 0) return std::nullopt;

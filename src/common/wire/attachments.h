@@ -20,14 +20,14 @@ inline std::string_view json_part(std::string_view answer) {
     return answer.substr(0, answer.find(attachments_mark));
 }
 
-/// Reads the attachments of an answer in order. Points into the answer.
+/// Reads, in order, the message bodies that follow an answer's JSON. It points into the answer.
 class Attachments {
 public:
     explicit Attachments(std::string_view answer) : rest_(answer.substr(json_part(answer).size())) {
         if (!rest_.empty()) rest_.remove_prefix(1);
     }
 
-    /// Returns nothing if fewer than `size` bytes are left.
+    /// Returns the next `size` bytes, or nothing if fewer are left.
     std::optional<std::string_view> take(std::uint64_t size) {
         if (size > rest_.size()) return std::nullopt;
         const auto taken = rest_.substr(0, size);

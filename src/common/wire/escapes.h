@@ -7,8 +7,8 @@
 
 namespace cmq::protocol {
 
-/// Escapes come in clusters, as in JSON or in text that is not ASCII. So this many bytes after an
-/// escape are handled one by one, before the search for a long run begins again.
+/// How many bytes after a special byte are escaped one by one, before the fast search resumes.
+/// Special bytes tend to come in clusters, as in JSON or in text that is not ASCII.
 inline constexpr std::size_t cluster_bytes = 64;
 
 /// What is written for a byte: its escape, or the byte itself.
@@ -18,7 +18,7 @@ struct Spelling {
 };
 using Spellings = std::array<Spelling, 256>;
 
-/// Passes the escaped text to `append`, in pieces. `plain_bytes` finds the first special byte.
+/// Escapes `text` and passes it to `append` in pieces. `plain_bytes` finds the first special byte.
 void escape(std::string_view text, auto plain_bytes, const Spellings& spellings, auto append) {
     while (true) {
         const auto plain = plain_bytes(text);
@@ -30,7 +30,7 @@ void escape(std::string_view text, auto plain_bytes, const Spellings& spellings,
 #pragma GCC unroll 4
         for (const char byte : cluster) {
             const auto& spelling = spellings[static_cast<unsigned char>(byte)];
-            std::memcpy(buffer.data() + size, &spelling, sizeof spelling);  // and a surplus
+            std::memcpy(buffer.data() + size, &spelling, sizeof spelling);  // copies padding too
             size += spelling.size;
         }
         append(std::string_view(buffer.data(), size));
@@ -38,6 +38,7 @@ void escape(std::string_view text, auto plain_bytes, const Spellings& spellings,
     }
 }
 
+/// Returns the table of JSON escapes, with `hex_digits` for numeric escapes.
 constexpr Spellings json_spellings(std::string_view hex_digits) {
     constexpr std::string_view named = "\"\\\b\f\n\r\t", letters = "\"\\bfnrt";
     Spellings all{};

@@ -28,9 +28,10 @@ void add_content(auth::Parameters& form, BodyNames names, std::span<const std::s
 /// Returns whether the attributes of a request include base64_mark.
 bool has_base64_mark(const Fields& fields);
 
-/// Replaces the bodies of a marked request by their bytes; the signature must have been verified.
-/// Accepts both alphabets of RFC 4648, with padding. If a body is not Base64, the attribute is the
-/// sender's own, and the form gets literalBody=true. errors  10360: it has literalBody=false then.
+/// Decodes the Base64 bodies of a request with base64_mark; verify the signature first. Accepts
+/// both alphabets of RFC 4648, with padding. If a body is not Base64, the mark is taken for the
+/// sender's own attribute, and the form gets literalBody=true.
+/// errors  10360: a body is not Base64, and the form has literalBody=false.
 Decoded<void> decode_marked_bodies(auth::Parameters& form);
 
 }  // namespace cmq::protocol

@@ -15,7 +15,7 @@
 
 namespace cmq::protocol {
 
-/// Points into `text`, and skips a byte order mark as Document::Parse does. With
+/// A RapidJSON stream over `text` that skips a byte order mark, as Document::Parse does. With
 /// kParseValidateEncodingFlag it reads byte by byte, so check the encoding with is_utf8 instead.
 struct JsonInput : rapidjson::MemoryStream {
     explicit JsonInput(std::string_view text) : MemoryStream(text.data(), text.size()) {
@@ -24,7 +24,7 @@ struct JsonInput : rapidjson::MemoryStream {
     }
 };
 
-/// For kParseInsituFlag, which decodes strings inside `text`. A null byte must follow the text.
+/// A stream for kParseInsituFlag, which decodes strings inside `text`. A NUL must follow the text.
 struct InPlaceJsonInput : rapidjson::InsituStringStream {
     explicit InPlaceJsonInput(std::span<char> text)
         : rapidjson::InsituStringStream(text.data()), end(text.data() + text.size()) {}

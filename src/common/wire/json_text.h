@@ -1,7 +1,7 @@
 // wire/json_text.h: writes the JSON of results.
 //
-// The text is that of nlohmann-json's `dump`. That function handles strings byte by byte, and most
-// of a result is message bodies.
+// The output equals that of nlohmann-json's `dump`, which is slower: it handles strings byte by
+// byte, and most of a result is message bodies.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -12,7 +12,7 @@ namespace cmq::amazon {
 
 using Json = nlohmann::json;
 
-std::string to_text(const Json& value);  // with U+FFFD for what is not UTF-8
+std::string to_text(const Json& value);  // Invalid UTF-8 becomes U+FFFD.
 void append_json(std::string& out, const Json& value);
 void append_json_string(std::string& out, std::string_view text);
 

@@ -2,7 +2,7 @@
 //
 // A packet is one Protocol Buffers message: a number, which the reply repeats, a command, and the
 // body of that command. The numbers of fields and commands are fixed, because the public client has
-// them. One command is ours: it carries any action of the HTTP API as a form, and the answer as
+// them. cmq adds one command: it carries any action of the HTTP API as a form, and the answer as
 // JSON.
 #pragma once
 
@@ -21,8 +21,9 @@ inline constexpr std::int32_t authenticate = 1020, send = 1021, batch_send = 102
                               batch_receive = 1024, remove = 1025, batch_remove = 1026,
                               publish = 1027, batch_publish = 1028, heartbeat = 1040,
                               end_transactions = 1041;
-inline constexpr std::int32_t check_back = 1042;  // from the broker; answered by end_transactions
-inline constexpr std::int32_t action = 2000;      // ours
+/// The broker's question about undecided transactions; the client answers with end_transactions.
+inline constexpr std::int32_t check_back = 1042;
+inline constexpr std::int32_t action = 2000;  // cmq's extension; carries any HTTP API action
 }  // namespace command
 
 /// Field numbers of a packet.
@@ -35,26 +36,27 @@ inline constexpr std::uint32_t number = 1, command = 2, result = 3, error = 4, r
 struct Packet {
     std::int64_t number = 0;
     std::int32_t command = 0;
-    std::optional<std::string_view> body{};  // of the command; nothing: it is missing
+    std::optional<std::string_view> body{};  // the command's body; nothing: the packet has none
 };
-/// Returns nothing if it is not a packet. Without its number, no reply is possible.
+/// Parses a packet. Returns nothing if it is malformed; without its number, no reply is possible.
 std::optional<Packet> read(std::string_view bytes);
 std::string write(const Packet& packet);
 
-/// Authenticates a connection. `signature` is the Base64 of HMAC(secret key, client + secret_id).
+/// The request that authenticates a connection.
+/// `signature` is the Base64 of HMAC(secret key, client + secret_id).
 struct Introduction {
     std::string_view secret_id, signature, client;
 };
 std::string write(const Introduction& introduction, std::int64_t number);
 
-/// The same action in the HTTP API; empty: the command has none.
+/// Returns the name of the HTTP API's action for the packet's command; empty if there is none.
 std::string_view action_name(const Packet& packet);
 
-/// Ours: the last packet of a broker that stops. It has not executed the requests that are still
-/// without an answer. To the public client it is a heartbeat.
+/// Returns the last packet that a stopping broker sends: it has not executed any unanswered
+/// request. This extends the protocol; the public client takes the packet for a heartbeat.
 std::string farewell();
 
-// Ours, too: a broker tells HTTP clients where it speaks this protocol, in an Alt-Svc field
+// An extension: a broker tells HTTP clients where it speaks this protocol, in an Alt-Svc field
 // (RFC 7838). A client that follows the offer introduces itself with the name of the cluster, so
 // that another broker at that port refuses it.
 struct Offer {
@@ -63,15 +65,15 @@ struct Offer {
 };
 std::string write(const Offer& offer);
 std::optional<Offer> read_offer(std::string_view field);
-/// Introduction::client of our commands; with an empty `cluster` any broker will do.
+/// Returns the Introduction::client that cmq sends; with an empty `cluster` any broker accepts it.
 std::string client_name(std::string_view cluster);
 bool is_for_other_cluster(const Introduction& introduction, std::string_view own);
 
 // Requests of clients. A packet is `begin` followed by the result of an ask_ function.
 std::string begin(std::uint64_t number);
 std::string ask_heartbeat();
-std::string ask_action(std::string_view form);  // command::action
-/// Several bodies or handles make a batch command.
+std::string ask_action(std::string_view form);  // wraps the form of an HTTP API action
+/// Encodes a send. Here and in ask_remove, several bodies or handles make a batch command.
 std::string ask_send(std::string_view queue, std::span<const std::string> bodies);
 std::string ask_remove(std::string_view queue, std::span<const std::uint64_t> handles);
 std::string ask_receive(std::string_view queue, std::uint32_t count, std::chrono::seconds wait);
@@ -82,7 +84,7 @@ struct Reply {
     std::int32_t command = 0, result = 0;
     std::string_view error{}, json{};
 };
-/// Returns nothing if the packet is malformed, or a question of the broker (check_back).
+/// Parses a reply. Returns nothing if it is malformed, or is the broker's request check_back.
 std::optional<Reply> read_reply(std::string_view bytes);
 
 struct ReceivedMessage {
@@ -92,6 +94,6 @@ struct ReceivedMessage {
 std::vector<ReceivedMessage> received_in(std::string_view reply);
 std::vector<std::uint64_t> not_deleted_in(std::string_view reply);
 
-inline constexpr int not_authenticated = 306;  // clients that get it reconnect
+inline constexpr int not_authenticated = 306;  // the result code that makes clients reconnect
 
 }  // namespace cmq::protocol::tcp

@@ -23,11 +23,11 @@ struct ScfRecord {
 
 enum class ScfTags : std::uint8_t { list, text };
 
-/// `source` is a topic, or a queue if `subscription` is empty.
+/// Returns the JSON event for `records`. `source` is a topic, or a queue without `subscription`.
 std::string scf_event_of(std::string_view source, std::string_view subscription,
                          std::span<const ScfRecord> records, ScfTags form);
 
-/// Adds msgBody. One that is not UTF-8 is in Base64, and msgAttributes says so.
+/// Writes the member msgBody. A body that is not UTF-8 is in Base64, and msgAttributes says so.
 void add_json_body(JsonWriter& json, std::string_view body);
 
 }  // namespace cmq::protocol

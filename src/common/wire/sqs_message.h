@@ -26,64 +26,64 @@ struct Scope {
     std::string arn_of(std::string_view service, std::string_view name) const;
 };
 
-/// Returns a UUID that looks random, and follows from `seed`.
+/// Returns a UUID that looks random, but is determined by `seed`.
 std::string uuid_of(std::string_view seed);
 using Uuid = std::array<char, 36>;
-Uuid uuid_with(std::string_view digits);  // at least 30, hexadecimal
+Uuid uuid_with(std::string_view digits);  // builds a UUID from the first 30 hex `digits`
 
 /// Whether `text` is UTF-8 with only characters that XML can carry. SQS has this rule in all its
 /// protocols.
 bool is_xml_text(std::string_view text);
 
-/// What a client sent, in quotes, and short enough for an error message.
+/// Returns a client's `text` in quotes, shortened for an error message.
 std::string quoted_text(std::string_view text);
 
 inline constexpr std::string_view trace_note = "AWS.TraceHeader",
                                   dedup_note = "AWS.DeduplicationId";
 using broker::notification_note;
-/// Returns how the envelope of the notification with this id begins.
+/// Returns the first bytes of the JSON envelope of the SNS notification `id`.
 std::string envelope_head(std::string_view id);
 
 struct Attribute {
     std::string_view name, type;
-    std::string value;  // raw, if it is binary
+    std::string value;  // a binary value is raw bytes, not Base64
 
     bool is_binary() const { return type.starts_with("Binary"); }
-    std::string text() const;  // binary in Base64
+    std::string text() const;  // Returns `value`, in Base64 if it is binary.
 };
 using MessageAttributes = std::vector<Attribute>;  // sorted by name
 
-/// One of three, perhaps followed by a label of the client's: "Number.float".
+/// Returns whether `type` is String, Number or Binary, with an optional label: "Number.float".
 bool is_type(std::string_view type);
 /// Returns the attributes of a stored message. A value that is not valid in XML is made binary.
 MessageAttributes attributes_in(const broker::Properties& properties);
-/// The checksum that clients compare. Source: SQS Developer Guide, "Message metadata".
+/// Returns the attributes' MD5, which SQS clients verify (SQS Developer Guide, "Message metadata").
 std::string md5_of(const MessageAttributes& attributes);
 
-/// Our id in the form of a UUID, which some libraries parse. It has the same decimal digits,
-/// after `salt` and `copy` (broker::Delivery), which make it unique.
+/// Formats a message id as a UUID, since some SQS libraries parse it. The UUID has the id's decimal
+/// digits, after `salt` and `copy` (broker::Delivery), which make it unique.
 std::string message_id_of(broker::MessageId id, std::uint32_t salt, std::uint16_t copy = 0);
-std::string sequence_number_of(broker::MessageId id);  // 20 digits, so it also rises as a text
+std::string sequence_number_of(broker::MessageId id);  // 20 digits, so text order is numeric order
 
 struct ParsedId {
     std::uint64_t value = 0;
-    std::optional<std::uint16_t> copy{};  // only a MessageId of SQS names one
+    std::optional<std::uint16_t> copy{};  // which copy of a published message; only in SQS ids
 
     std::string digits() const { return std::to_string(value); }
 };
 /// Parses our decimal id, or a MessageId that SQS clients were given; nothing: it is neither.
 std::optional<ParsedId> parse_message_id(std::string_view message_id);
 
-/// Our handle and a checksum, by which one that was never valid is told from one that no longer is.
+/// Returns an SQS receipt handle: `handle` and a checksum, which tells invalid from expired ones.
 std::string receipt_of(std::string_view queue, std::uint64_t handle);
 
 /// Returns the name that Subscribe gives to the subscription of `queue`, so that subscribing again
 /// finds it.
 std::string subscription_name_for(std::string_view queue);
 
-/// What a receive wants to know of its messages.
+/// The system attributes and message attributes that a ReceiveMessage request asks for.
 struct Wanted {
-    std::vector<std::string_view> system, own;  // names of attributes
+    std::vector<std::string_view> system, own;  // names of system and of message attributes
 
     bool has_system(std::string_view name) const {
         return std::ranges::any_of(system,
@@ -97,12 +97,12 @@ struct Wanted {
     }
 };
 
-using Texts = std::vector<std::pair<std::string_view, std::string>>;  // with their names
+using Texts = std::vector<std::pair<std::string_view, std::string>>;  // pairs of name and value
 
 struct SqsMessage {
     std::string id{}, receipt{}, body{};
     Texts system_attributes{};
-    MessageAttributes attributes{};  // Their names point into the stored message.
+    MessageAttributes attributes{};  // The attribute names point into the stored message.
 };
 
 /// Returns a message as ReceiveMessage shows it. A body that XML cannot carry, which came through

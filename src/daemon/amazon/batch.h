@@ -1,11 +1,11 @@
-// amazon/batch.h: actions on one message, and on a batch of them.
+// amazon/batch.h: runs SQS and SNS actions on one message, or on a batch of messages.
 //
 // The commands of a batch are submitted together, so they share a log entry:
 //
 //     deletes, and sends that differ only in their bodies    one command for all
-//     sends of a FIFO group                                  each names those that it follows
+//     sends of a FIFO group                                  each names the sends before it
 //
-// What the broker refuses for that reason is asked again, entry by entry.
+// If the broker refuses a combined command, its entries are submitted again one by one.
 #pragma once
 
 #include <cstddef>
@@ -16,15 +16,16 @@
 
 namespace cmq::amazon {
 
-/// What one message asks of the broker, alone or as an entry of a batch.
+/// The broker command for one message, which is a whole request or an entry of a batch.
 struct Work {
     broker::Action command;
     std::function<Checked<Texts>(const broker::Outcome&)> result;  // called once
-    std::string_view order{};  // entries with the same are done one after the other; empty: none
+    std::string_view order{};  // entries with equal values run in sequence; empty: any order
     std::size_t bytes = 0;
 };
+/// Returns the step that submits the command of `work`, and answers the request with its result.
 Step finish_with(const Talk& talk, Work&& work);
-/// Does the work of up to ten entries in `list`, and returns which succeeded and which failed.
+/// Runs the batch of up to ten entries in parameter `list`, and reports each success and failure.
 Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,
                   const std::function<Checked<Work>(Input entry)>& work_of);
 

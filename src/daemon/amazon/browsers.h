@@ -1,8 +1,8 @@
 // amazon/browsers.h: keeps web pages away from a development broker, which asks for no key.
 //
-// Any page can make a browser send a form or a GET to this machine. A browser marks these with
-// Origin, Referer, Sec-Fetch-Site or its User-Agent. A page can also have its own host name resolve
-// to this machine (DNS rebinding); it can then avoid those marks, but not that name in Host.
+// Any page can make a browser send a form or a GET to this machine. The headers Origin, Referer,
+// Sec-Fetch-Site or User-Agent reveal such a request. A page can avoid that by having its own host
+// name resolve to this machine (DNS rebinding), but the Host header then shows that name.
 #pragma once
 
 #include <optional>
@@ -13,18 +13,19 @@
 
 namespace cmq::amazon {
 
-/// Whether a browser sent it, and not for an origin in Options::cors_origins.
+/// Returns whether a browser sent `request` for an origin that is not in Options::cors_origins.
 bool is_from_foreign_page(const Request& request, const Options& options);
-/// Whether Host is an address, one of Options::names, or a name that nobody can register.
+/// Returns whether the Host header is an IP address, in Options::names, or an unregistrable name.
 bool names_own_host(const Request& request, const Options& options);
 
-/// errors  no_signature: the broker is not in development, or a web page may have sent it.
+/// Checks whether a request without a signature may be served.
+/// errors  no_signature: the broker is not in development, or a web page may have sent the request.
 Checked<void> check_unsigned(const Request& request, const Options& options);
 
-/// The header fields that let an allowed origin read the response, as in Response::fields; empty
-/// for any other request.
+/// Returns the CORS headers that let an allowed origin read the response, in the format of
+/// Response::fields. Returns an empty string for any other request.
 std::string cors_fields(const Request& request, const Options& options);
-/// Returns the response if it is the preflight request of an allowed origin.
+/// Answers a CORS preflight request from an allowed origin. Returns nothing for other requests.
 std::optional<Response> answer_preflight(const Request& request, const Options& options);
 
 }  // namespace cmq::amazon

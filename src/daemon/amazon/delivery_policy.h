@@ -1,7 +1,7 @@
 // amazon/delivery_policy.h: the DeliveryPolicy of topics and subscriptions, as webhook settings.
 //
-// The text is kept as it was written (kept.h). Each change of it also sets the retries, rate and
-// content type of the subscriptions by HTTP that it concerns. Other members go to Talk::unapplied.
+// The policy's text is stored verbatim (kept.h). Changing it also sets the retries, rate and
+// content type of the affected HTTP subscriptions. Unsupported settings go to Talk::unapplied.
 //
 // Source: SNS Developer Guide, "Message delivery retries".
 #pragma once
@@ -14,27 +14,27 @@ namespace cmq::amazon {
 
 /// Returns the EffectiveDeliveryPolicy of a topic that has `policy`.
 Json effective_topic_delivery(std::string_view policy);
-/// Adds EffectiveDeliveryPolicy to `all`, the attributes of a subscription by HTTP. A part is
-/// null if another API has replaced its setting.
+/// Adds EffectiveDeliveryPolicy to `all`, the attributes of an HTTP subscription. A part of the
+/// policy is null if another API has replaced the setting behind that part.
 void show_effective_delivery(const broker::Attributes& topic, const broker::SubscriptionView& view,
                              Json& all);
 
-/// Checks the policy of a topic, or a subscription's `own`. errors  invalid: Amazon would refuse
-/// it.
+/// Checks the value ranges in the DeliveryPolicy of a topic, or in a subscription's `own` policy.
+/// errors  invalid: Amazon would refuse the policy.
 Checked<void> check_delivery_ranges(std::string_view topic_policy, std::string_view own);
 
-/// Notes the members of a topic's policy that have no effect.
+/// Adds to Talk::unapplied the members of a topic's DeliveryPolicy that this broker ignores.
 void note_unapplied_delivery(Talk& talk, std::string_view topic_policy);
 
-/// Returns `changes` with the settings for the policy in `changes.kept`, as far as `format` has
-/// them. For a new subscription, `present` is empty.
+/// Returns `changes` plus the webhook settings that implement the DeliveryPolicy in `changes.kept`,
+/// as far as format version `format` supports them. `present` is empty for a new subscription.
 broker::SubscriptionChanges with_delivery(Talk& talk, broker::FormatVersion format,
                                           const broker::Attributes& topic,
                                           const broker::SubscriptionView& present,
                                           broker::SubscriptionChanges changes);
 
-/// Applies a new `policy` of `topic` to its subscriptions, then takes `storing`. The policy is
-/// stored last, so repeating a request that failed halfway completes it.
+/// Applies a topic's new DeliveryPolicy to its subscriptions, then runs the step `storing`. The
+/// policy is stored last, so repeating a request that failed halfway completes the change.
 Step after_applying_delivery(Talk& talk, std::string_view topic, std::string_view policy,
                              const Step& storing);
 

@@ -1,7 +1,7 @@
 // amazon/envelope.h: the JSON documents that SNS delivers. Pure.
 //
-// A publish stores one envelope for all subscribers, before the message has an id. What depends on
-// the subscription or on that id is filled in when the envelope is received through SQS, or pushed.
+// A publish stores one JSON envelope for all subscribers, before the message has an id. Fields that
+// depend on the subscription or the id are filled in at delivery, by an SQS receive or a push.
 //
 // Source: SNS Developer Guide, "Parsing message formats".
 #pragma once
@@ -18,45 +18,46 @@
 
 namespace cmq::amazon {
 
-/// The notes "AWS.Message.http", ".https" and ".default" hold the texts of a structured message
-/// that differ from its text for queues.
+/// The prefix of the message annotations "AWS.Message.http", ".https" and ".default". They hold the
+/// per-protocol texts of a structured SNS message that differ from its text for queues.
 inline constexpr std::string_view text_note = "AWS.Message.";
 
-/// What the URLs for an HTTP subscription are made of: its attribute `links`.
+/// The parts of an HTTP subscription's SubscribeURL and UnsubscribeURL, from its attribute `links`.
 struct Links {
     std::string topic_arn{}, token{};
-    std::string origin{};  // of the broker, as the subscriber saw it
+    std::string origin{};  // the broker's base URL, as the subscriber saw it
 
     static Links parse(std::string_view text);  // all are empty if `text` is malformed
     std::string text() const;
 };
 
-/// A notification as it is published.
+/// The metadata of a published SNS notification, which goes into its JSON envelope.
 struct Publication {
     std::string_view id{}, topic_arn{}, origin{};
     std::string_view subject{};  // empty: none
     Stamp time{};
 };
+/// Returns the JSON document in which SNS delivers `message` to its subscribers.
 std::string envelope_of(const Publication& publication, std::string_view message,
                         const broker::Properties& properties);
 
-/// Turns a publish of one message through the CMQ API into one of SNS, which points into `texts`.
-/// Returns why SNS would refuse it; nothing: it would not.
+/// Wraps the one message of a CMQ API publish in an SNS envelope; `publish` then points into
+/// `texts`. Returns the refusal if SNS would reject the message.
 std::optional<broker::Refusal> add_envelope(broker::Publish& publish,
                                             const Publication& publication,
                                             std::forward_list<std::string>& texts);
 
-/// What is posted to the endpoint of an HTTP subscription.
+/// An SNS notification or confirmation request, to be posted to an HTTP subscription's endpoint.
 struct Notice {
     std::string type{}, id{}, topic_arn{};
-    std::string subscription_arn{};  // empty: it is not confirmed yet
+    std::string subscription_arn{};  // empty: the subscription is not confirmed yet
     std::string body{};
     bool is_raw = false;
 };
-/// A message that was published through another API gets an envelope, too.
+/// Builds the SNS notification for a delivery. A message from another API gets an envelope, too.
 Notice notification_for(const broker::PushTarget& target, const broker::Delivery& delivery,
                         std::string_view body, const broker::Properties& properties);
-/// Tells the endpoint of a pending or unsubscribed subscription how to confirm it.
+/// Builds the request that asks the endpoint of a pending or unsubscribed subscription to confirm.
 Notice confirmation_for(const broker::PushTarget& target, Stamp now);
 
 }  // namespace cmq::amazon

@@ -1,5 +1,5 @@
-// amazon/flat_json.h: the parameters of a request as one array of values, in the order of their
-// text. Reading JSON into it takes two allocations, where a tree takes several for each value.
+// amazon/flat_json.h: stores the JSON parameters of a request as one array of values, in document
+// order. Parsing takes two allocations in all, whereas a tree takes several per value.
 #pragma once
 
 #include <cstdint>
@@ -11,30 +11,30 @@
 
 namespace cmq::amazon {
 
-/// Read-only. Pointers to its values and views of its texts stay valid when it is moved.
+/// A read-only JSON document in one array. Moving it keeps pointers and views into it valid.
 class FlatJson {
 public:
-    /// Objects and arrays that are inside this many others appear empty. No action reads so deep.
+    /// Objects and arrays nested deeper than this limit appear empty. No action reads so deep.
     static constexpr std::size_t depth_max = 16;
 
-    /// The members of an object or an array follow it directly. Names may be repeated.
+    /// One JSON value. Members of an object or array directly follow it; their names may repeat.
     struct Value {
         Json::value_t type = Json::value_t::null;
         std::uint32_t descendants = 0;
-        std::string_view name{};   // of a member of an object
-        std::string_view text{};   // of a string
-        std::uint64_t number = 0;  // of an unsigned integer; other scalars have only their type
+        std::string_view name{};   // the key, if this value is a member of an object
+        std::string_view text{};   // the content, if this value is a string
+        std::uint64_t number = 0;  // set only for unsigned integers; other scalars keep no value
 
         const Value* first() const { return this + 1; }
-        /// Returns the next sibling, which is also where the members end.
+        /// Returns the next sibling, which is also the end of this value's members.
         const Value* next() const { return first() + descendants; }
     };
 
-    FlatJson() = default;  // null
+    FlatJson() = default;  // a document that holds JSON null
     explicit FlatJson(Json tree);
     FlatJson(FlatJson&&) = default;
     FlatJson& operator=(FlatJson&&) = default;
-    /// Accepts exactly what Json::parse accepts: JSON in UTF-8.
+    /// Parses UTF-8 JSON; returns nothing for exactly the texts that Json::parse rejects.
     static std::optional<FlatJson> parse(std::string_view text);
 
     const Value& root() const;
@@ -42,7 +42,7 @@ public:
 private:
     void add(std::string_view name, const Json& value, std::size_t depth);
 
-    std::vector<Value> values_;  // They point into one of the other two members.
+    std::vector<Value> values_;  // their strings point into `decoded_` or `tree_`
     std::vector<char> decoded_;
     std::optional<Json> tree_;
 };

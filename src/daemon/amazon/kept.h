@@ -1,7 +1,8 @@
-// amazon/kept.h: attributes that set-up tools write and read back. Most have no effect here.
+// amazon/kept.h: SQS and SNS attributes that are stored and returned, but mostly have no effect.
 //
-// Those of a queue or topic are its labels. Those of a subscription are one JSON object, its
-// attribute `kept`. Defaults are not stored; they are added to each answer.
+// Set-up tools write such attributes and read them back. A queue or topic stores them as labels. A
+// subscription stores them as one JSON object, its attribute `kept`. Defaults are not stored; they
+// are added to each answer.
 #pragma once
 
 #include <optional>
@@ -12,57 +13,59 @@
 
 namespace cmq::amazon {
 
-/// KmsDataKeyReusePeriodSeconds of a queue that has a KmsMasterKeyId.
+/// The default KmsDataKeyReusePeriodSeconds of a queue that has a KmsMasterKeyId.
 inline constexpr std::string_view usual_key_reuse_seconds = "300";
 
-/// MaximumMessageSize of a topic that SNS creates without one.
+/// The default MaximumMessageSize of a topic that is created through SNS.
 inline constexpr std::int64_t default_notification_bytes = 262'144;
 
-/// The identity that stands for a whole account.
+/// Returns the ARN of the IAM root identity, which stands for the whole account.
 inline std::string root_arn_of(std::string_view account_id) {
     return std::string("arn:aws:iam::").append(account_id).append(":root");
 }
 
-/// Checks an attribute of a topic that is kept as a label. An empty value removes it.
+/// Validates a topic attribute that is stored as a label. An empty value removes the attribute.
 /// errors  invalid, attribute_value.
 Checked<void> check_topic_attribute(const Talk& talk, std::string_view topic, std::string_view name,
                                     std::string_view value);
-/// Adds the default Policy, unless `all` has one, and EffectiveDeliveryPolicy.
+/// Adds EffectiveDeliveryPolicy and, if none is set, the default Policy to topic attributes `all`.
 void add_topic_policies(std::string_view topic_arn, Json& all);
 Json default_topic_policy(std::string_view topic_arn);
 
-/// Returns an empty object for a text that is no JSON object.
+/// Parses `text` as a JSON object; returns an empty object if `text` is anything else.
 Json object_or_empty(std::string_view text);
 /// Whether two texts are equal, or are equal as JSON objects.
 bool is_same_json(std::string_view one, std::string_view other);
-/// Returns the name of an attribute in which two sets of them differ. Policies are compared as
-/// JSON, and a default equals no value.
+/// Returns the name of an attribute that differs between two attribute sets, if any. Policies are
+/// compared as JSON, and a missing attribute equals its default.
 std::optional<std::string> first_difference(const Json& some, const Json& others);
 
-/// The broker knows a dead-letter queue by its name. This remembers the account and the region
-/// that the client wrote. An empty `arn` forgets them.
+/// Stores a dead-letter queue's ARN as a label in `changes`. The broker knows that queue only by
+/// name, so the label preserves the client's account and region. An empty `arn` removes the label.
 void keep_target_arn(Talk& talk, broker::AttributeChanges& changes, std::string_view arn);
-/// Puts that ARN into the RedrivePolicy in `all`, if it still names the dead-letter queue.
+/// Restores the ARN from keep_target_arn in the RedrivePolicy of `all`, unless the target changed.
 void show_target_arn(const broker::Attributes& queue, Json& all);
 
 bool is_kept_for_subscription(std::string_view name);
-/// Returns the attributes in `kept`; all are strings.
+/// Parses a subscription's `kept` JSON, the SNS attributes that it only stores. All are strings.
 Json kept_in(std::string_view kept);
-/// Returns `kept` with those of `attributes` that belong there. errors  invalid, attribute_value.
+/// Merges the stored-only SNS attributes among `attributes` into a subscription's `kept` JSON.
+/// errors  invalid, attribute_value.
 Checked<std::string_view> with_kept(Talk& talk, std::string_view kept,
                                     const Input::Pairs& attributes);
-/// The same for a new subscription: it also keeps TopicArn and Endpoint, if these have another
-/// account or region, and what an inbox stands for. Returns nothing if there is nothing to keep.
+/// Returns the `kept` JSON (the stored-only SNS attributes) for a Subscribe request; nothing if
+/// empty. It includes TopicArn and Endpoint if they name another account or region, and the
+/// endpoint that an inbox queue stands in for.
 Checked<std::optional<std::string_view>> kept_by_subscribe(Talk& talk);
-/// Whether `kept` has other values than those of `attributes` that belong there.
+/// Returns whether `attributes` would change a value in a subscription's stored `kept` JSON.
 bool contradicts(std::string_view kept, const Input::Pairs& attributes);
 
-// Below, `all` are the attributes of a subscription in an answer.
+// In the functions below, `all` holds a subscription's attributes for a response.
 
-/// Replaces TopicArn, Protocol and Endpoint by those that the client wrote.
-/// SubscriptionArn follows TopicArn.
+/// Replaces TopicArn, Protocol and Endpoint in `all` by the values that the client subscribed with,
+/// which are stored in `kept`. SubscriptionArn is adjusted to match TopicArn.
 void show_written_arns(std::string_view kept, Json& all);
-/// Adds SubscriptionPrincipal and the other attributes in `kept`.
+/// Adds SubscriptionPrincipal and the other attributes in the stored `kept` JSON to `all`.
 void show_kept(std::string_view kept, Json& all);
 
 // AddPermission and RemovePermission of both SQS and SNS (permissions.cpp).

@@ -1,8 +1,8 @@
 // amazon/leniencies.h: where the broker is more lenient than Amazon, and what --strict-aws does
 // about it. cmq-sqs-reference(7) has the same table, and a test compares them.
 //
-// A request is refused only if Amazon would refuse it whatever the set-up. What a test may merely
-// have left out of its set-up gets a warning.
+// With --strict-aws, a request is refused only if Amazon would refuse it in any account. If a test
+// may merely have skipped a set-up step, such as a queue policy, the broker only warns.
 #pragma once
 
 #include <algorithm>
@@ -17,7 +17,7 @@ struct Leniency {
 
     std::string_view name;
     Handling handling = Handling::exempt;
-    std::string_view detail;  // the error, the time of the warning, or the reason for the exemption
+    std::string_view detail;  // the error if refused, when the warning comes, or why it is exempt
 };
 
 inline constexpr auto leniencies = [] {
@@ -42,7 +42,7 @@ inline constexpr auto leniencies = [] {
     });
 }();
 
-/// Does not compile for an unknown name.
+/// Looks up an entry of `leniencies` by name. An unknown name does not compile.
 consteval Leniency leniency(std::string_view name) {
     return *std::ranges::find(leniencies, name, &Leniency::name);
 }

@@ -3,8 +3,8 @@
 //
 //     token = hex(hmac(key, topic, text)) hex(text)        text = SUBSCRIPTION/NONCE/KEY_ID
 //
-// The key is the subscriber's. So any node can check a token, and learns its namespace, before it
-// asks the leader anything. The nonce ties the token to one subscription, not just to its name.
+// The key is the subscriber's access key. So any node can verify a token and find its namespace
+// without the leader. The nonce keeps the token from working for a later subscription of that name.
 #pragma once
 
 #include <optional>
@@ -19,18 +19,19 @@ namespace cmq::amazon {
 struct LinkToken {
     std::string subscription{}, nonce{}, key_id{};
 
-    static std::optional<LinkToken> parse(std::string_view token);  // does not check its signature
-    std::string signed_for(std::string_view topic, const auth::Known& key) const;  // of `key_id`
+    static std::optional<LinkToken> parse(std::string_view token);  // does not check the signature
+    /// Returns the token's text, signed with `key`, which must be the access key `key_id`.
+    std::string signed_for(std::string_view topic, const auth::Known& key) const;
 };
 
-/// Returns the parameters of a request that has no signature, but a token to confirm or end a
-/// subscription; nothing: it is another request. `query` is that of `request`, decoded.
+/// Returns the parameters of an unsigned request that confirms or ends a subscription with a token;
+/// nothing for any other request. `query` is the decoded query string of `request`.
 std::optional<auth::Parameters> link_in(const Request& request, const auth::Parameters& query);
 
-/// Returns the owner of the subscription that `link` is for. errors  invalid.
+/// Verifies the token in `link`, and returns the owner of its subscription. errors  invalid.
 Checked<auth::Caller> verify_link(const auth::Parameters& link,
                                   const auth::Credentials& credentials);
 
-tl::unexpected<Failure> refuse_token();
+tl::unexpected<Failure> refuse_token();  // returns the error for an invalid token
 
 }  // namespace cmq::amazon

@@ -1,5 +1,5 @@
-// amazon/queue_policy.h: finds the queues to which Amazon's SNS could not deliver, because their
-// Policy does not allow it. The publish succeeds there, too, and the message is lost.
+// amazon/queue_policy.h: finds subscribed queues whose Policy would not let Amazon's SNS deliver to
+// them. At Amazon, a publish to such a queue succeeds, but the message is lost.
 //
 // Source: SNS Developer Guide, "Subscribing an Amazon SQS queue to an Amazon SNS topic".
 #pragma once
@@ -10,8 +10,8 @@
 
 namespace cmq::amazon {
 
-/// With --strict-aws, warns of such queues among the subscribers of `topic`. Then takes `step`.
-/// It is for a publish, because set-up tools may subscribe a queue before they set its policy.
+/// With --strict-aws, warns of subscribed queues whose Policy does not let `topic` send, then runs
+/// `step`. A publish calls it, because set-up tools may subscribe a queue before setting a policy.
 Step after_checking_policies(Talk& talk, std::string_view topic, Step step);
 
 }  // namespace cmq::amazon

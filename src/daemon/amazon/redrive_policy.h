@@ -1,7 +1,7 @@
 // amazon/redrive_policy.h: the RedrivePolicy of a subscription.
 //
-// For the subscription of a queue, the broker puts what it would drop into the `redrive_queue`. Any
-// other subscription has dead letters of its own, and the policy names the queue for them.
+// A subscription that delivers to a queue puts undeliverable messages into its `redrive_queue`. Any
+// other subscription has its own dead-letter settings, whose queue the policy sets.
 #pragma once
 
 #include <string>
@@ -11,23 +11,24 @@
 
 namespace cmq::amazon {
 
-/// Adds the policy `text` to `changes`, as for the subscription of a queue. An empty one removes
-/// it. errors  invalid.
+/// Adds the RedrivePolicy `text` to `changes`, in the form for a subscription that delivers to a
+/// queue. An empty `text` removes the policy. errors  invalid.
 Checked<void> set_redrive_policy(Talk& talk, std::string_view topic, std::string_view text,
                                  broker::SubscriptionChanges& changes);
 
-/// The subscription of a FIFO `queue` needs a FIFO queue for its dead letters. errors  invalid.
+/// Checks that the subscription of a FIFO `queue` gets a FIFO dead-letter queue. errors  invalid.
 Checked<void> check_redrive_order(std::string_view queue,
                                   const broker::SubscriptionChanges& changes);
 
-/// Returns `changes` as for any other subscription, which has the attributes `present`.
+/// Converts the redrive queue in `changes` to the dead-letter settings of a subscription that does
+/// not deliver to a queue. `present` holds the subscription's current attributes.
 broker::SubscriptionChanges with_dead_letters(broker::SubscriptionChanges changes,
                                               const broker::SubscriptionAttributes& present);
 
-/// Returns the policy as it was written, unless another API has changed it since; empty: none.
+/// Returns the RedrivePolicy as the client wrote it, unless another API changed it; empty if none.
 std::string redrive_policy_of(const Talk& talk, const broker::SubscriptionView& view);
 
-/// Returns whether `changes` leave the policy as it is.
+/// Returns whether the subscription already has the RedrivePolicy that `changes` would set.
 bool has_redrive_policy(const broker::SubscriptionView& view,
                         const broker::SubscriptionChanges& changes);
 

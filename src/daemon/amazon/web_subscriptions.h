@@ -1,5 +1,5 @@
-// amazon/web_subscriptions.h: the subscriptions of SNS by HTTP and HTTPS. Each is a webhook that
-// gets its requests in the format of SNS, once its endpoint has confirmed
+// amazon/web_subscriptions.h: SNS subscriptions with an HTTP or HTTPS endpoint. Each is a webhook
+// that gets requests in the SNS format, once its endpoint has confirmed the subscription
 // (broker/catalog/confirmation.h).
 #pragma once
 
@@ -10,11 +10,12 @@
 
 namespace cmq::amazon {
 
-/// `given` has the attributes that the request names.
+/// Subscribes an HTTP or HTTPS endpoint. `given` holds the attributes that the request sets.
 Next subscribe_by_web(Talk& talk, std::string_view topic, std::string_view protocol,
                       const broker::SetSubscription& given);
 Next confirm_by_token(Talk& talk, std::string_view topic);
-/// The subscription stays for a while, out of sight of SNS, so that its endpoint can restore it.
+/// Serves an UnsubscribeURL. The subscription stays for a while, hidden from SNS, so that its
+/// endpoint can restore it.
 Next unsubscribe_by_link(Talk& talk, broker::SubscriptionName named);
 
 /// Returns the URL of a subscription, with the user name that was given in it.

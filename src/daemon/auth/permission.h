@@ -1,4 +1,4 @@
-// auth/permission.h: whether a key may make a call. Every API and every kind of call ends here.
+// auth/permission.h: checks whether an access key may make a call. All APIs use this one check.
 #pragma once
 
 #include <optional>

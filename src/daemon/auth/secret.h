@@ -1,4 +1,4 @@
-// auth/secret.h: the secret of a key, in the forms that the signatures need.
+// auth/secret.h: the secret of an access key, and the HMAC keys that verify request signatures.
 #pragma once
 
 #include <array>
@@ -18,22 +18,23 @@ namespace cmq::auth {
 /// Returns a secret or token without a byte order mark and line ends around it.
 std::string_view without_framing(std::string_view text);
 
-/// A secret key and its token. All versions of a key share it. Any thread.
+/// The secret and the token of an access key, shared by all versions of the key. Thread-safe.
 ///
 /// A byte order mark or line end around either is not part of it. Clients that read the same file
 /// and keep these bytes are accepted, too.
 class Secret {
 public:
-    /// `token` empty: requests need none.
+    /// An empty `token` means that requests need no token.
     Secret(std::string secret_key, std::string token);
 
-    /// Each is made at its first use: it takes a kilobyte, and a key rarely needs more than one.
+    /// Return the HMAC key for each signature scheme. Each is built at its first use, because it
+    /// takes a kilobyte and an access key rarely needs more than one.
     const HmacKey& sha1() const { return keyed(0, "", Digest::sha1); }
     const HmacKey& sha256() const { return keyed(1, "", Digest::sha256); }
     const HmacKey& tc3() const { return keyed(2, "TC3", Digest::sha256); }
     const HmacKey& aws4() const { return keyed(3, "AWS4", Digest::sha256); }
 
-    /// Returns the form of the secret for which `signs` is true, or null.
+    /// Returns the variant of the secret, trimmed or verbatim, that satisfies `signs`; or null.
     template <class Signs>
     const Secret* signer(Signs signs) const {
         if (signs(*this)) return this;
@@ -42,18 +43,18 @@ public:
     bool needs_token() const { return !token_.empty(); }
     /// Returns whether a request that carries this token may use the key.
     bool accepts_token(std::string_view given) const;
-    /// Returns whether it was made from exactly these bytes.
+    /// Returns whether this object was constructed from exactly these arguments.
     bool is(std::string_view secret_key, std::string_view token) const;
 
     void note_use(Stamp now) const;
-    std::optional<Stamp> last_used() const;  // at this node since its start, to the second
+    std::optional<Stamp> last_used() const;  // on this node since its start; whole seconds
 
 private:
     Secret() = default;
     const HmacKey& keyed(std::size_t form, std::string_view prefix, Digest digest) const;
 
     std::string secret_key_, token_;
-    std::unique_ptr<Secret> verbatim_;  // with the bytes around them; null: there are none
+    std::unique_ptr<Secret> verbatim_;  // the secret and token untrimmed; null if nothing was cut
     mutable std::array<std::once_flag, 4> made_;
     mutable std::array<std::unique_ptr<const HmacKey>, 4> keyed_;
     mutable std::atomic<std::int64_t> used_second_ = 0;

@@ -37,7 +37,7 @@ void flagged_fields(auto& visit, auto&... optionals) {
     ((optionals ? visit(*optionals) : void()), ...);
 }
 
-/// Visits the byte of flags for `numbers`, then those that are set.
+/// Visits the byte of flags for `numbers`, then the numbers that are set.
 void flagged_numbers(auto& visit, auto&... numbers) {
     visit.flags(numbers...);
     flagged_fields(visit, numbers...);
@@ -102,7 +102,7 @@ void command_fields(auto& visit, MaybeConst<SetQueueAttributes> auto& v) {
 void command_fields(auto& visit, MaybeConst<DeleteQueue> auto& v) { visit(v.queue); }
 void command_fields(auto& visit, MaybeConst<RewindQueue> auto& v) { visit(v.queue, v.to); }
 
-/// The command's tag says whether it `resets`.
+/// Omits `resets`, which the command's tag encodes.
 void command_fields(auto& visit, MaybeConst<ClearQueue> auto& v) { visit(v.queue); }
 
 // Messages.

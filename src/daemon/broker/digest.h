@@ -1,8 +1,8 @@
-// broker/digest.h: a short summary of the state, by which replicas notice that they differ.
+// broker/digest.h: hashes of the state, by which replicas detect that they have diverged.
 //
-// It takes time in proportion to the number of queues, topics, subscriptions, schedules and keys;
-// it reads no message. Nodes of different releases compare it, so what it covers may change only
-// with the format in force (api/format_version.h).
+// Computing a digest takes time in proportion to the number of queues, topics, subscriptions,
+// schedules and keys, and reads no message. Nodes of different releases compare digests, so what a
+// digest covers may change only with the format version (api/format_version.h).
 #pragma once
 
 #include <cstdint>
@@ -11,12 +11,12 @@
 
 namespace cmq::broker {
 
-/// Replicas have equal digests at the same index.
+/// Hashes of the replicated state. Replicas have equal digests at the same log index.
 struct Digest {
-    LogIndex index;                // of the last entry with commands that was applied
-    std::uint64_t catalogue = 0;   // queue names, topics, subscriptions, schedules, nodes, keys
-    std::uint64_t attributes = 0;  // of each queue
-    std::uint64_t counters = 0;    // each queue's messages by phase, and all next ids
+    LogIndex index;                // the last applied log entry that had commands
+    std::uint64_t catalogue = 0;   // of queue names, topics, subscriptions, schedules, nodes, keys
+    std::uint64_t attributes = 0;  // hash of the attributes of all queues
+    std::uint64_t counters = 0;    // hash of each queue's message counts, and of all id counters
     friend bool operator==(const Digest&, const Digest&) = default;
 };
 

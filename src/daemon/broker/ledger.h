@@ -1,4 +1,4 @@
-// broker/ledger.h: counts how the messages of a queue came and how they ended.
+// broker/ledger.h: counts the messages that entered a queue, and how each one left it.
 //
 //     entered + restored = present + deleted + moved + purged + dropped
 //
@@ -19,19 +19,19 @@
 
 namespace cmq::broker {
 
-/// Values are stored. From `expired` on they are reasons for which the broker drops a message.
+/// How a message left its queue; from `expired` on, why the broker dropped it. Values are stored.
 enum class Ending : std::uint8_t {
-    deleted,  // also delivered, cancelled or rolled back
+    deleted,  // includes messages that were pushed, cancelled or rolled back
     moved,
     purged,
-    expired,  // by the retention
+    expired,  // older than the retention period
     backlog_limit,
-    final_answer,  // of an endpoint, or the last attempt of a push or job failed
+    final_answer,  // an endpoint rejected it for good, or a push or job ran out of attempts
     size,
     missing_target,
     undecided_transaction,
     subscription_expired,
-    damage,  // a repair gave it up
+    damage,  // lost to disk damage, and dropped by a repair
     uncollected_result,
 };
 inline constexpr std::size_t ending_count =
@@ -40,7 +40,7 @@ inline constexpr std::size_t ending_count =
 constexpr bool is_drop(Ending ending) { return ending >= Ending::expired; }
 std::string_view to_string(Ending ending);
 
-/// The drops for one reason since the last `drop_window` without any.
+/// A count of messages dropped for one reason. It restarts after a `drop_window` without drops.
 struct DropRun {
     Ending reason = Ending::expired;
     std::uint64_t messages = 0;
@@ -48,14 +48,15 @@ struct DropRun {
     friend bool operator==(const DropRun&, const DropRun&) = default;
 };
 
+/// The lifetime counts of the messages that entered a queue and that left it, by Ending.
 struct Ledger {
     std::uint64_t entered = 0;
-    std::uint64_t restored = 0;  // by a rewind or a repair
+    std::uint64_t restored = 0;  // messages brought back by a rewind or a repair
     std::array<std::uint64_t, ending_count> ended{};
     std::vector<DropRun> runs{};
 
     std::uint64_t& operator[](Ending ending) { return ended.at(static_cast<std::size_t>(ending)); }
-    /// Returns how many messages the queue must have.
+    /// Returns how many messages the queue must hold according to these counts.
     std::uint64_t balance() const;
     std::uint64_t dropped() const;
     DropCounts drops() const;
@@ -67,7 +68,7 @@ struct Ledger {
 };
 
 struct QueueLedger {
-    Namespace space{};  // may be a hidden one
+    Namespace space{};  // may be an internal namespace, such as that of subscriptions
     std::string queue{};
     Ledger ledger{};
     std::uint64_t present = 0;

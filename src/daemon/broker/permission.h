@@ -1,7 +1,7 @@
 // broker/permission.h: the rights that each command and query needs, and whether a key has them.
 //
-// The check reads only the request, so a refusal does not tell whether a name exists. What depends
-// on the state is in broker/apply/caller_rights.h.
+// The check reads only the request, so a refusal does not reveal whether a name exists. Checks that
+// depend on the state are in broker/apply/caller_rights.h.
 #pragma once
 
 #include <optional>
@@ -12,13 +12,15 @@
 
 namespace cmq::broker {
 
+/// The rights that one command or query requires, and the name that they must cover.
 struct Demand {
     Needs needs = any_key;
-    std::string_view target{};       // a queue, topic or subscription; empty: the verb on any name
-    std::string_view revoked_key{};  // that the command only disables or deletes; its parent may
+    /// A queue, topic or subscription; empty: a grant on any name suffices.
+    std::string_view target{};
+    std::string_view revoked_key{};  // the key that the request only revokes; its parent may do so
 };
 
-/// The result points into the argument.
+/// Returns the rights that a request requires. The result points into the request.
 Demand demand_of(const Command& command);
 Demand demand_of(const Query& query);
 
@@ -26,8 +28,8 @@ Demand demand_of(const Query& query);
 /// name no subscriptions: those of the topic count.
 bool permits(const Rights& rights, Verb verb, std::string_view name);
 
-/// Returns Reason::not_permitted, with the missing right, unless `rights` meet `demand`. Whether
-/// the key may make something that lasts is for auth/permission.h.
+/// Returns Reason::not_permitted, naming the missing right, unless `rights` meet `demand`. The
+/// extra limits on temporary keys are checked in auth/permission.h.
 std::optional<Refusal> check_rights(const Rights& rights, const Demand& demand);
 
 }  // namespace cmq::broker

@@ -1,4 +1,4 @@
-// broker/queue_role.h: what a Queue is used for. Its space and name determine that.
+// broker/queue_role.h: the uses of a Queue object, which follow from its namespace and name.
 //
 // An outbox holds the messages of one source on their way to one target, and its name says which:
 //
@@ -18,11 +18,11 @@ namespace cmq::broker {
 
 enum class QueueRole : std::uint8_t {
     queue,         // what clients call a queue
-    topic,         // has a topic's name and settings
+    topic,         // holds the name and settings of a topic
     subscription,  // the backlog of TOPIC.SUBSCRIPTION
-    outbox,        // in the space of subscriptions
-    transactions,  // the undecided messages of the queue with the same name
-    ticket,        // the results of jobs; QUEUE#TICKET in the space of transactions
+    outbox,        // messages for another shard; in the namespace of subscriptions
+    transactions,  // the uncommitted transactional messages of the queue with the same name
+    ticket,        // the results of jobs; named QUEUE#TICKET, in the namespace of transactions
 };
 inline constexpr char ticket_separator = '#';
 
@@ -32,7 +32,7 @@ enum class OutboxSource : char {
     queue = 'q',
     subscription = 't',
     schedule = 'n',
-    // Before version 16, these shared the outboxes of the first two.
+    // Before format 16, the next two kinds shared the outboxes of `queue` and `subscription`.
     transactions = 'x',  // the dead letters among a queue's undecided transactions
     move = 'm',          // a drain or redrive of a queue or subscription
 };
@@ -42,10 +42,10 @@ struct OutboxName {
     std::string_view source{}, target{};
 
     std::string text() const;
-    Kind source_kind() const;  // not for a schedule
+    Kind source_kind() const;  // must not be called if the source is a schedule
 };
 
-/// The result points into `name`. Returns nothing unless `name` is that of an outbox.
+/// Splits an outbox's name into views of its source and target. Returns nothing for other names.
 std::optional<OutboxName> parse_outbox_name(Namespace space, std::string_view name);
 
 }  // namespace cmq::broker

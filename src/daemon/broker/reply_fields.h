@@ -1,4 +1,4 @@
-// broker/reply_fields.h: adds the structs that only the broker has to api/answer_fields.h.
+// broker/reply_fields.h: lists the fields of the broker's own reply types, for api/answer_fields.h.
 #pragma once
 
 #include "api/answer_fields.h"

@@ -1,5 +1,5 @@
-// broker/risks.h: what each command can lose, or why it cannot, and the same for the settings that
-// have no row in api/attributes.h. A command without a declaration does not compile.
+// broker/risks.h: declares which data each command can lose, or why it loses none. A command
+// without a declaration does not compile. Settings not in api/attributes.h are declared here, too.
 #pragma once
 
 #include <array>
@@ -19,7 +19,7 @@
 namespace cmq::broker {
 
 struct OtherSetting {
-    std::string_view name;  // of the HTTP API
+    std::string_view name;  // the setting's name in the HTTP API
     Risk risk;
 };
 inline constexpr std::array other_queue_settings{
@@ -40,14 +40,14 @@ inline constexpr std::array other_subscription_settings{
     OtherSetting{"filterPolicy", filter_risk},
     OtherSetting{"filterBody", filter_risk},
 };
-// The other three are the names and the attributes. api/attributes.cpp counts those of a queue.
+// The 3 other fields are the two names and the attributes. api/attributes.cpp checks queues.
 static_assert(field_count<SetSubscription>() == other_subscription_settings.size() + 3,
               "a setting does not declare what it can lose");
 
 template <class T, class... Commands>
 concept AmongCommands = (std::same_as<T, Commands> || ...);
 
-/// PeekChange counts the losses of these.
+/// The commands whose losses the query PeekChange can predict.
 template <class T>
 concept Judged =
     AmongCommands<T, SetQueueAttributes, SetSubscription, DeleteQueue, ClearQueue, Unsubscribe>;
@@ -63,17 +63,17 @@ constexpr Risk risk_of(const ClearQueue& command) {
 }
 constexpr Risk risk_of(const Unsubscribe&) { return Risk(Loss::removal); }
 
-/// The request itself names the messages, bodies, results, runs or records that go.
+/// These commands remove only the messages, bodies, results, runs or records that they name.
 constexpr Risk risk_of(
     const AmongCommands<DeleteMessages, DeleteSelected, CancelMessage, EditMessage, DeleteResults,
                         ChangeTicket, EndTransactions, RemoveSchedule, SetAuditRetention> auto&) {
     return Risk(Loss::removal);
 }
-/// Time passes. Only a broker in development moves its clock on request.
+/// These commands advance time, so data may expire. Only a development broker does so on request.
 constexpr Risk risk_of(const AmongCommands<MoveClock, SetTime, Tick> auto&) {
     return Risk(Loss::expiry | Loss::history | Loss::tickets | Loss::transactions);
 }
-/// The traffic of messages, which the settings of their queue or subscription govern.
+/// These commands carry messages, and lose only what the queue's or subscription's settings allow.
 constexpr Risk risk_of(
     const AmongCommands<Publish, RunSchedule, Receive, ChangeVisibility, ReleaseSelected, Settle,
                         DeliverOutbox, ConfirmOutbox> auto&) {
@@ -105,7 +105,7 @@ constexpr Risk risk_of(
     return loses_nothing("it touches no message");
 }
 
-// Requests about the cluster, which are not commands.
+// The requests below manage the cluster, and are not commands in the log.
 constexpr Risk risk_of(const RemoveShard& request) {
     return request.is_lost ? Risk(Loss::removal)
                            : loses_nothing("it is refused while messages can be there");
@@ -130,8 +130,8 @@ constexpr bool declare_risks(const std::variant<Requests...>*) {
 }
 static_assert(declare_risks(static_cast<AnyAction*>(nullptr)), "declare what the command can lose");
 
-/// Returns the question what `command` would lose; nothing: it is not Judged.
-/// declared  as in PeekDeclared.
+/// Builds the query that predicts what `command` would lose; nothing if the command is not Judged.
+/// `declared` has encoded SetQueueAttributes commands to assume as applied first.
 inline std::optional<Query> peek_change(const Command& command,
                                         const std::vector<std::string>& declared = {}) {
     return std::visit(

@@ -1,10 +1,10 @@
-// broker/rotation.h: the rotation of the cluster secrets, as far as the state knows it.
+// broker/rotation.h: the replicated state and the commands of a rotation of the cluster secrets.
 //
 //     done ──start──► started ──finish──► switched ──finish──► done
 //                     both are trusted    the new ones are used,
-//                                         secrets are sealed again
+//                                         stored secrets are re-encrypted
 //
-// The secrets themselves never enter the log; it names them by the id of their root key
+// The cluster secrets never enter the log, which refers to them by the id of their root key
 // (broker/sealed.h). node/rotation.h drives the steps.
 #pragma once
 
@@ -18,17 +18,17 @@
 
 namespace cmq::broker {
 
-/// Values are part of the format.
+/// The phase of a rotation of the cluster secrets. Values are part of the stored format.
 enum class RotationPhase : std::uint8_t { done = 0, started = 1, switched = 2 };
 
 struct RotationState {
-    std::uint64_t step = 0;  // counts the changes; 0: there has been no rotation
+    std::uint64_t step = 0;  // incremented by each phase change; 0: there has been no rotation
     RotationPhase phase = RotationPhase::done;
     std::string from{}, to{};  // ids of the old and the new root key
     friend bool operator==(const RotationState&, const RotationState&) = default;
 };
 
-/// Values are part of the format.
+/// What a stored secret is used for. Values are part of the stored format.
 enum class SecretKind : std::uint8_t {
     key_secret = 1,
     key_token = 2,
@@ -38,29 +38,31 @@ enum class SecretKind : std::uint8_t {
     links = 6,
 };
 
-/// One secret in the state.
+/// A secret of an access key or of a subscription, as the replicated state stores it.
 struct StoredSecret {
     SecretKind kind = SecretKind::key_secret;
-    std::string key{};               // the id of its key
-    std::uint64_t subscription = 0;  // or that of its subscription's queue
-    std::uint64_t space = 0;         // of that subscription
-    std::string value{};             // sealed, or from before `tenant_format`
+    std::string key{};  // the id of the access key that owns the secret
+    /// The queue id of the subscription that owns the secret, if any.
+    std::uint64_t subscription = 0;
+    std::uint64_t space = 0;  // the namespace of `subscription`
+    std::string value{};      // encrypted, unless it predates `tenant_format`
 };
 
-/// What a node's own state says about secrets.
+/// The progress of the rotation of secrets, according to this node's replica of the state.
 struct SecretsView {
     RotationState rotation{};
     std::vector<NodeId> members{};
-    /// Secrets that are plain, or sealed under the root key that was asked for; at most reseal_max.
+    /// Up to reseal_max secrets that are unencrypted, or encrypted under the queried root key.
     std::vector<StoredSecret> stale{};
-    std::vector<NodeId> following{};  // members for which no rotation waits: is_following_node
+    std::vector<NodeId> following{};  // nodes of `cmq backup --follow`; no rotation waits for them
 };
-inline constexpr std::size_t reseal_max = 50;  // with the longest headers, about half an entry
+/// The most secrets in one Reseal command. With the longest headers, they fill half a log entry.
+inline constexpr std::size_t reseal_max = 50;
 
-// Nodes propose these two commands; no API has them.
+// Only nodes propose AdvanceRotation and Reseal; no client API offers them.
 
-/// Puts `next` in force, unless another step came first. To switch and to be done, all members must
-/// be in `ready`; to be done, no secret may be left under the old root key.
+/// Moves the rotation of secrets to `next`, unless another step came first. The phases `switched`
+/// and `done` need all members in `ready`; `done` also needs all secrets under the new root key.
 struct AdvanceRotation {
     RotationState next{};
     std::vector<NodeId> ready{};
@@ -70,10 +72,12 @@ struct AdvanceRotation {
                       Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
+/// A re-encrypted secret, and a hash of the ciphertext that it replaces.
 struct ResealedSecret {
     StoredSecret secret{};
-    std::uint64_t replaces = 0;  // xxh3 of the old value; if that has changed, this one is skipped
+    std::uint64_t replaces = 0;  // xxh3 of the old ciphertext; on a mismatch, nothing is replaced
 };
+/// Replaces stored secrets by their ciphertexts under the current root key.
 struct Reseal {
     std::vector<ResealedSecret> secrets{};
 
@@ -83,13 +87,13 @@ struct Reseal {
     }
 };
 
-/// Starts or finishes a rotation. The node that the client asks answers it.
+/// A request to start or finish rotating the cluster secrets. The receiving node answers it.
 struct RotateSecrets {
     bool finishes = false;
 };
 struct Rotated {
     RotationPhase phase = RotationPhase::done;
-    std::string root_key{};                  // id of the new one
+    std::string root_key{};                  // the id of the new root key
     std::string authorities{};               // PEM: the CAs that clients must trust now
     std::vector<NodeId> nodes{}, lacking{};  // members with and without the new secrets
 };

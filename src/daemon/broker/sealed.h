@@ -1,9 +1,9 @@
-// broker/sealed.h: what the state can tell about an encrypted secret, which it cannot open.
+// broker/sealed.h: the layout of an encrypted secret, which the state machine cannot decrypt.
 //
 //     marker | id of the root key | nonce | ciphertext | tag        (auth/root_keys.h)
 //     8        8                    12                   16
 //
-// The secret of a subscription has one more byte at its end, with the facts that apply checks.
+// A subscription's secret ends with one more byte: SecretFact flags for the state machine to check.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,7 @@ namespace cmq::broker {
 inline constexpr std::string_view sealed_marker{"\0sealed\1", 8};
 inline constexpr std::size_t root_key_id_bytes = 8;
 inline constexpr std::size_t sealed_nonce_bytes = 12, sealed_tag_bytes = 16;
-/// How much longer than its secret a sealed value is.
+/// The number of bytes that encryption adds to a secret.
 inline constexpr std::size_t sealed_overhead =
     sealed_marker.size() + root_key_id_bytes + sealed_nonce_bytes + sealed_tag_bytes;
 
@@ -23,13 +23,13 @@ constexpr bool is_sealed(std::string_view value) {
     return value.size() >= sealed_overhead && value.starts_with(sealed_marker);
 }
 
-/// Returns the id of the root key that opens `value`; empty: it is not sealed.
+/// Returns the id of the root key that decrypts `value`; empty if `value` is not encrypted.
 constexpr std::string_view root_key_of(std::string_view value) {
     return is_sealed(value) ? value.substr(sealed_marker.size(), root_key_id_bytes)
                             : std::string_view();
 }
 
-/// Facts about the secret of a subscription. Values are bits, and part of the format.
+/// Unencrypted flags about a subscription's secret. Values are bits, and part of the stored format.
 enum class SecretFact : std::uint8_t { bad_webhook_key = 1, has_authorization = 2 };
 
 constexpr bool has_fact(std::string_view sealed, SecretFact fact) {

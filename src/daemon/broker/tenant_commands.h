@@ -1,10 +1,10 @@
-// broker/tenant_commands.h: the commands and queries about namespaces, keys and the audit log. All
-// are ours, and new in `tenant_format`. They are rare, so they own their texts.
+// broker/tenant_commands.h: the commands and queries about namespaces, keys and the audit log. They
+// extend the CMQ API, since format 14 (`tenant_format`). They are rare, so they own their strings.
 //
 // A client's command is never repeated after a failover: it could undo a later change, and would be
 // recorded twice.
 //
-// A namespace is given by its name or its number, as text; empty: that of the caller.
+// A field `space` holds a namespace's name or number as text; empty means the caller's namespace.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@
 
 namespace cmq::broker {
 
-/// Refused unless the namespace is empty.
+/// Deletes a namespace. Refused unless the namespace is empty.
 struct DeleteNamespace {
     std::string space{};
 
@@ -29,13 +29,13 @@ struct DeleteNamespace {
     }
 };
 
-/// Creates or imports a key. The node that the client asked makes the id and the secret, unless
-/// the client gave them, and seals the secret.
+/// Creates or imports an access key. The node that receives the request generates the id and the
+/// secret, unless the client gave them, and encrypts the secret.
 struct CreateKey {
     std::string space{};
-    /// Apply sets its namespace and its parent. A temporary key without rights gets the caller's.
+    /// Applying sets the namespace and parent. A temporary key without rights gets the caller's.
     KeyDefinition key{};
-    std::int64_t lifetime = 0;  // s; unless 0, the key is temporary and the caller is its parent
+    std::int64_t lifetime = 0;  // seconds; unless 0, the key is temporary, a child of the caller's
 
     Traits traits() const {
         const bool is_new = key.rights.has_grant_of(Verb::browse) || !key.name.empty();
@@ -45,12 +45,12 @@ struct CreateKey {
                       Needs(lifetime == 0 ? Role::admin : Role::none).lasting().granting());
     }
 };
-/// Creates a key with the name and rights of `id`, which expires after `grace`.
+/// Creates a key with the name and rights of key `id`, and lets the old key expire after `grace`.
 struct RotateKey {
     std::string id{};
-    std::int64_t grace = 0;  // s
+    std::int64_t grace = 0;  // seconds
     std::string new_id{}, sealed_secret{};
-    std::string digest{};  // as in DeleteKey
+    std::string digest{};  // hash of the old key's secret; see DeleteKey::digest
 
     Traits traits() const {
         return Traits(digest.empty() ? tenant_format : successor_format, Repetition::harmful,
@@ -60,8 +60,8 @@ struct RotateKey {
 };
 struct DeleteKey {
     std::string id{};
-    bool force = false;    // as in SetKey
-    std::string digest{};  // of the secret of `id`, added by the node; since version 17
+    bool force = false;    // see SetKey::force
+    std::string digest{};  // hash of the key's secret, added by the node; since version 17
 
     Traits traits() const {
         const auto format = force ? ledger_format : tenant_format;
@@ -71,19 +71,19 @@ struct DeleteKey {
     }
 };
 
-/// A key as a node's file has it. Its rights follow from its namespace.
+/// An access key as a node's key file declares it. The key's rights follow from its namespace.
 struct DeclaredKey {
     std::string id{};
     Namespace space{};
     std::string sealed_secret{}, sealed_token{};
-    /// A keyed digest of the secret and the token, equal on all nodes. Replicas compare it, as they
-    /// cannot open what is sealed.
+    /// A keyed digest of the secret and the token, equal on all nodes. Replicas compare digests
+    /// because the state machine cannot decrypt secrets.
     std::string fingerprint{};
     bool enabled = true;
     bool allow_sha1 = true, allow_unsigned_at = true;
 };
-/// Reports the whole file of keys that a node has read (broker/tenants/key_files.h). No API has it,
-/// but each node sends it to the leader as a client's command.
+/// Reports all keys in the key file that a node has read (broker/tenants/key_files.h). No API
+/// offers this command, but each node sends it to the leader as a client would.
 struct DeclareKeys {
     NodeId node{};
     std::vector<DeclaredKey> keys{};
@@ -96,28 +96,30 @@ struct DeclareKeys {
 
 inline constexpr std::uint64_t tenant_page_max = 200;
 
-/// The answer is a NamespaceList, also for one.
+/// Lists namespaces. The answer is a NamespaceList, even for a single namespace.
 struct ListNamespaces {
-    std::optional<std::string> space{};  // only this one; nothing: all that the caller may see
+    /// The namespace to list; unset: all that the caller may see.
+    std::optional<std::string> space{};
     std::uint64_t offset = 0;
     std::uint64_t limit = tenant_page_max;
 };
-/// The answer is a KeyList, also for one. Together with `space`, `id` is the name of a key.
-/// With `id`, a `limit` of 0 asks for its history (KeyView::was_removed).
+/// Lists access keys. The answer is a KeyList, even for one key. With `space`, `id` is the key's
+/// name. With `id`, a `limit` of 0 asks for the key's history (KeyView::was_removed).
 struct ListKeys {
-    std::optional<std::string> space{};  // only its keys; nothing: all that the caller may see
-    std::optional<std::string> id{};     // only this key; empty: the caller's own
+    /// A namespace to filter by; unset: all visible to the caller.
+    std::optional<std::string> space{};
+    std::optional<std::string> id{};  // the one key to list; empty: the caller's own key
     std::uint64_t offset = 0;
     std::uint64_t limit = tenant_page_max;
 };
 
-/// Records a call about the cluster that is not a command, such as making a join token. The node
-/// that the client asked proposes it in the client's name; no API has it.
+/// Adds an audit record for a cluster request that is not a command, such as making a join token.
+/// The node that received the request proposes it in the client's name; no API offers it.
 struct RecordCall {
     std::string action{}, target{}, detail{};
 
-    /// Since version 17: an operator has read messages of the command's namespace. The detail names
-    /// the hour, and apply drops duplicates.
+    /// The action that records an operator reading messages of the command's namespace. The detail
+    /// names the hour, and the state machine drops duplicates. Since version 17.
     static constexpr std::string_view read_action = "ReadMessages";
     bool is_read() const { return action == read_action; }
 

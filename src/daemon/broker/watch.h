@@ -1,8 +1,8 @@
-// broker/watch.h: reports what leaves a watched queue, so that engine/serve/watches.h can buffer
-// it.
+// broker/watch.h: reports the messages that leave a watched queue, so that engine/serve/watches.h
+// can buffer them for the watchers.
 //
-// None of this is replicated or stored, and it must not influence what a command does: only the
-// leader watches. While no queue is watched, each hook costs one comparison.
+// Watches are neither replicated nor stored, and must not influence what a command does, because
+// only the leader has them. While no queue is watched, each hook costs one comparison.
 #pragma once
 
 #include <cstdint>
@@ -20,10 +20,10 @@ struct Store;
 
 /// What happened to a watched queue since the last State::take_changes.
 struct QueueChanges {
-    Peeked removed;                           // deleted, moved, cancelled, purged or expired
-    bool is_incomplete = false;               // too many left at once to list them
+    Peeked removed;  // the messages that were deleted, moved, cancelled, purged or expired
+    bool is_incomplete = false;  // too many messages left at once for `removed` to list them all
     std::optional<std::uint64_t> rewound_to;  // the lowest sequence that a rewind went back to
-    std::uint64_t epoch = 0;                  // Rewinds::epoch after that rewind
+    std::uint64_t epoch = 0;                  // the queue's Rewinds::epoch after the rewind
 };
 
 struct WatchedQueues {
@@ -33,11 +33,11 @@ struct WatchedQueues {
     std::map<QueueId, QueueChanges> changes;
 };
 
-/// Call before `held`, which lies in `block`, is removed.
+/// Tells the watchers of `queue` about message `held` in `block`. Call it before the removal.
 void report_removal(Store& store, const Queue& queue, const Block& block, const Held& held);
-/// Call before the retention floor rises to `target`.
+/// Tells the watchers of `queue` about the messages below `target`, before they are discarded.
 void report_floor(Store& store, const Queue& queue, std::uint64_t target);
-/// Call after a rewind to sequence `from`.
+/// Tells the watchers of `queue` that it has been rewound to sequence `from`.
 void report_rewind(Store& store, const Queue& queue, std::uint64_t from);
 
 }  // namespace cmq::broker

@@ -1,5 +1,5 @@
-// node/copy_guard.h: keeps from the node of `cmq backup --follow` whatever would leave its copy
-// unfit for a restore (D13h). Any thread.
+// node/copy_guard.h: holds back Raft traffic that would make the continuous backup of `cmq backup
+// --follow` unfit for a restore (D13h). Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -13,16 +13,19 @@
 
 namespace cmq::node {
 
+/// Holds back Raft traffic that would leave a continuous backup unfit for a restore.
 class CopyGuard {
 public:
-    /// A copy that is not whole yet takes everything.
+    /// `is_whole` says that the backup is complete. An incomplete backup accepts all traffic.
     explicit CopyGuard(bool is_whole) : is_whole_(is_whole) {}
 
-    /// Cuts an append before the first entry that has to wait.
+    /// Truncates an incoming Raft append before the first entry that the backup must not store yet.
     void filter(raft::Message& message);
-    /// While an entry waits the node is silent, or the leader would send it again and again.
+    /// Returns whether the node may send `message`. The node stays silent while an entry is held
+    /// back, because a reply would make the leader resend that entry endlessly.
     bool may_send(const raft::Message& message);
-    /// A snapshot would replace the state long before its bodies have arrived.
+    /// Returns false for a snapshot once the backup is complete, because a snapshot would replace
+    /// the state long before the message bodies have arrived.
     bool may_take(std::string_view bulk_request);
 
     /// Lets entries up to `index` change the directory, or the owners of names.
@@ -33,14 +36,14 @@ public:
     bool is_waiting() const { return is_waiting_; }
     bool awaits_secrets() const { return awaits_secrets_; }
     bool needs_snapshot() const { return needs_snapshot_; }
-    std::uint64_t durable() const { return durable_; }  // the last entry that is on this disk
+    std::uint64_t durable() const { return durable_; }  // the last log index on this node's disk
 
-    /// The copy that can be restored has all that was acknowledged before `time`; 0: there is none.
+    /// Records that the restorable backup has all writes acknowledged before `time`; 0: no backup.
     void set_current_as_of(Stamp time) { current_as_of_ = time; }
-    /// Adds what the cluster shows of this backup.
+    /// Adds the status of this backup to the node's health report.
     void describe(broker::NodeHealth& health, Stamp now) const;
 
-    /// Whether the node lacks the root key of that rotation. The node sets it as it starts.
+    /// Returns whether the node lacks a rotation's root key. The node sets this hook at start-up.
     std::function<bool(const broker::RotationState&)> lacks_secrets;
 
 private:

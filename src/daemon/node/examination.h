@@ -1,5 +1,5 @@
-// node/examination.h: answers Diagnose. It gathers facts from all nodes and shards, applies the
-// rules of diagnosis/diagnosis.h, and names whatever did not answer in time.
+// node/examination.h: answers the request Diagnose. It gathers facts from all nodes and shards,
+// applies the rules of diagnosis/diagnosis.h, and lists the nodes and shards that time out.
 #pragma once
 
 #include <functional>
@@ -19,23 +19,23 @@ struct ExaminationPorts {
     const Clock* clock = nullptr;
     cluster::Router* router = nullptr;
     net::Loops* loops = nullptr;
-    cluster::SharedDirectory directory{};                       // null: there is one shard
-    std::function<void(const engine::Continuation&)> survey{};  // answers SurveyCluster
+    cluster::SharedDirectory directory{};  // null: the cluster has a single shard
+    std::function<void(const engine::Continuation&)> survey{};  // fetches the cluster's status
 };
 
-/// Calls `done` once, on a loop, with a Diagnosis.
+/// Diagnoses the cluster, and calls `done` once, on an event loop, with the Diagnosis.
 void examine(const ExaminationPorts& ports, const broker::Diagnose& asked,
              const engine::Continuation& done);
 
-/// The metric cmq_findings. A scrape must not wait for other nodes, so it shows the last diagnosis
-/// and starts the next. Any thread.
+/// Provides the metric cmq_findings. A scrape must not wait for other nodes, so it shows the last
+/// diagnosis and starts the next. Thread-safe.
 class FindingMetrics {
 public:
     explicit FindingMetrics(metrics::Registry& registry);
-    /// Returns true if the caller is to make a diagnosis, and pass it to `set`.
+    /// Returns true if a new diagnosis is due; the caller then runs one and passes it to `set`.
     bool begin(Steady now);
     void set(const broker::Diagnosis& result);
-    void hide();  // until the next `begin`: another node has the metric
+    void hide();  // hides the metric until the next `begin`, while another node exports it
 
 private:
     std::vector<metrics::Registry::Sample> samples();

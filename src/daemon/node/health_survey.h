@@ -1,13 +1,13 @@
-// node/health_survey.h: adds to a view of the cluster what only each node knows: the space on its
-// disk, when its certificates expire, and what it refuses.
+// node/health_survey.h: adds to the cluster's status what only each node knows: its free disk
+// space, when its certificates expire, and the requests that it has refused.
 //
 //     question   cluster::health_mark
 //     answer     free bytes | reserve bytes | u8 disk low | ms of expiry; 0: no certificate
 //                since version 16: u8 clock stopped | u8 lacks files | pending faults | count |
 //                the fields of each RecentRefusal
 //
-// Numbers as in base/bytes.h. A later release may append to the answer. A node of an earlier
-// release fails the call, and is shown without its health.
+// Numbers are encoded as in base/bytes.h. A later release may append to the answer. A node of an
+// earlier release fails the call, and is shown without its health.
 #pragma once
 
 #include <string_view>
@@ -18,8 +18,8 @@
 
 namespace cmq::node {
 
-/// Asks the other nodes of `view` that are not down, and calls `done` once, on any thread, when all
-/// have answered or `deadline` has passed. `links` null: there are no others.
+/// Adds each node's health to `view`, by asking the nodes that are not down. Calls `done` once, on
+/// any thread, when all have answered or at `deadline`. `links` is null if there are no peers.
 void survey_health(broker::ClusterView view, const broker::NodeHealth& own, cluster::Links* links,
                    Steady deadline, engine::Continuation done);
 

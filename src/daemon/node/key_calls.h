@@ -1,16 +1,16 @@
-// node/key_calls.h: what the node that a client asked adds to calls about keys and namespaces.
+// node/key_calls.h: the work that the client's node adds to calls about access keys and namespaces.
 //
-// Before the leader gets a new key, this node makes and encrypts its secret. Afterwards it waits
-// until every node that it can reach has the change, or gathers from them when keys were last used.
-// One question between nodes serves both:
+// Before forwarding a new key to the leader, this node generates and encrypts its secret. After a
+// change, this node waits until every reachable node has it. For a listing, it asks all nodes when
+// the keys were last used. One request between nodes serves both purposes:
 //
 //     question   cluster::keys_mark | index | count, {id}
 //     answer     {second of the last use; 0: none}, once the node's keys are as of `index`
 //
-// The leader of a shard other than the first answers once its state has adopted the change, too:
-// apply would refuse a new key until then.
+// The leader of a shard other than the first answers only once its replicated state has the change,
+// too, because the state machine would refuse a new key until then.
 //
-// Numbers and texts as in base/bytes.h.
+// Numbers and texts are encoded as in base/bytes.h.
 #pragma once
 
 #include <chrono>
@@ -26,10 +26,11 @@
 
 namespace cmq::node {
 
-/// Any thread. It has no state of its own, so its callbacks keep a copy.
+/// Serves calls about access keys and namespaces. Thread-safe. The object has no state of its own,
+/// so its callbacks keep a copy of it.
 class KeyCalls {
 public:
-    /// `neighbours` and `sharding` null: there are no other nodes.
+    /// `neighbours` and `sharding` are null if there are no other nodes.
     KeyCalls(Keys& keys, cluster::Router& router, Neighbours* neighbours, Sharding* sharding,
              const Clock& clock)
         : keys_(keys),
@@ -41,25 +42,25 @@ public:
     /// Carries out a call that concerns keys or namespaces. An imported key brings its secret in
     /// `sealed_secret`, not encrypted yet. `done` keeps alive what the call points into.
     void serve(cluster::Call call, engine::Continuation done) const;
-    /// Takes a request of another node, and returns true, if it is a question about keys.
+    /// Answers another node's question about keys. Returns false if `request` is something else.
     bool hear(std::string_view request, const cluster::Responder& reply) const;
 
 private:
     class Survey;
     struct Surveyed {
         std::vector<std::uint64_t> lacking{};    // nodes that gave no answer
-        std::vector<std::uint64_t> last_used{};  // the latest second at any node, for each id
+        std::vector<std::uint64_t> last_used{};  // per key id, the latest use on any node (seconds)
     };
 
-    /// Fills in the id and the encrypted secret of a new key. Returns the secret if it was made.
+    /// Fills in a new key's id and encrypted secret. Returns the secret if this node generated it.
     std::string add_secret(cluster::Call& call) const;
     void complete(broker::Reply reply, const auth::Key& client, engine::Continuation done) const;
-    /// Asks all nodes, this one too.
+    /// Asks all nodes, including this one, to reach `index` and report the last use of keys `ids`.
     void survey(LogIndex index, const std::vector<std::string>& ids,
                 std::function<void(Surveyed)> done) const;
     void answer(LogIndex index, std::vector<std::string> ids, cluster::Answered answered) const;
     void when_in_force(LogIndex index, Keys::Then then) const;
-    /// Waits until the namespace that `text` names, which was closed, is deleted or open again.
+    /// Waits until the deletion of the namespace named `text` has completed or been abandoned.
     void await_deletion(std::string text, engine::Continuation done) const;
     bool has_shards() const { return sharding_ && sharding_->directory(); }
 

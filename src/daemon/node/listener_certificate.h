@@ -9,9 +9,9 @@
 
 namespace cmq::node {
 
-/// Does nothing unless `options.issues_certificate` is set. Replaces a certificate that is not
-/// valid at `now`, lacks a name or is not of the CA in use; Secrets::renew_listener renews a valid
-/// one. errors  invalid: a name; io.
+/// Issues this node's server certificate, if `options.issues_certificate` is set and the current
+/// one is missing, invalid at `now`, lacks a name or is from another CA. Secrets::renew_listener
+/// renews a valid certificate. errors  invalid: a name; io.
 Status keep_listener_certificate(store::Files& files, const Options& options,
                                  const HeldSecrets& secrets, Stamp now);
 

@@ -11,10 +11,10 @@
 
 namespace cmq::node {
 
-/// Any thread.
+/// Exports the usage and quotas of each namespace as metrics. Thread-safe.
 class NamespaceMetrics {
 public:
-    /// Of more namespaces, those with quotas are shown, and then those that store the most.
+    /// The most namespaces shown. Those with quotas come first, then those that store the most.
     static constexpr std::size_t most = 1'000;
 
     explicit NamespaceMetrics(metrics::Registry& registry);

@@ -1,13 +1,13 @@
 // node/rotation.h: rotates the cluster secrets (broker/rotation.h), on a thread of its own.
 //
-// Every node follows its own state: it fetches new secrets from any member that has them, switches,
-// and retires the old ones. The node that a client asks proposes each step, once the members have
-// told it that they are ready. So it keeps nothing that another node would need to go on.
+// Every node acts on its own replica of the state: it fetches new secrets from any member that has
+// them, switches to them, and retires the old ones. The client's node proposes each step once all
+// members report that they are ready. That node keeps no state, so any other node can continue.
 //
-// The leader also seals the secrets of subscriptions from before `tenant_format`.
+// The leader also encrypts subscription secrets that predate format 14 (`tenant_format`).
 //
-// With shards, a node follows its copy of the directory instead of its state. Each shard's leader
-// seals its subscriptions again; keys are sealed in the first shard, and the others adopt them.
+// With shards, a node acts on its copy of the cluster directory instead. Each shard's leader
+// re-encrypts its subscriptions' secrets. Keys are re-encrypted in the first shard only.
 //
 //     question   cluster::secrets_mark | id of a root key, or empty
 //     answer     u8 is_elsewhere | step | applied | count, {id} | the secrets asked for, or empty
@@ -32,7 +32,7 @@
 
 namespace cmq::node {
 
-/// Any thread. Must be stopped before the router and the engine are.
+/// Drives the rotation of the cluster secrets. Thread-safe. Stop it before the router and engine.
 class Rotation {
 public:
     struct Ports {
@@ -42,7 +42,7 @@ public:
         cluster::Router& router;
         cluster::Links* links;  // null: there are no other nodes
         const Clock& clock;
-        /// Puts changed secrets to use. It is called again until it succeeds.
+        /// Puts changed secrets to use. A failed call is repeated until it succeeds.
         std::function<Status()> on_change;
         std::function<cluster::SharedDirectory()> directory;  // returns null if there is no copy
     };
@@ -50,33 +50,33 @@ public:
 
     void start();
     void stop();
-    /// Calls `done` once, on any thread.
+    /// Starts or finishes a rotation at a client's request. Calls `done` once, on any thread.
     void ask(broker::RotateSecrets wish, engine::Continuation done);
     /// Answers the question of another node. Returns false if `request` is something else.
     bool hear(std::string_view request, const cluster::Responder& reply);
-    void reread();  // `cluster.secrets`, soon
+    void reread();  // schedules a reload of the file `cluster.secrets`
 
 private:
     struct Member {
         bool is_elsewhere = false;
-        std::uint64_t step = 0;          // of the rotation, that it has put to use
-        std::uint64_t applied = 0;       // the step that its state has
-        std::vector<std::string> ids{};  // of its root keys, the newest last
-        std::string secrets{};           // only if they were asked for
+        std::uint64_t step = 0;          // the rotation step whose secrets the member uses
+        std::uint64_t applied = 0;       // the rotation step in the member's replicated state
+        std::vector<std::string> ids{};  // the ids of the member's root keys, newest last
+        std::string secrets{};           // the member's secrets; empty unless they were requested
 
         bool has(const std::string& id) const;
     };
-    using Members = std::map<NodeId, std::optional<Member>>;  // nothing: it did not answer
+    using Members = std::map<NodeId, std::optional<Member>>;  // nullopt: the member did not answer
 
     void work(const std::stop_token& stop);
     void tend(unsigned ticks);
     void complain(const Error& error);
-    bool pause(std::chrono::milliseconds time);  // false: the node stops
+    bool pause(std::chrono::milliseconds time);  // sleeps; returns false if the node is stopping
     Result<broker::SecretsView> look(std::optional<std::string> stale_under = {});
     Status follow();
     Status fetch();
     Status reseal();
-    std::optional<broker::Answer> ask_leader(cluster::Call call);  // nothing: the node stops
+    std::optional<broker::Answer> ask_leader(cluster::Call call);  // nullopt: the node is stopping
     Status propose(broker::Action action, ShardId shard = broker::first_shard);
     std::uint64_t present_step() const;
     Status await_shards();
@@ -93,16 +93,17 @@ private:
     Result<broker::Rotated> report();
 
     const Ports ports_;
-    std::atomic<std::uint64_t> followed_ = 0;  // Member::step of this node
+    std::atomic<std::uint64_t> followed_ = 0;  // the rotation step whose secrets this node uses
 
-    // Only for the thread.
+    // Only the rotation thread uses the fields below.
     std::stop_token stop_;
     broker::SecretsView view_;
-    std::optional<Generation> offered_;  // what this node made for a start that is not applied yet
-    bool is_changed_ = false;            // and not put to use yet
-    unsigned sweep_at_ = 0;              // the tick at which a leader next looks for stale secrets
-    unsigned sweeps_ = 0;                // since it leads, or since the last step
-    std::string failure_;                // the last one that was logged
+    /// New secrets made here for a rotation that has yet to start.
+    std::optional<Generation> offered_;
+    bool is_changed_ = false;  // the secrets have changed, and are not in use yet
+    unsigned sweep_at_ = 0;    // the tick at which a leader next looks for secrets to re-encrypt
+    unsigned sweeps_ = 0;      // re-encryption scans since the election or the last rotation step
+    std::string failure_;      // the last error that was logged
 
     std::mutex mutex_;
     std::condition_variable_any wakes_;

@@ -1,8 +1,8 @@
 // node/secrets.h: the cluster secrets of a running node (node/identity/secrets_file.h), and its
 // part in their rotation (broker/rotation.h).
 //
-// A node only moves forward, from an older generation to a newer one: while it replays the log it
-// sees earlier rotations again, and those change nothing.
+// A node only moves from an older generation of secrets to a newer one. So the earlier rotations
+// that it sees again while replaying the log change nothing.
 #pragma once
 
 #include <memory>
@@ -24,7 +24,8 @@
 
 namespace cmq::node {
 
-/// Any thread may read. Only one at a time may call `reread`, `accept`, `follow` and `note_format`.
+/// The cluster secrets (CA and root keys) of a running node. Any thread may read them. Only one
+/// thread at a time may call `reread`, `accept`, `follow` and `note_format`.
 class Secrets {
 public:
     Secrets(store::Files& files, const Options& options, const Clock& clock)
@@ -35,31 +36,31 @@ public:
     /// errors  as read_held_secrets.
     Status open(const cluster::Identity& identity);
 
-    /// Never empty. It also opens what was sealed under the root key that was retired last.
+    /// Returns the root keys, never none. They include the last retired key, for decryption.
     std::shared_ptr<const auth::RootKeys> root_keys() const;
     std::shared_ptr<const HeldSecrets> held() const;
     Issuing issuing() const;
-    /// The CA that issues certificates. errors  as node::authority.
+    /// Returns the CA that issues certificates. errors  as node::authority.
     Result<net::Identity> authority() const { return node::authority(files_, issuing()); }
-    /// Returns nothing if this node has no CA.
+    /// Returns when the CA's certificate expires; nothing if this node has no CA.
     std::optional<Stamp> authority_expires() const;
-    /// Renews `tls.certificate` for the same key and names, if it is from that CA and
-    /// `needs_renewal`. Any thread. errors  io, forbidden.
+    /// Renews `tls.certificate` with the same key and names, if the cluster's CA issued it and
+    /// `needs_renewal` is true. Thread-safe. errors  io, forbidden.
     Status renew_listener() const;
 
-    /// The generations whose root keys give access, the newest first. Once a rotation has started
-    /// that is only the new one; none if this node lacks it.
+    /// Returns the generations of secrets that give access, the newest first. Once a rotation has
+    /// started, that is only the new generation, or none if this node lacks it.
     Generations in_force() const;
-    /// The secrets with which a join token may be signed; the first one signs new tokens.
-    /// `cluster_secret` is that of the state, which signed them before `tenant_format`.
+    /// Returns the secrets that a valid join token may be signed with; the first signs new tokens.
+    /// `cluster_secret`, from the replicated state, signed the tokens before `tenant_format`.
     std::vector<std::string> token_secrets(broker::FormatVersion format,
                                            const std::string& cluster_secret) const;
-    HeldSecrets for_new_member() const;
-    std::string owner_secret() const;  // empty: this node lacks the new root key
+    HeldSecrets for_new_member() const;  // returns the secrets to send to a joining node
+    std::string owner_secret() const;    // the owner key's secret; empty without the new root key
 
-    // These return whether anything changed.
-    Result<bool> reread();  // `cluster.secrets`
-    /// Stores the new secrets of a rotation, in place of those of an abandoned start.
+    // The next three functions return whether the secrets changed.
+    Result<bool> reread();  // reloads the file `cluster.secrets`
+    /// Stores the new secrets of a rotation, replacing any left by an abandoned rotation.
     Result<bool> accept(const Generation& next);
     Result<bool> follow(const broker::RotationState& rotation);
     /// Once `format` has root keys, records which one is in use, so that its loss is noticed, and

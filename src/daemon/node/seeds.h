@@ -1,9 +1,9 @@
-// node/seeds.h: the connections between a node and the seeds (cluster/join/bootstrap.h).
+// node/seeds.h: the connections between a node and the seed nodes (cluster/join/bootstrap.h).
 //
-// They use the peer port. A node without data is no member yet, so these two protocols are open to
-// every certificate of the cluster's CA:
+// The connections use the peer port. A node without data is not a member yet, so the two protocols
+// below accept every certificate that the cluster's CA has issued:
 //
-//     cmq-seed/1   greeting, answered with a greeting; again and again
+//     cmq-seed/1   a greeting, answered with a greeting; repeated periodically
 //     cmq-join/1   text name | JoinRequest, answered with u8 1 | JoinAnswer, or u8 0 | why not
 #pragma once
 
@@ -26,13 +26,13 @@ namespace cmq::node {
 inline constexpr auto seed_protocol = "cmq-seed/1";
 inline constexpr auto join_protocol = "cmq-join/1";
 
-/// Exists while this node does not know that its cluster has formed (cluster::Formation).
+/// Returns the path of a marker file that exists until this node knows that its cluster has formed.
 std::filesystem::path forming_file(const std::filesystem::path& data);
 
 /// Greets the seeds, and answers the greetings of other nodes.
 class Greeter {
 public:
-    /// They run on event loops.
+    /// The callbacks of a Greeter. They run on event loops.
     struct Handlers {
         std::function<cluster::Greeting()> own;
         std::function<void(std::size_t seed, cluster::Greeting)> on_answer;
@@ -43,7 +43,7 @@ public:
 
     /// Begins to greet `seeds`, which are valid peer addresses. Call it at most once.
     void call(const std::vector<std::string>& seeds, const std::shared_ptr<net::PeerTls>& tls);
-    /// Serves a connection of `seed_protocol`. Its server must be destroyed before this object.
+    /// Serves a connection of `seed_protocol`. Destroy the connection's server before this object.
     net::FrameSink answer(const net::FrameStream& stream) const;
 
 private:
@@ -52,21 +52,21 @@ private:
     net::Loops& loops_;
     const Clock& clock_;
     const Handlers handlers_;
-    std::vector<std::unique_ptr<net::FrameLink>> links_;  // by seed
+    std::vector<std::unique_ptr<net::FrameLink>> links_;  // one connection for each seed
     net::Alarm alarm_;
 };
 
-/// What a member does for nodes without data: it calls the seeds, so that they found no second
-/// cluster, and admits those that ask. Any thread.
+/// A cluster member's service to empty nodes: it contacts the seed nodes, so that they do not
+/// create a second cluster, and admits nodes that ask to join. Thread-safe.
 class SeedService {
 public:
     struct Options {
         std::string name{};
-        std::vector<std::string> seeds{};  // none: this node only answers
-        std::string peer_address{};        // empty: where it listens
-        bool is_new = false;               // it has just joined or founded, by its seeds
+        std::vector<std::string> seeds{};  // empty: this node contacts no seeds, and only answers
+        std::string peer_address{};  // the address to advertise; empty: the listener's address
+        bool is_new = false;  // this node has just joined or created the cluster through its seeds
         bool is_formed = true;
-        std::function<void()> on_formed{};  // called once, if `is_formed` was false
+        std::function<void()> on_formed{};  // called when the cluster forms, unless `is_formed`
     };
     using Admitted = std::function<void(Result<cluster::JoinAnswer>)>;
     struct Hooks {
@@ -76,13 +76,13 @@ public:
 
     SeedService(net::Loops& loops, const Clock& clock, std::string cluster_id, Options options);
 
-    /// `listens_at` is the address of the peer listener.
+    /// Starts greeting the seed nodes. `listens_at` is the address of this node's peer listener.
     void call(const std::shared_ptr<net::PeerTls>& tls, const std::string& listens_at);
-    /// Until then this node has no replica, and admits nobody.
+    /// Starts admitting nodes. Until this call, greetings say that this node has no replica.
     void serve(Hooks hooks);
-    /// Serves a connection of one of the two protocols.
+    /// Serves a connection of `seed_protocol` or `join_protocol`.
     net::FrameSink answer(const net::FrameStream& stream);
-    /// errors  unavailable: the cluster has not formed, or this new node has no replica yet.
+    /// Fails as unavailable while the cluster has not formed, or this new node has no replica yet.
     Status ready() const;
 
 private:
@@ -97,10 +97,10 @@ private:
     cluster::Greeting self_;
     cluster::Formation formation_;
     Hooks hooks_;
-    Greeter greeter_;  // last: its callbacks use the other members
+    Greeter greeter_;  // declared last, because its callbacks use the other members
 };
 
-/// One request of a node without data to a member. Any thread.
+/// One request to join a cluster, from an empty node to a member. Thread-safe.
 class JoinAttempt {
 public:
     JoinAttempt(net::Loops& loops, const net::PeerAddress& member,
@@ -119,7 +119,7 @@ private:
     bool is_sent_ = false;
     std::mutex mutex_;
     std::optional<Result<cluster::JoinAnswer>> outcome_;
-    std::unique_ptr<net::FrameLink> link_;  // last: its callbacks use the other members
+    std::unique_ptr<net::FrameLink> link_;  // declared last: its callbacks use the other members
 };
 
 }  // namespace cmq::node

@@ -1,5 +1,5 @@
-// node/shared_settings.h: the settings of cmq.yaml by which a leader decides. All nodes need the
-// same, or a failover changes the rules.
+// node/shared_settings.h: the settings of cmq.yaml that affect a leader's decisions. They must be
+// equal on all nodes, or a failover changes the cluster's behaviour.
 #pragma once
 
 #include <map>
@@ -9,10 +9,10 @@
 
 namespace cmq::node {
 
-/// Stands for any path: files stay on their machine, and may have another name on each.
+/// Replaces any path when nodes compare settings, as a file may have another name on each machine.
 inline constexpr auto some_file = "FILE";
 
-/// Returns the value of each by its key, as cmq.yaml takes it; empty if it is not set.
+/// Returns the settings that all nodes must share, by key, in cmq.yaml syntax; empty if unset.
 std::map<std::string, std::string> shared_settings(const Options& options);
 
 }  // namespace cmq::node

@@ -1,5 +1,5 @@
-// protocol/attributes.h: the attributes of a table (api/attributes.h) in requests and answers of
-// the CMQ API. Each action handles its numbers itself.
+// protocol/attributes.h: reads and writes the text and boolean attributes (api/attributes.h) in
+// requests and answers of the CMQ API. Each action handles its numeric attributes itself.
 #pragma once
 
 #include "api/attributes.h"
@@ -9,7 +9,7 @@
 
 namespace cmq::protocol {
 
-/// Returns `changes` with the texts and booleans that `fields` name. The broker checks the sizes.
+/// Adds the text and boolean attributes in request `fields` to `changes`. The broker checks sizes.
 template <class Table>
 Decoded<typename Table::Changes> with_texts_and_booleans(const Table& table, const Fields& fields,
                                                          typename Table::Changes changes) {
@@ -27,7 +27,7 @@ Decoded<typename Table::Changes> with_texts_and_booleans(const Table& table, con
     return changes;
 }
 
-/// Leaves out secrets and empty texts.
+/// Writes the text and boolean attributes in `values` as JSON, except secrets and empty texts.
 template <class Table>
 void write_texts_and_booleans(JsonWriter& json, const Table& table,
                               const typename Table::Values& values) {

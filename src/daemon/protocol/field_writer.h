@@ -7,6 +7,7 @@
 
 namespace cmq::protocol {
 
+/// A field visitor that writes each field as JSON. `shown` holds broker::Shown flags.
 class JsonFields : public broker::JsonFieldVisitor<JsonFields> {
     using Shown = broker::Shown;
 
@@ -23,6 +24,7 @@ public:
         if (part) write(*part);
     }
 
+    /// Each overload writes JSON members that are derived from the argument.
     void computed(const broker::Attributes& given);
     void computed(const broker::TopicView& topic);
     void computed(broker::SubscriptionAttributes in_force, const broker::QueueView& queue);

@@ -21,14 +21,14 @@ bool has_final_status(const broker::PushTarget& target,
 /// nothing if it is malformed. Source: RFC 9110, sections 10.2.3 and 5.6.7.
 std::optional<std::chrono::milliseconds> parse_retry_after(std::string_view value, Stamp now);
 
-/// Returns the pause before the next attempt with `message`; nothing: the attempts are exhausted.
-/// Retry-After lengthens it, up to the longest pause of the schedule. It never shortens it, or a
-/// server could use up a day's attempts within minutes.
+/// Returns the delay before the next push of `message`; nothing if its attempts are exhausted.
+/// Retry-After lengthens the delay, up to the longest one in the retry schedule. It never shortens
+/// the delay, or a server could use up a day's attempts within minutes.
 std::optional<std::chrono::milliseconds> pause_after(
     const broker::PushTarget& target, const broker::Delivery& message,
     const Result<net::HttpClient::Response>& response, Stamp now);
 
-/// Returns "HTTP 422", "timeout" or "connection error: ..."; empty for any other failure.
+/// Describes a failed push as "HTTP 422", "timeout" or "connection error: ..."; otherwise empty.
 std::string reason_of(const Result<net::HttpClient::Response>& response);
 
 }  // namespace cmq::push

@@ -7,10 +7,12 @@
 
 namespace cmq::push {
 
+/// Builds the HTTP request that pushes a message as an SNS notification.
 /// errors  invalid: the address of the target; corrupt: the properties of the message.
 Result<Letter> notification_letter(const broker::PushTarget& target, const Parcel& parcel,
                                    Stamp now);
-/// For a subscription that is pending or unsubscribed. errors  invalid: the address of the target.
+/// Builds the HTTP request that asks the endpoint of a pending or unsubscribed SNS subscription to
+/// confirm. errors  invalid: the address of the target.
 Result<Letter> confirmation_letter(const broker::PushTarget& target, Stamp now);
 
 }  // namespace cmq::push

@@ -12,8 +12,8 @@ namespace cmq::push {
 /// Returns the HMAC key in a subscription's secret.
 std::string signing_key(broker::Protocol protocol, const std::string& secret);
 
-/// Adds webhook-id, webhook-timestamp and webhook-signature, if the target has a secret. The body
-/// must be complete. The id is the same for all attempts with one message and subscription.
+/// Adds the headers webhook-id, webhook-timestamp and webhook-signature, if the target has a
+/// secret. The body must be complete. All attempts for one message and subscription share the id.
 void sign_webhook(Letter& letter, const broker::PushTarget& target, const broker::Delivery& message,
                   Stamp now);
 

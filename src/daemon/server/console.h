@@ -1,7 +1,7 @@
 // server/console.h: serves the files of the web console, which the build embeds from
 // src/daemon/console.
 //
-// They hold no data and need no key. The page signs its calls to the API as any client does.
+// The files hold no data and need no access key. The page signs its API calls as any client does.
 #pragma once
 
 #include <optional>
@@ -16,7 +16,7 @@ struct ConsoleFile {
     std::string_view name;
     std::string_view content;
 };
-/// Defined in the source that src/make/embed.sh writes.
+/// Returns the embedded files of the web console. src/make/embed.sh generates the definition.
 std::vector<ConsoleFile> console_files();
 
 /// Sends a browser from / or /console to /console/.

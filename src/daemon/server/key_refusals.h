@@ -1,5 +1,5 @@
-// server/key_refusals.h: counts by key the refused requests of all APIs that are not counted by
-// queue or topic (cluster/route/refusal_log.h).
+// server/key_refusals.h: counts refused requests by access key, for all APIs. Refusals that are
+// counted by queue or topic are in cluster/route/refusal_log.h instead.
 #pragma once
 
 #include <cstdint>
@@ -20,25 +20,26 @@ struct RefusedRequest {
         admitted,
     };
 
-    auth::Key key{};  // null: the broker does not know it
+    auth::Key key{};  // null if the broker does not know the key
     Access access = Access::admitted;
     std::string_view action{}, remote{};  // `action` is empty if it is not known
     Code kind = Code::invalid;
-    std::string code{}, text{};    // of the error
+    std::string code{}, text{};    // the error's code and message
     bool is_from_toolkit = false;  // The client is cmq or its console.
 };
 
-/// Returns RefusedRequest::kind. Code::empty stands for what a client waits out or works around.
+/// Classifies `error` for RefusedRequest::kind. Returns Code::empty for an error that clients wait
+/// out or work around.
 Code kind_of_refusal(const protocol::WireError& error);
 
-/// Any thread.
+/// Counts refused requests by access key, for the node's health report. Thread-safe.
 class KeyRefusals {
 public:
     void add(const RefusedRequest& request, Steady now);
     void report_to(broker::NodeHealth& health, Steady now);
 
 private:
-    // Each has a limit of its own, so wrong signatures displace nothing else.
+    // Requests with valid and invalid signatures are kept apart, so forgeries cannot evict others.
     cluster::RefusalLog proven_, unproven_;
 };
 

@@ -3,9 +3,9 @@
 //     request --+--> the delete ---+--> AnswerPair --> one response
 //               +--> NextReceive --+
 //
-// Each half is an exchange of its own, so rights, limits, metrics and faults apply to both. They
-// are submitted in one turn, and so share a commit. The receive never waits for a message, because
-// the answer to the delete would wait with it.
+// The delete and the receive are separate requests (Exchange), so rights, limits, metrics and
+// injected faults apply to both. They are submitted together, and so share a log commit. The
+// receive never waits for a message, because that would delay the answer to the delete.
 #pragma once
 
 #include <atomic>
@@ -16,10 +16,10 @@
 
 namespace cmq::server {
 
-/// Collects the answers to both halves, on any threads, and responds when it has the second.
+/// Joins the answers to a delete and its piggybacked receive into one response. Thread-safe.
 class AnswerPair {
 public:
-    /// What Exchange::send got for the receive; empty: there is no response.
+    /// The callbacks that Exchange::send got for the receive; empty if it has no response.
     struct Received {
         Callback<net::Response()> make{};
         Callback<void(bool)> written{};
@@ -27,7 +27,7 @@ public:
 
     void add(Exchange& deletion, const broker::Answer& deleted);
     void add(Exchange& deletion, Received received);
-    /// Whether the delete has been refused already. Only before the receive begins.
+    /// Returns whether the delete has already been refused. Call it only before the receive begins.
     bool is_refused() const { return missing_ == 1 && deleted_ && !deleted_->outcome; }
 
 private:
@@ -38,7 +38,7 @@ private:
     std::atomic<int> missing_ = 2;
 };
 
-/// Returns the exchange for the receive. The request of `deletion` must have an AnswerPair.
+/// Returns the exchange for the receive piggybacked on `deletion`, which must have an AnswerPair.
 std::shared_ptr<Exchange> next_receive(std::shared_ptr<Exchange> deletion);
 
 }  // namespace cmq::server

@@ -1,4 +1,4 @@
-// server/resets.h: requests to reset a development broker. They wait for the thread that does it.
+// server/resets.h: queues requests to reset a development broker, for the thread that resets it.
 #pragma once
 
 #include <functional>
@@ -18,8 +18,8 @@ class Resets {
 public:
     static constexpr const char* path = "/_cmq/reset";
 
-    /// Returns whether the request waits now. It has no key, so it is refused where an unsigned
-    /// SQS request would be. Any thread.
+    /// Queues a reset request and returns true, or refuses it and returns false. The request has no
+    /// key, so it is refused wherever an unsigned SQS request would be. Thread-safe.
     bool add(const net::Request& request, net::Responder answer, const amazon::Options& options);
     /// Runs `reset` once for all requests that wait, and answers them.
     void serve(const std::function<Status()>& reset);

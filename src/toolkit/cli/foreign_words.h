@@ -14,7 +14,7 @@ struct ForeignWord {
     std::string_view verb{};  // limits an option's row to the commands that end with this word
 };
 
-/// Nouns in the singular. "message" stands for the commands that have no noun.
+/// Other tools' nouns, in the singular. "message" stands for our commands that have no noun.
 inline constexpr ForeignWord foreign_nouns[]{
     {"q|stream|str|mq", "queue"},
     {"exchange|subject|channel", "topic"},
@@ -29,8 +29,8 @@ inline constexpr ForeignWord foreign_nouns[]{
     {"cert", "certificate"},
 };
 
-/// Whole commands, and then verbs. A row never leads to a command that destroys more than the other
-/// tool's does.
+/// Other tools' whole commands, and then their verbs. A row never leads to a command that destroys
+/// more than the other tool's does.
 inline constexpr ForeignWord foreign_commands[]{
     {"start|up|run|dev|server|broker|daemon|server run|server start|broker start", "serve",
      "--dev needs no configuration"},
@@ -99,8 +99,8 @@ inline constexpr ForeignWord foreign_commands[]{
      "a dead-letter queue is an ordinary queue; see --dead-letter in: cmq queue set --help"},
 };
 
-/// Options without their dashes; only a single letter keeps its case. A row fits a command that
-/// has the option or the ARGUMENT.
+/// Other tools' options, without dashes; only a single letter keeps its case. A row fits a command
+/// that has the option or the ARGUMENT in `ours`.
 inline constexpr ForeignWord foreign_options[]{
     {"f|o|file|out|output|to", "", "it writes to standard output: cmq export QUEUE > FILE",
      "export"},

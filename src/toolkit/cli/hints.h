@@ -27,7 +27,7 @@ struct Hint {
 /// is nearest. `words` must not be empty.
 Hint hint_for_command(const Commands& commands, Words words);
 
-/// Returns the one of `arguments` that other tools call `name`, or that is spelled so here.
+/// Returns the one of `arguments` that other tools call `name`, or that cmq itself calls so.
 /// path  of the command; empty: none was given.
 Hint hint_for_option(const std::string& path, const Arguments& arguments, const std::string& name);
 

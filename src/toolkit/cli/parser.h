@@ -19,7 +19,7 @@ struct OptionBinding {
     std::string_view name;    // "--output"
     std::string_view letter;  // "-o"; empty: none
     bool takes_value = true;
-    std::vector<std::string>* values = nullptr;  // one per occurrence; empty ones for a flag
+    std::vector<std::string>* values = nullptr;  // gets a value per occurrence; "" for a flag
 };
 
 /// Appends the values that `words` give to each option.

@@ -1,7 +1,7 @@
-// cli/temporary_broker.h: lets the commands under `cmq with` tell its end from a restart.
+// cli/temporary_broker.h: tells commands run by `cmq with` whether its broker has ended for good.
 //
-// `cmq with` lists its endpoints in a file in $CMQ_WITH, and locks that. The lock ends with the
-// process, even if it is killed.
+// `cmq with` lists its endpoints in a file in $CMQ_WITH, and locks that file. The lock ends with
+// the process, even if it is killed.
 #pragma once
 
 #include <filesystem>
@@ -13,11 +13,13 @@
 
 namespace cmq::cmd {
 
-/// The broker counts as running while the result is open. Commas separate the `endpoints`.
+/// Writes and locks the file that lists the comma-separated `endpoints` of `cmq with`. The broker
+/// counts as running while the returned descriptor is open.
 Result<Descriptor> mark_temporary_broker(const std::filesystem::path& directory,
                                          const std::string& endpoints);
 
-/// Returns a client::Options::check_broker, which is empty if `endpoints` lead to another broker.
+/// Returns a function for client::Options::check_broker that fails once `cmq with` has ended. The
+/// function is empty if `endpoints` do not lead to the broker of `cmq with`.
 std::function<Status()> temporary_broker_check(const std::string& endpoints);
 
 }  // namespace cmq::cmd

@@ -13,12 +13,12 @@ namespace cmq::cmd {
 /// Whether `to`, written as for --to, is a web server or a function.
 bool is_webhook_target(std::string_view to);
 
-/// Returns the changes that `options` make to the headers and credentials. It has no values.
+/// Returns how `options` change a subscription's headers and credentials, with the values hidden.
 std::vector<Difference> secret_differences(const client::SubscriptionDetails& present,
                                            const client::SubscribeOptions& options);
 
-/// Returns the keys of those `options` that may or may not differ from `present`: a key without the
-/// right manage does not see their values.
+/// Returns the names of the settings in `options` that cannot be compared with `present`, because
+/// the broker hides their values from an access key without the right `manage`.
 Words hidden_settings(const client::SubscriptionDetails& present,
                       const client::SubscribeOptions& options);
 

@@ -31,15 +31,15 @@ void add_texts_and_booleans(auth::Parameters& parameters, const auto& table, con
     for (const auto& row : table.booleans) add_choice(parameters, row.name, changes.*row.change);
 }
 
-/// An older broker ignores the attributes that it does not know. After a change, this reads the
-/// object with `read`, and looks for each tagged attribute that was given another value than its
-/// default. If that request fails, the change counts as made.
-/// errors  invalid: names those that are missing, and the broker's release.
+/// Checks that the broker has applied `changes`, since an older broker ignores attributes that it
+/// does not know. Fetches the object with the call `read`, and looks for each tagged attribute that
+/// was set to a non-default value. If that call fails, the check passes.
+/// errors  invalid: names the ignored attributes, and the broker's release.
 template <class Table>
 Status check_attributes_known(Session& session, const Table& table,
                               const typename Table::Changes& changes, const Call& read) {
     const typename Table::Values defaults{};
-    std::vector<std::pair<std::string, std::string_view>> expected;  // member and option
+    std::vector<std::pair<std::string, std::string_view>> expected;  // JSON member, CLI option
     broker::for_each_set(table, changes, [&](const auto& row, const auto& value) {
         if (!broker::is_tagged(row) || value == defaults.*row.value) return;
         std::string name(row.name);
@@ -56,8 +56,8 @@ Status check_attributes_known(Session& session, const Table& table,
     return require(feature::tagged_attributes, ignored.empty(), {ignored}, &session);
 }
 
-/// Seeds turn `sqs_sizes` on for whatever they create, and must also work with a broker that lacks
-/// it.
+/// Returns `changes` without `sqs_sizes`. Seed files turn that attribute on for whatever they
+/// create, and must also work with a broker that lacks it.
 inline broker::AttributeChanges required_at_creation(broker::AttributeChanges changes) {
     changes.sqs_sizes.reset();
     return changes;

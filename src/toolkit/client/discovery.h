@@ -13,7 +13,7 @@
 
 namespace cmq::client {
 
-/// Limits how long a client searches while the network is down.
+/// The most nodes that a client remembers; it bounds the search while the network is down.
 inline constexpr std::size_t discovered_nodes_max = 16;
 
 struct AdvertisedNodes {
@@ -22,23 +22,24 @@ struct AdvertisedNodes {
     friend bool operator==(const AdvertisedNodes&, const AdvertisedNodes&) = default;
 };
 
-/// Returns only HTTPS endpoints. The request is not signed.
+/// Fetches the cluster's HTTPS endpoints from the page /nodes. The request is not signed.
 /// errors  those of Connection::get; not_found: not HTTPS, or the broker has no such page.
 Result<AdvertisedNodes> advertised_nodes(Connection& connection, std::chrono::milliseconds limit);
 
-/// What the sessions of one command know about their cluster. Any thread.
+/// The known nodes of a cluster, shared by all sessions of one command. Thread-safe.
 class Discovery {
 public:
     using Save = std::function<void(const AdvertisedNodes&)>;
 
-    /// `save` takes each change, and may be empty.
+    /// `save` is called whenever the known nodes change; it may be empty.
     Discovery(std::string endpoints, AdvertisedNodes known, Save save)
         : endpoints_(std::move(endpoints)), save_(std::move(save)), known_(std::move(known)) {}
 
-    /// A caller that changes Options::endpoints wants those nodes and no others.
+    /// Returns whether the discovered nodes apply to `endpoints`. A caller that changes
+    /// Options::endpoints wants those nodes and no others.
     bool is_for(const std::string& endpoints) const { return endpoints == endpoints_; }
     AdvertisedNodes known() const;
-    /// Asks a node that has just answered, unless one was asked in the last ten seconds.
+    /// Updates the known nodes over a working `connection`, at most once in ten seconds.
     void refresh(Connection& connection, std::chrono::milliseconds limit);
 
 private:
@@ -49,7 +50,7 @@ private:
     std::chrono::steady_clock::time_point due_{};
 };
 
-/// For each list of endpoints, the URL to which a session of this command last moved. Any thread.
+/// Remembers, for each list of endpoints, the URL that a session last failed over to. Thread-safe.
 class LastEndpoints {
 public:
     std::string get(const std::string& endpoints) {

@@ -37,14 +37,14 @@ inline bool is_invalid(const Error& error) { return error.code == Code::invalid;
 inline bool is_not_found(const Error& error) { return error.code == Code::not_found; }
 inline bool no_drops(const QueueDetails& queue) { return !queue.drops; }
 inline bool no_retry_count(const QueueDetails& queue) { return !queue.retrying; }
-/// The test for a feature whose caller says whether an answer shows it.
+/// Returns `!is_shown`: the test for features whose caller inspects the answer itself.
 inline bool is_absent(const bool& is_shown) { return !is_shown; }
 template <broker::FormatVersion since>
 bool is_before(const std::uint64_t& format) {
     return format < since.value;
 }
 
-// Callers do without these features, or word the error themselves.
+// Callers do without the following features, or word the error themselves.
 inline constexpr Feature<Error> consuming_deletes{no_action_or_format};
 inline constexpr Feature<Error> declared_queues{no_format};
 inline constexpr Feature<Error> diagnoses{is_invalid};
@@ -61,7 +61,7 @@ inline constexpr Feature<Error> sqs_sizes{no_format};
 inline constexpr Feature<Error> tenants{no_action_or_format};
 inline constexpr Feature<Error> watches{no_action_or_format};
 
-// Callers require these features.
+// Callers pass the following features to `require`.
 inline constexpr Feature<Error> consumers{no_action, Code::invalid,
                                           "this broker is too old to list consumers; upgrade it"};
 inline constexpr Feature<Error> edits{no_action, Code::invalid,

@@ -4,7 +4,7 @@
 //     second      head start | probe ......
 //     third                     250 ms | probe, answered: the winner
 //
-// The rivals get only an unsigned probe, so a request never goes to two nodes.
+// The other endpoints get only an unsigned probe, so a request never goes to two nodes.
 #pragma once
 
 #include <chrono>
@@ -19,17 +19,21 @@ namespace cmq::client {
 
 inline constexpr std::chrono::milliseconds race_delay{250};
 
+/// Probes a client's other endpoints while the connection to the first one is slow.
 class Race {
 public:
-    /// Until `finish`, the caller uses only `all[first]`. If that is connected, nothing happens.
+    /// Starts probing the other connections after `head_start`, unless `all[first]` is connected.
+    /// Until `finish`, the caller must use only `all[first]`.
     Race(std::span<Connection> all, std::size_t first, std::chrono::milliseconds head_start);
-    /// Must be called once, after the request. Returns the winner if the request was abandoned.
+    /// Ends the race; call it once, after the request. If the request was abandoned, returns the
+    /// index of the connection that answered its probe first.
     std::optional<std::size_t> finish();
 
 private:
     std::span<Connection> all_;
     std::promise<void> finished_;
-    std::vector<std::pair<std::size_t, std::future<bool>>> rivals_;  // and whether each has won
+    /// For each probed connection: its index in `all_`, and whether its probe has won the race.
+    std::vector<std::pair<std::size_t, std::future<bool>>> rivals_;
 };
 
 }  // namespace cmq::client

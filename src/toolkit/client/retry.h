@@ -1,6 +1,6 @@
-// client/retry.h: the one rule for what follows a request, and what a command says while it waits.
+// client/retry.h: decides whether a request is retried, and tells the user why a command waits.
 //
-// The rule takes refusals and transport errors alike. Callers add only how long they wait.
+// One rule covers refusals and transport errors. Callers choose only how long to keep retrying.
 #pragma once
 
 #include <atomic>
@@ -16,21 +16,23 @@
 
 namespace cmq::client {
 
+/// What a command does after a request.
 enum class Next : std::uint8_t {
     done,
     skip,   // This message was refused; others may succeed.
-    retry,  // The condition may pass.
+    retry,  // The error may be transient.
     stop
 };
 
-/// What the caller knows beside the outcome.
+/// What the caller knows, beside a request's outcome, that decides whether to retry it.
 struct Situation {
     bool may_repeat = true;    // It does no harm if the request is executed twice.
     bool was_reached = true;   // The broker has answered before, so its address is right.
-    bool awaits_nodes = true;  // The caller waits for what no election repairs, as streams do.
+    bool awaits_nodes = true;  // The caller also retries outages that no leader election can end.
     bool insists = false;      // The user gave --retry-for.
 };
 
+/// Decides whether a command goes on, skips the message, retries or stops after a request.
 Next next_after(const Status& outcome, Situation situation = {});
 inline Next next_after(const Error& error, Situation situation = {}) {
     return next_after(Status(tl::unexpected(error)), situation);
@@ -45,7 +47,7 @@ bool is_rate_limited(const Error& error);  // Too many requests came.
 /// Returns the pause before the next attempt; pauses double from 50 to 400 ms.
 std::chrono::milliseconds retry_pause(std::chrono::nanoseconds waited);
 
-/// Tells the user why a command waits, once for each reason. Any thread.
+/// Tells the user why a command waits, once for each reason. Thread-safe.
 class RetryNotices {
 public:
     explicit RetryNotices(std::function<void(const std::string&)> print) : say(std::move(print)) {}
@@ -54,14 +56,14 @@ public:
     void resumed();
     enum class Limit : std::uint8_t { none, retries, timeout };
     void give_up(Limit limit = Limit::retries) { reached_ = limit; }
-    Limit reached() const { return reached_; }  // by the latest wait
+    Limit reached() const { return reached_; }  // which limit ended the last wait
 
     const std::function<void(const std::string&)> say;
 
 private:
     std::mutex mutex_;
-    std::set<std::string> outage_;  // the reasons since the broker last served a request
-    std::set<std::string> limits_;  // These come and go with each message, so they stay.
+    std::set<std::string> outage_;  // the reasons reported since the broker last served a request
+    std::set<std::string> limits_;  // the reported quota and rate errors; kept, as they recur often
     std::atomic<Limit> reached_ = Limit::none;
 };
 

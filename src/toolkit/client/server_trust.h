@@ -20,19 +20,20 @@ public:
     ServerTrust(const ServerTrust&) = delete;
     ServerTrust& operator=(const ServerTrust&) = delete;
 
-    /// Makes the handshakes of `context` fail unless the server is trusted. Must outlive `context`.
+    /// Makes the handshakes of `context` fail for untrusted servers. This object must outlive
+    /// `context`.
     void guard(SSL_CTX* context);
     /// Makes the next handshake read the CA file again, which a rotation may have replaced.
     void reload();
 
     /// Returns why the last server was refused; empty if it was not.
     const std::string& refusal() const { return refusal_; }
-    /// Returns whether its certificate was the reason, rather than our CA file.
+    /// Returns whether the last refusal was due to the server's certificate, not to our CA file.
     bool has_refused_certificate() const {
         return !refusal_.empty() && (is_loaded_ || !fingerprint_.empty());
     }
     void forget_refusal() { refusal_.clear(); }
-    /// Returns the CA file as messages name it.
+    /// Returns the name of the CA file, for error messages.
     std::string ca_name() const;
 
 private:

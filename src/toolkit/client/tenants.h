@@ -14,20 +14,21 @@ namespace cmq::client {
 class Session;
 
 struct NewKey {
-    std::optional<std::string> space{};  // nothing: the caller's
+    std::optional<std::string> space{};  // the key's namespace; nothing: the caller's
     std::string description{};
-    broker::Rights rights{};  // a temporary key without any gets the caller's
+    broker::Rights rights{};  // If empty, a temporary key gets the caller's rights.
     std::optional<Stamp> expires{};
-    std::optional<std::chrono::seconds> lifetime{};  // makes it a temporary key
+    std::optional<std::chrono::seconds> lifetime{};  // if set, the key is temporary
     bool for_console = false;
-    std::string name{};  // An older broker ignores it; Tenants::key_named detects that.
+    std::string name{};  // An older broker ignores the name; Tenants::key_named detects that.
 };
 
-/// Whether a key was not changed or deleted because that needs `force`.
+/// Returns whether `error` refuses to change or delete the last operator key without `force`.
 bool is_last_operator(const Error& error);
 
-/// A namespace is given by its name or its number. Every call may also return the errors that all
-/// calls of Client share, forbidden, not_found, and exists while the cluster is being upgraded.
+/// The client's calls for namespaces, keys and the audit log. A namespace is given by its name or
+/// number. Beside the errors that all calls of Client share, any call may return `forbidden` or
+/// `not_found`, or `exists` while the cluster is being upgraded.
 class Tenants {
 public:
     explicit Tenants(Session& session) : session_(session) {}
@@ -36,32 +37,34 @@ public:
     Result<broker::NamespaceView> set_namespace(const broker::SetNamespace& command);
     /// errors  exists: it is not empty.
     Status delete_namespace(const std::string& space);
-    /// Without `space`, returns the caller's.
+    /// Returns the namespace `space`, by default the caller's.
     Result<broker::NamespaceView> name_space(const std::optional<std::string>& space = {});
-    Result<std::vector<broker::NamespaceView>> namespaces();  // all pages
-    Result<broker::Quotas> namespace_defaults();              // the quotas of new ones
+    Result<std::vector<broker::NamespaceView>> namespaces();  // fetches all pages
+    Result<broker::Quotas> namespace_defaults();  // the default quotas of new namespaces
 
     Result<broker::KeyChanged> create_key(const NewKey& key);
     Result<broker::KeyChanged> import_key(const NewKey& key, const std::string& id,
                                           const std::string& secret);
     Result<broker::KeyChanged> set_key(const broker::SetKey& command);
-    /// Returns the new key. A broker that shows no origins ignores `new_id` and `secret`.
+    /// Replaces the key `id` and returns its successor. An older broker, which does not report
+    /// KeyDefinition::origin, ignores `new_id` and `secret`.
     Result<broker::KeyChanged> rotate_key(const std::string& id, std::chrono::seconds grace,
                                           const std::string& new_id = {},
                                           const std::string& secret = {});
-    Result<broker::KeyChanged> delete_key(const std::string& id, bool force);  // as in SetKey
-    /// Without `id`, returns the caller's.
+    /// Deletes the key `id`. With `force`, even the last operator key may be deleted.
+    Result<broker::KeyChanged> delete_key(const std::string& id, bool force);
+    /// Returns the key `id`, by default the caller's.
     Result<broker::KeyView> key(const std::optional<std::string>& id = {});
-    /// Returns nothing if there is no such key, or no such namespace.
+    /// Looks a key up by name. Returns nothing if there is no such key, or no such namespace.
     Result<std::optional<broker::KeyView>> key_named(const std::string& name,
                                                      const std::optional<std::string>& space);
-    /// Returns what became of an id, or with `space`, of a name; see KeyView::was_removed.
+    /// Returns the fate of a key id, or with `space` of a key name; see KeyView::was_removed.
     Result<broker::KeyView> key_history(const std::string& text,
                                         const std::optional<std::string>& space = {});
-    /// All pages. Without `space`, returns all keys that the caller may see.
+    /// Returns all keys of `space`, or without `space`, all keys that the caller may see.
     Result<broker::KeyList> keys(const std::optional<std::string>& space = {});
 
-    Result<broker::AuditPage> audit(const broker::ListAudit& query);  // one page
+    Result<broker::AuditPage> audit(const broker::ListAudit& query);  // fetches one page
     Result<broker::AuditLimits> set_audit_retention(const broker::SetAuditRetention& command);
 
 private:

@@ -11,10 +11,10 @@ namespace cmq::expect {
 
 struct Number {
     double rounded = 0;
-    std::string digits{};  // without the sign; only of an integer that `rounded` may have changed
+    std::string digits{};  // unsigned digits, kept only for an integer that `rounded` may distort
 };
 
-/// Returns `value`, which must be the number that `pointer` selects in the JSON `text`.
+/// Converts `value`, which must be the number at `pointer` in the JSON `text`, to a Number.
 Number number_of(const nlohmann::json& value, std::string_view text, const std::string& pointer);
 
 std::partial_ordering compare(const Number& left, const Number& right);

@@ -1,6 +1,6 @@
-// flow/environment.h: what consumers need beside a client: time, threads and the user's signal.
-// They reach the system only through these interfaces, so that tests can run them in virtual time
-// and choose which thread goes next (tests/unit/flow).
+// flow/environment.h: what consumers need beside a client: time, threads and the stop signal.
+// Consumers reach the system only through these interfaces, so that tests can run them in virtual
+// time and choose which thread goes next (tests/unit/flow).
 #pragma once
 
 #include <chrono>
@@ -15,12 +15,12 @@
 
 namespace cmq::cmd {
 
-/// A clock, and threads that wait by it. Any thread.
+/// A clock that also starts threads and lets them wait, so that tests can fake both. Thread-safe.
 class Scheduler : public Clock {
 public:
     class Thread {
     public:
-        virtual ~Thread() = default;  // waits for its end
+        virtual ~Thread() = default;  // joins the thread
     };
 
     virtual std::unique_ptr<Thread> start(std::function<void()> work) = 0;
@@ -34,7 +34,7 @@ public:
 /// The clocks and threads of the operating system.
 Scheduler& system_scheduler();
 
-/// Its parts outlive whatever it is passed to.
+/// The scheduler, stop signal and progress display of a command. They must outlive their users.
 struct Environment {
     Scheduler& scheduler;
     const StopSignal& interrupt;

@@ -1,4 +1,4 @@
-// flow/output_monitor.h: how far the reader of printed messages has got, and the wait for it.
+// flow/output_monitor.h: tracks how much of standard output was read, and waits for its reader.
 #pragma once
 
 #include <chrono>
@@ -22,38 +22,39 @@ public:
     /// A pipe or a socket holds bytes until they are read; a file or a terminal takes them at once.
     virtual bool is_pipe() const = 0;
     virtual bool is_reader_gone() const = 0;
-    /// False if the reader is known to be a stage of a pipeline. The call takes milliseconds.
+    /// Returns whether the reader may be a caller that reads only after this process exits; false
+    /// for a known stage of a pipeline. The call takes milliseconds.
     virtual bool may_reader_await_exit() const = 0;
     /// Whether a signal came, or the reader has gone.
     virtual bool is_interrupted() const = 0;
-    /// Waits for `time`. Returns true, and early, if the reader has gone.
+    /// Sleeps for `time`, but returns true at once if the reader closes its end.
     virtual bool reader_goes_within(std::chrono::microseconds time) = 0;
 
-    /// Bytes printed so far; those of them that were written; and those not read yet.
+    /// These getters count the bytes printed, written to the descriptor, and not yet read from it.
     virtual std::uint64_t printed_bytes() const = 0;
     virtual std::uint64_t written_bytes() const = 0;
     virtual std::uint64_t unread_bytes() const = 0;
 
-    /// From now on `call` runs every 100 ms that a write waits for the reader, on the same thread.
-    /// If it returns false, the write fails. Empty: nothing runs.
+    /// Sets a function that runs every 100 ms, on the writing thread, while a write is blocked. If
+    /// `call` returns false, the write fails. An empty `call` removes the function.
     virtual void while_write_waits(std::function<bool()> call) = 0;
 };
 
-/// Watches the standard output (cli/output.h). One at a time.
+/// Returns a monitor of standard output (cli/output.h). Only one may exist at a time.
 std::unique_ptr<OutputMonitor> monitor_standard_output();
 
 inline constexpr auto reader_too_slow =
     "--timeout expired while waiting for the reader of standard output";
 
-/// When the --timeout of a command expires. Any thread.
+/// The deadline that a command's --timeout sets. Thread-safe.
 class TimeLimit {
 public:
-    /// Whether the time counts that is spent on a reader that goes on reading.
+    /// Whether time spent waiting for a slow but active reader of the output counts as elapsed.
     enum class ReaderTime : std::uint8_t { counted, excused };
 
     explicit TimeLimit(Steady at, ReaderTime rule = ReaderTime::counted) : at_(at), rule_(rule) {}
     Steady at() const;
-    /// Notes a wait for the reader. Waits of several threads count once where they overlap.
+    /// Postpones the deadline by a wait for the reader, if `excused`. Overlapping waits count once.
     void note_wait(Steady from, Steady to);
 
 private:
@@ -62,14 +63,15 @@ private:
     const ReaderTime rule_;
 };
 
-/// Waits for the reader on behalf of a command that deletes what it prints, and says why. No delay
-/// counts as a read. The exception is a caller that may read only after our exit, and would hang.
+/// Waits until the reader of standard output has read what was printed, for a command that then
+/// deletes those messages, and tells the user why it waits. No timeout replaces the read. The one
+/// exception is a caller that may read only after our exit, since waiting for it would deadlock.
 class ReaderWait {
 public:
-    /// For how long the reader may be taken for such a caller.
+    /// When the reader may be assumed to read only after our exit, which ends the wait.
     enum class Exception : std::uint8_t { never, until_first_read, also_after_stall, always };
 
-    /// The references outlive this. `noun` names what is printed.
+    /// The references must outlive this object. `noun` names the printed items in notices.
     ReaderWait(OutputMonitor& output, const Clock& clock, Progress& progress, const char* noun,
                Exception exception, TimeLimit& deadline)
         : output_(output),
@@ -81,15 +83,17 @@ public:
 
     /// Returns how many of the bytes that this process wrote have certainly been read.
     std::uint64_t taken_bytes();
-    /// Returns false if the reader has gone, if it `awaits_exit`, or if it pauses while `is_urged`.
+    /// Waits until `is_done`. Returns false if the reader has gone, if it `awaits_exit`, or if it
+    /// pauses after a signal or the deadline.
     bool until(const std::function<bool()>& is_done);
-    /// The same, until the bytes that are in the pipe now have been read, whoever wrote them.
+    /// Waits like `until` for the bytes that are in the pipe now to be read, whoever wrote them.
     bool until_read();
-    /// For OutputMonitor::while_write_waits.
+    /// Returns whether a blocked write should go on waiting; for OutputMonitor::while_write_waits.
     bool keeps_writing();
 
-    void assume_begun() { has_begun_ = true; }  // for the wording and the time of the notice
-    /// Gives the notice another reason for the wait than a delete.
+    /// Treats the reader as having begun to read, which changes the wording and time of the notice.
+    void assume_begun() { has_begun_ = true; }
+    /// Sets the reason that the notice gives for the wait; by default it speaks of a delete.
     void explain(std::string reason) { reason_ = std::move(reason); }
     bool awaits_exit() const { return awaits_exit_; }
     bool is_absent() const { return has_said_why_ && taken_ == 0; }
@@ -110,10 +114,11 @@ private:
     TimeLimit& deadline_;
     std::string reason_;
     Steady moved_{};                          // when the reader last read, or had nothing to read
-    std::uint64_t written_ = 0, unread_ = 0;  // at the last look
-    std::uint64_t consumed_ = 0;  // a lower bound, as others may write between two looks
+    std::uint64_t written_ = 0, unread_ = 0;  // the byte counts of `output_` at the last check
+    std::uint64_t consumed_ = 0;  // bytes read from the pipe; a lower bound if others write too
+    /// Our first `written` bytes have certainly been read once `consumed_` reaches `consumed`.
     struct Mark {
-        std::uint64_t written, consumed;  // These bytes are taken once so many are consumed.
+        std::uint64_t written, consumed;
     };
     std::deque<Mark> marks_;
     std::uint64_t taken_ = 0;

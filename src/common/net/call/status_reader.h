@@ -1,6 +1,6 @@
-// net/call/status_reader.h: reads a response of which only the status line has to be well-formed.
+// net/call/status_reader.h: reads an HTTP response; only its status line must be well-formed.
 //
-// The header and the body are followed only to keep Retry-After and the start of the body, and to
+// The header and the body are parsed only to keep Retry-After and the start of the body, and to
 // learn whether the connection can carry another request. Memory does not grow with the response.
 #pragma once
 
@@ -16,10 +16,10 @@ namespace cmq::net {
 
 class StatusReader {
 public:
-    /// On a reused connection, stray bytes of the previous response may precede the status line.
+    /// Whether the connection was used before; if so, stray bytes may precede the status line.
     enum class Connection { fresh, reused };
 
-    /// Keeps the first `body_max` bytes of the body.
+    /// The reader keeps the first `body_max` bytes of the response's body.
     StatusReader(std::size_t body_max, Connection connection)
         : body_max_(body_max), connection_(connection) {}
 

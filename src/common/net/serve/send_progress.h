@@ -7,11 +7,11 @@
 namespace cmq::net {
 
 struct SendProgress {
-    std::uint64_t acknowledged_bytes = 0;  // by the peer, since the connection began
+    std::uint64_t acknowledged_bytes = 0;  // acknowledged by the peer since the connection began
     bool has_more = false;                 // some bytes are unsent or unacknowledged
 };
 
-/// Returns zeros if the kernel does not keep these statistics.
+/// Returns how much the peer of a TCP socket has acknowledged; zeros if the kernel does not tell.
 SendProgress send_progress_of(int socket);
 
 }  // namespace cmq::net

@@ -1,7 +1,7 @@
 // broker/apply/apply_audit.h: writes and reads the audit log (broker/tenants/audit_log.h).
 //
-// A record is made where its command is applied, so it exists exactly if the command took effect,
-// on every replica.
+// Each replica adds the audit record while it applies the command, so a record exists if and only
+// if the command took effect.
 #pragma once
 
 #include <string>
@@ -15,15 +15,15 @@ namespace cmq::broker {
 Outcome on(Core& core, const Context& context, const SetAuditRetention& command);
 Outcome on(Core& core, const Context& context, const RecordCall& command);
 
-/// Records what the caller did to messages, where only the state tells whether that needs a record.
-/// Does nothing before ledger_format.
+/// Adds an audit record of the caller's `action` on the messages of `queue`, for commands where
+/// only the state tells whether a record is due. Does nothing before ledger_format.
 void audit_messages(Core& core, const Context& context, const char* action, const Queue& queue,
                     std::string detail);
 
-/// `key` is the caller's.
+/// Answers a query for audit records. `key` is the id of the caller's access key.
 Outcome list_audit(Core& core, std::string_view key, Stamp now, const ListAudit& question);
 
-/// Make it before a command is applied, and call `record` if that succeeded.
+/// Audits one command. Construct it before the command is applied; call `record` on success.
 class CommandAudit {
 public:
     CommandAudit(Core& core, const Command& command);
@@ -34,11 +34,11 @@ private:
 
     Core& core_;
     const Command& command_;
-    // What some replies do not tell.
-    std::vector<KeyRow> keys_;  // before a DeclareKeys
-    NamespaceView deleted_;     // by a DeleteNamespace
-    std::string parent_key_;    // of the caller of a DeleteKey, which may delete both
-    bool ends_backup_ = false;  // a DropNode removes a node that made a backup
+    // The fields below hold facts for the audit record that the command's reply lacks.
+    std::vector<KeyRow> keys_;  // all access keys, as they were before a DeclareKeys command
+    NamespaceView deleted_;     // the namespace that a DeleteNamespace command deletes
+    std::string parent_key_;    // parent of the caller's key; a DeleteKey may delete both keys
+    bool ends_backup_ = false;  // true if a DropNode command removes a backup node
 };
 
 }  // namespace cmq::broker

@@ -1,4 +1,4 @@
-// broker/apply/apply_sends.h: the rules of a publish, for queries.
+// broker/apply/apply_sends.h: lets a query find the subscriptions that a publish would reach.
 #pragma once
 
 #include "broker/apply/core.h"

@@ -1,7 +1,7 @@
 // broker/apply/apply_tenants.h: the commands and queries about namespaces and keys.
 //
-// Each checks its caller's key against the state, as that may have changed since a node admitted
-// the request. Without a caller they are refused.
+// Each function checks the caller's access key against the state again, because the key may have
+// changed since a node admitted the request. A request without a caller is refused.
 #pragma once
 
 #include "broker/apply/core.h"
@@ -17,7 +17,7 @@ Outcome on(Core& core, const Context& context, const RotateKey& command);
 Outcome on(Core& core, const Context& context, const DeleteKey& command);
 Outcome on(Core& core, const Context& context, const DeclareKeys& command);
 
-/// `key` is the caller's.
+/// Answers a query for namespaces. `key` is the id of the caller's access key.
 Outcome list_namespaces(Core& core, std::string_view key, Stamp now,
                         const ListNamespaces& question);
 Outcome list_keys(Core& core, std::string_view key, Stamp now, const ListKeys& question);
@@ -25,11 +25,12 @@ std::vector<std::string> key_file_warnings(Core& core);
 
 std::vector<LinkView> links_made_by(Core& core, Namespace space, const ListKeyLinks& maker);
 
-/// Call when `tenant_format` comes into force: gives the namespaces in use their rows, and expects
-/// a file of keys from each member.
+/// Creates rows for the namespaces in use, and marks each member as yet to declare its key file.
+/// Call it when `tenant_format` comes into force.
 void begin_tenants(Core& core);
 
-/// Call after a command succeeded: if it made or redirected a link, records the caller's key.
+/// Records the caller's key as the creator of any link that `action` has made or redirected. Call
+/// it after the command has succeeded.
 void record_link(Core& core, const Context& context, const Action& action);
 
 }  // namespace cmq::broker

@@ -1,7 +1,7 @@
 // broker/apply/caller_rights.h: the checks of rights that depend on the state.
 //
-// The router has checked all that a request itself tells (broker/permission.h). Where a link leads
-// at present, and where a dead letter came from, only the state knows.
+// The router checks the rights that follow from the request alone (broker/permission.h). Only the
+// state knows the current target of a subscription or other link, and the source of a dead letter.
 #pragma once
 
 #include <optional>
@@ -12,16 +12,18 @@
 
 namespace cmq::broker {
 
-/// Returns the present rights of a caller's key; nothing: it has been revoked. Calls without a key,
-/// and keys that are only in a file so far, may do everything with queues and topics.
+/// Returns the current rights of a caller's key; nothing if the key is revoked. Calls without a
+/// key, and keys that are only in a file so far, may do everything with queues and topics.
 std::optional<Rights> rights_of(const Core& core, std::string_view key, Stamp now);
-/// The same for a command. A revoked key has none.
+/// Returns the current rights of the key that issued a command. A revoked key has no rights.
 Rights rights_of(const Core& core, const Context& context);
 
-/// To change or end a subscription, a key needs `manage` on the topic, or the rights to make it.
+/// Returns a refusal unless `rights` allow changing or deleting `subscription`. That needs `manage`
+/// on the topic, or the rights to create the subscription.
 std::optional<Refusal> check_may_alter(const Rights& rights, std::string_view topic,
                                        const Subscription& subscription);
-/// The same; a new target, filter or secret also needs the rights to make what results.
+/// Applies check_may_alter to `command`. A new target, filter or secret also needs the rights to
+/// create the resulting subscription.
 std::optional<Refusal> check_change(const Rights& rights, const SetSubscription& command,
                                     const Subscription& subscription);
 

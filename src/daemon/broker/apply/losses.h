@@ -1,8 +1,8 @@
-// broker/apply/losses.h: what a change would lose. Nothing here changes the state.
+// broker/apply/losses.h: predicts which data a command would lose, without changing the state.
 //
-// Each kind of loss (api/risk.h) has one function that counts it, from the messages and from the
-// settings before and after the change. The answer has a loss only if the command, or a setting
-// that it moves in the harmful direction, declares that kind.
+// One function counts each kind of loss (api/risk.h), from the messages and from the settings
+// before and after the change. A kind of loss is reported only if it is declared for the command,
+// or for a setting that the command changes in the harmful direction.
 #pragma once
 
 #include <span>
@@ -12,11 +12,12 @@
 
 namespace cmq::broker {
 
-/// declared  as in PeekDeclared. One for a queue that `rights` do not allow to inspect is ignored,
-///           because the answer could tell how many messages that queue has.
+/// Answers a query about what a change would lose. `declared` has encoded SetQueueAttributes to
+/// assume as applied first. Those for queues that `rights` may not inspect are ignored, because the
+/// answer could reveal how many messages such a queue has.
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange& question,
                        std::span<const std::string> declared = {}, const Rights& rights = {});
-/// Answers the question of format 17, which has only the kinds `counted_by_peek_loss`.
+/// Answers format 17's query about what a change would lose, for the kinds `counted_by_peek_loss`.
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekLoss& question);
 
 }  // namespace cmq::broker

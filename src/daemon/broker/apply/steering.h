@@ -1,7 +1,7 @@
-// broker/apply/steering.h: pauses, rates and the limit on messages in flight (M20).
+// broker/apply/steering.h: enforces a queue's pause, rate limit and limit on messages in flight.
 //
-// Consumers and pushes receive, so one check holds for both. A subscription that delivers to a
-// queue takes a permit when the message has arrived there, also if that is in another shard.
+// Consumers and pushes both use receives, so one check covers both (M20). A subscription to a queue
+// takes a rate permit when the message arrives in that queue, even if it is in another shard.
 #pragma once
 
 #include <algorithm>
@@ -22,25 +22,25 @@ inline std::int64_t free_slots(const Queue& queue) {
     return most - std::min(most, static_cast<std::int64_t>(queue.tally.leased));
 }
 
-/// Returns how many messages `queue` may give out at `now`.
+/// Returns how many messages the pause, rate and in-flight limit let `queue` deliver at `now`.
 inline std::int64_t allowance(const Queue& queue, Stamp now) {
     return std::min(free_slots(queue), queue.throttle.permits(queue.attributes, now));
 }
 
-/// Returns whether a subscription may pass one more message on to `way`, which may be null. Those
-/// in an outbox have yet to take their permits.
+/// Returns whether a subscription with the backlog `waiting` may forward one more message to `way`,
+/// its target or outbox (or null). Messages in an outbox have not taken their rate permits yet.
 inline bool may_forward(const Queue& waiting, const Queue* way, Stamp now) {
     const auto allowed = allowance(waiting, now);
     if (allowed == endless_permits) return true;
     return std::cmp_greater(allowed, way != nullptr && is_outbox(*way) ? way->tally.undeleted : 0);
 }
 
-/// Returns when a subscription tries again to pass on the messages that wait.
+/// Returns when a subscription next tries to forward the messages in its backlog, `waiting`.
 inline Stamp next_forward(const Queue& waiting, Stamp now) {
     return allowance(waiting, now) == 0 ? waiting.throttle.opens : now + move_pause;
 }
 
-/// Brings the throttle up to date after `count` deliveries, and tells whoever waits for it.
+/// Takes `count` permits from the queue's rate limiter, and wakes whatever waits for the queue.
 inline void update_throttle(Core& core, Queue& queue, std::int64_t count = 0) {
     core.store.flush.touch(queue);
     queue.throttle.take(count, queue.attributes, core.clock);
@@ -53,7 +53,7 @@ inline void take_permits(Core& core, Queue& queue, std::int64_t count) {
     if (queue.attributes.rate > 0 && count > 0) update_throttle(core, queue, count);
 }
 
-/// Sets the rate, burst and pause that `changes` name. The queue must still have its old rate.
+/// Applies the rate, burst and pause in `changes`. Call it while `queue` still has its old rate.
 void steer(Core& core, Queue& queue, const auto& changes) {
     if (!changes.rate && !changes.burst && !changes.pause) return;
     update_throttle(core, queue);
@@ -65,7 +65,7 @@ void steer(Core& core, Queue& queue, const auto& changes) {
     update_throttle(core, queue);
 }
 
-/// Returns the attributes as answers have them.
+/// Returns the attributes of `queue` as clients see them, with the time that is left of its pause.
 inline Attributes attributes_at(const Queue& queue, Stamp now) {
     auto attributes = queue.attributes;
     attributes.pause = queue.throttle.pause_left(now);

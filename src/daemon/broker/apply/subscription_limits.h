@@ -1,8 +1,8 @@
 // broker/apply/subscription_limits.h: limits on the messages that wait for a subscription.
 //
-// Their number, total size and age are limited. Beyond a limit the oldest messages are dropped, and
-// counted; but see dead_letter_expired. The size of each waiting message is in its block, and their
-// sum in its chunk.
+// The backlog is limited in number, total size and age. Beyond a limit the oldest messages are
+// dropped and counted, unless dead_letter_expired moves them to a dead-letter queue. Each block
+// stores the sizes of its messages, and each chunk stores their sum.
 #pragma once
 
 #include <cstddef>
@@ -12,16 +12,16 @@
 
 namespace cmq::broker {
 
-/// Appends a message of `bytes` to those that wait for `subscription`, after making room for it.
-/// The size in `message`, if it has one, replaces `bytes`.
+/// Appends a message of `bytes` to the backlog of `subscription`, after dropping old messages to
+/// make room. A size in `message` overrides `bytes`.
 void append_waiting(Core& core, Subscription& subscription, const Arrival& message,
                     std::size_t bytes);
 
-/// Returns whether a redriven message of `bytes` fits into `queue`, if that is a subscription's.
-/// Otherwise the next publish would drop what the redrive has brought.
+/// Returns whether a redriven message of `bytes` fits the backlog limits, if `queue` belongs to a
+/// subscription. Without this check, the next publish would drop redriven messages.
 bool fits_backlog(const Core& core, const Queue& queue, std::uint64_t bytes);
 
-/// Calls advance_floors, and counts the expired messages as dropped if `queue` is a subscription's.
+/// Expires the old messages of `queue` (advance_floors). A subscription counts them as dropped.
 void expire_messages(Core& core, Queue& queue, Stamp now);
 
 }  // namespace cmq::broker

@@ -1,9 +1,9 @@
-// broker/apply/withholding.h: keeps a message that has failed for the worker that suits it best.
+// broker/apply/withholding.h: reserves a failed message for the worker best suited to retry it.
 //
-// A worker that has not had the message suits it better than one that has, unless it is broken.
-// Otherwise the better Standing decides. A message is withheld from a receive only if one of
-// Receive::peers suits it strictly better, so workers never wait for each other. The leader
-// limits that wait through Receive::just_failed.
+// A worker that has not tried the message is better suited than one that has, unless the worker is
+// broken. Otherwise the healthier worker (Standing) is better. A message is withheld from a receive
+// only if another worker in Receive::peers is strictly better, so workers never wait for each
+// other. The leader limits how long a message is withheld, through Receive::just_failed.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +16,15 @@ namespace cmq::broker {
 
 /// Which ready messages a receive may take.
 struct MessageChoice {
-    std::optional<std::vector<std::uint64_t>> only{};  // sequences; nothing: all but `withheld`
+    std::optional<std::vector<std::uint64_t>> only{};  // allowed sequences; unset: all but withheld
     std::vector<Held*> withheld{};
 };
 
-/// Also applies the rule of `deliverable_beyond_quota`. Changes nothing.
+/// Chooses the ready messages that `receive` may take: none that suits another worker better, and
+/// none that `deliverable_beyond_quota` excludes. Changes nothing.
 MessageChoice choose_messages(Core& core, Queue& queue, const Receive& receive);
 
-/// Adds to Held::workers of a message that has just been leased.
+/// Records in Held::workers that `worker` has just received the message.
 void note_worker(Held& held, WorkerId worker);
 
 }  // namespace cmq::broker

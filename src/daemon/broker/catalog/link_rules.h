@@ -1,8 +1,8 @@
-// broker/catalog/link_rules.h: the rules for links to queues.
+// broker/catalog/link_rules.h: validates links to queues: dead-letter targets and schedule targets.
 //
-// Apply gathers the facts from its own shard, and the router from the other shards
-// (cluster/route/fan_out.h). Apply also replays old entries, so a change of a rule needs a format
-// version.
+// The state machine gathers the facts from its own shard, and the router from the other shards
+// (cluster/route/fan_out.h). The state machine also replays old log entries, so changing a rule
+// needs a new format version.
 #pragma once
 
 #include <cstddef>
@@ -18,25 +18,25 @@ namespace cmq::broker {
 struct DeadLetterLink {
     std::string_view target{};
     bool closes_cycle = false;
-    bool is_unrestricted = false;  // CMQ's rules about chains and sources do not apply.
+    bool is_unrestricted = false;  // exempt from CMQ's limits on dead-letter chains and sources
     bool target_has_dead_letter_queue = false;
     bool source_takes_dead_letters = false;
-    std::size_t other_sources = 0;  // of the target, as far as they count against its limit
+    std::size_t other_sources = 0;  // the target's other sources that count against its limit
 };
 
-/// Returns nothing if the link may be made.
+/// Returns the refusal of a new link to a dead-letter queue; nothing if the link is allowed.
 std::optional<Refusal> check_dead_letter_link(const DeadLetterLink& link);
 
-/// Returns nothing if a queue with the attributes `target` can deliver `body` for a schedule.
+/// Returns a refusal unless a queue with the attributes `target` accepts a schedule's `body`.
 std::optional<Refusal> check_schedule_link(std::string_view body, const Attributes& target);
 
-/// Whether a queue or subscription prevents the deletion of its dead-letter queue. Those of SQS and
-/// SNS do not: they keep its name.
+/// Returns whether a queue or subscription prevents the deletion of its dead-letter queue. Sources
+/// made through SQS or SNS do not; they keep the deleted queue's name.
 bool needs_dead_letter_queue(const Attributes& source, bool has_sns_rules);
 
 Refusal dead_letter_queue_missing(std::string_view target);
 
-/// The refusal names `source` only if `rights` allow inspecting it.
+/// Refuses to delete the dead-letter queue of `source`, which is named only if `rights` may see it.
 Refusal dead_letter_queue_in_use(std::string_view source, const Rights& rights);
 
 }  // namespace cmq::broker

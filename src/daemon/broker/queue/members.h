@@ -1,8 +1,8 @@
-// broker/queue/members.h: the groups and priorities of the messages of one block, and their links
-// in the chains of broker/queue/groups.h.
+// broker/queue/members.h: stores the group and priority of each message in a block, and its links
+// in its chain, the list of messages with that group and priority (broker/queue/groups.h).
 //
-// Neighbours that follow each other in one chain share an entry. So a backlog that has one priority
-// and one group takes an entry per block, not per message.
+// Adjacent messages of one chain share an entry. So a backlog with one priority and one group takes
+// an entry per block, not per message.
 #pragma once
 
 #include <cstddef>
@@ -14,48 +14,49 @@
 
 namespace cmq::broker {
 
-/// What decides a message's chain. It stays with the message when that moves to another queue.
+/// A message's group and priority, which select its delivery chain. They survive a move of queue.
 struct Grouping {
-    std::uint64_t group = 0;  // a digest of its name; 0: none
+    std::uint64_t group = 0;  // a hash of the message group's name; 0: no group
     std::uint8_t priority = 0;
 };
 
-/// The place of a message in its chain.
+/// A message's node in its chain, the doubly linked list of messages with one group and priority.
 struct Member {
-    std::uint8_t offset = 0;   // in the block
-    std::uint64_t group = 0;   // a digest of its name; never 0
-    std::uint64_t before = 0;  // how far away the next older one of the chain is; 0: none
-    std::uint64_t after = 0;   // and the next younger one
-    /// Nothing: it is 0, and the queue has neither priorities nor fairness. Since version 12.
+    std::uint8_t offset = 0;   // the message's position in its block
+    std::uint64_t group = 0;   // a hash of the message group's name; never 0
+    std::uint64_t before = 0;  // distance to the next older message of the chain; 0: none
+    std::uint64_t after = 0;   // distance to the next newer message of the chain
+    /// Absent if the priority is 0 and the queue has no priorities or fairness. Since version 12.
     std::optional<std::uint8_t> priority{};
 
     Grouping grouping() const { return {group, priority.value_or(0)}; }
 };
 
+/// The chain links of all messages in one block, run-length encoded.
 class Members {
 public:
     bool empty() const { return runs_.empty(); }
-    bool has_priorities() const;  // then the row needs version 12
+    bool has_priorities() const;  // if true, the block's checkpoint row needs format 12
     std::optional<Member> find(std::uint64_t offset) const;
-    std::vector<Member> all() const;  // by offset
+    std::vector<Member> all() const;  // sorted by offset
 
-    void put(const Member& member);  // adds or replaces it
-    void erase(std::uint64_t bits);  // one bit per offset
+    void put(const Member& member);  // adds `member`, or replaces the one at its offset
+    void erase(std::uint64_t bits);  // removes the members whose offsets are set in `bits`
 
-    // A row has two lists, of which at least one is empty: single members, and, since version 12,
-    // runs. The decoders return false if the list is not valid.
+    // A block's checkpoint row has two lists, of which at least one is empty: single members and,
+    // since version 12, runs of members. The decoders return false if their list is invalid.
     void encode_singles(Encoder& out) const;
     void encode_runs(Encoder& out) const;
     bool decode_singles(Decoder& in);
     bool decode_runs(Decoder& in);
 
 private:
-    /// `count` members whose links to each other are all 1.
+    /// `count` adjacent messages that are also consecutive in one chain.
     struct Run {
         std::uint8_t offset = 0, count = 0;
         std::optional<std::uint8_t> priority{};
         std::uint64_t group = 0;
-        std::uint64_t before = 0, after = 0;  // of the first; of the last
+        std::uint64_t before = 0, after = 0;  // chain links of the first and the last message
 
         std::uint64_t end() const { return std::uint64_t{offset} + count; }
         Member at(std::uint64_t place) const;
@@ -64,9 +65,9 @@ private:
 
     /// Splits the run that spans `offset`. Returns the first run that begins there or later.
     Runs::iterator split_at(std::uint64_t offset);
-    void merge_into_previous(Runs::iterator run);  // if it continues that one
+    void merge_into_previous(Runs::iterator run);  // only if `run` continues the previous run
 
-    Runs runs_;  // by offset; each is as long as possible, so equal members give equal rows
+    Runs runs_;  // sorted by offset; runs are maximal, so that the encoding is canonical
 };
 
 }  // namespace cmq::broker

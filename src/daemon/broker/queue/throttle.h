@@ -1,7 +1,7 @@
-// broker/queue/throttle.h: the pause of a queue, and the token bucket of its rate.
+// broker/queue/throttle.h: the pause of a queue, and the token bucket that limits its rate.
 //
-// The bucket holds Attributes::burst permits; by default those of one second, and at least one. It
-// is replicated, so a new leader allows no extra burst. Rates are messages an hour; 0 is no limit.
+// The bucket holds Attributes::burst permits: by default one second's worth, and at least one. It
+// is replicated, so a new leader allows no extra burst. Rates are messages per hour; 0: no limit.
 #pragma once
 
 #include <algorithm>
@@ -17,11 +17,12 @@ namespace cmq::broker {
 
 inline constexpr std::int64_t endless_permits = INT64_MAX;
 
+/// The state of a queue's pause and of its token bucket. One permit allows one delivery.
 struct Throttle {
-    Stamp paused_until{};   // max: until it is resumed
-    std::int64_t used = 0;  // parts of permits that the bucket lacked at `used_at`
+    Stamp paused_until{};   // Stamp::max(): paused until a command resumes the queue
+    std::int64_t used = 0;  // how far the bucket was from full at `used_at`, in `permit_parts`
     Stamp used_at{};
-    /// When deliveries can go on. max: nothing holds them back, or only a command can end that.
+    /// When deliveries can resume; max if nothing blocks them, or only a command can unblock them.
     Stamp opens = Stamp::max();
 
     /// Returns how many messages may be delivered at `now`.
@@ -37,14 +38,14 @@ struct Throttle {
         const auto start = paused_until == Stamp::max() ? now : std::max(paused_until, now);
         if (time <= start) return 0;
         if (queue.rate == 0) return endless_permits;
-        // Whole hours are counted apart, as their parts could overflow.
+        // Whole hours are counted separately, because counting them in parts could overflow.
         const auto hours = (time - start).count() / permit_parts;
         const auto rest = (time - start).count() % permit_parts;
         const auto parts = capacity(queue) - used_by(queue.rate, start) + queue.rate * rest;
         return static_cast<std::uint64_t>(queue.rate * hours + parts / permit_parts);
     }
 
-    /// Takes `count` permits, which may be none, and sets `opens`.
+    /// Takes `count` permits (maybe 0) from the bucket, and computes when deliveries can resume.
     void take(std::int64_t count, const Attributes& queue, Stamp now) {
         const auto rate = queue.rate, full = capacity(queue);
         used = rate == 0 ? 0 : std::min(used_by(rate, now) + count * permit_parts, full);
@@ -52,14 +53,14 @@ struct Throttle {
         opens = paused_until;
         if (const auto lack = used + permit_parts - full; rate > 0 && lack > 0) {
             const std::chrono::milliseconds refill{(lack + rate - 1) / rate};
-            // A small bucket must not overflow during the wait.
+            // Wait at most half the bucket's refill time, so that a small bucket does not overflow.
             const auto least = std::min(wait_min, std::chrono::milliseconds{full / rate / 2});
             opens = std::max(opens, now + std::max(refill, least));
         }
         if (opens <= now) opens = Stamp::max();
     }
 
-    /// Returns what is left of the pause, as Attributes::pause.
+    /// Returns the remaining seconds of the pause, or `forever`, as in Attributes::pause.
     std::int64_t pause_left(Stamp now) const {
         if (paused_until == Stamp::max()) return forever;
         return std::chrono::ceil<std::chrono::seconds>(std::max(paused_until, now) - now).count();
@@ -80,9 +81,9 @@ struct Throttle {
     friend bool operator==(const Throttle&, const Throttle&) = default;
 
 private:
-    /// The milliseconds of an hour, so that each of them adds `rate` parts without any rounding.
+    /// Fractions per permit: the milliseconds in an hour, so a millisecond refills `rate` parts.
     static constexpr std::int64_t permit_parts = 3'600'000;
-    /// Each wait ends with a log entry, so a high rate gives out its permits in batches.
+    /// The shortest wait for a refill. Each wait costs a log entry, so high rates work in batches.
     static constexpr std::chrono::milliseconds wait_min{10};
 
     static std::int64_t capacity(const Attributes& queue) {

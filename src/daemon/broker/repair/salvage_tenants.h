@@ -10,12 +10,12 @@
 
 namespace cmq::broker {
 
-/// errors  corrupt: a key lacks its namespace or its parent.
+/// Checks the namespaces and keys. errors  corrupt: a key lacks its namespace or its parent.
 Status audit_tenants(const Tenants& tenants);
 
-/// Drops the damaged rows, and makes the others consistent. A lost key that a file declares comes
-/// back when the broker reads that file. `core` has the state's own row; `in_use` are the
-/// namespaces that have queues or topics. Returns what was lost, as in Mended::forgotten.
+/// Drops the damaged rows of namespaces and keys, and makes the remaining rows consistent. A lost
+/// key that a file declares returns when the broker reads that file. `core` has the state's own
+/// row; `in_use` are the namespaces with queues or topics. Returns the losses (Mended::forgotten).
 std::vector<std::string> salvage_tenants(RowMap& rows, const Core& core,
                                          std::set<Namespace> in_use);
 

@@ -1,4 +1,4 @@
-// broker/shards/directory_change.h: the difference between two copies of the directory. Pure.
+// broker/shards/directory_change.h: computes and applies deltas of the cluster directory. Pure.
 #pragma once
 
 #include <cstddef>
@@ -11,15 +11,15 @@ namespace cmq::broker {
 
 DirectoryChange change_between(const DirectoryCopy& older, const DirectoryCopy& newer);
 
-/// Whether `change` can be applied to a copy of `version`, and leads to a newer one.
+/// Returns whether `change` applies to a directory at `version`, and yields a newer version.
 bool follows(const DirectoryChange& change, LogIndex version);
 
-/// errors  invalid: `change` is from another version, or leads to none that is newer.
+/// Applies `change`. errors  invalid: it starts from another version, or yields no newer one.
 Status apply_change(DirectoryCopy& copy, const DirectoryChange& change);
 
 /// Divides a change into commands of about `bytes_max`.
 std::vector<AdoptDirectory> adoption_of(const DirectoryChange& change, std::size_t bytes_max);
-/// The reverse: adds the change in the next of those commands.
+/// Appends `next` to `change`, to reassemble a change that adoption_of has divided.
 void join_change(DirectoryChange& change, const DirectoryChange& next);
 
 }  // namespace cmq::broker

@@ -1,4 +1,5 @@
-// broker/shards/outboxes.h: the outboxes of a shard, and how far it has taken those of others.
+// broker/shards/outboxes.h: indexes a shard's outboxes (hidden queues of messages for other
+// shards), and records how many messages this shard has accepted from the outboxes of other shards.
 //
 // Outboxes are found only through this index, so no client can name one. broker/queue_role.h has
 // their names, and broker/apply/apply_outboxes.h their rules.
@@ -16,7 +17,7 @@
 
 namespace cmq::broker {
 
-/// What a target has taken from one outbox. The key is the outbox's id.
+/// Records how far a target queue has accepted the messages of one outbox, whose id is the key.
 class OutboxPosition final : public Record {
 public:
     explicit OutboxPosition(Key key_) : Record(Table::outbox, key_) {}
@@ -24,11 +25,11 @@ public:
     std::string encoded() const override;
     bool decode(std::string_view bytes);
 
-    Namespace space{};  // of the target
+    Namespace space{};  // the namespace of the target queue
     std::string target{};
-    std::uint64_t last = 0;  // the position of the last message taken
+    std::uint64_t last = 0;  // the outbox position of the last message that the target accepted
     Stamp used{};
-    bool has_ended = false;  // the outbox is gone
+    bool has_ended = false;  // the outbox has been deleted
 };
 
 class Outboxes {
@@ -37,24 +38,24 @@ public:
 
     explicit Outboxes(Flush& flush) : flush_(flush) {}
 
-    // The sending side has no rows of its own: a start derives it from the queues.
+    // The sending side. Its index is not checkpointed, but rebuilt from the queues at start-up.
     const Index& all() const { return index_; }
     void add(Namespace space, const std::string& name, QueueId id);
     void remove(Namespace space, const std::string& name);
-    /// Call it when an outbox may have become busy or idle.
+    /// Raises `revision`. Call it when an outbox may have become busy or idle.
     void note_change() { revision_ += index_.empty() ? 0U : 1U; }
     std::uint64_t revision() const { return revision_; }
 
-    // The receiving side.
+    // The receiving side: the last position accepted from each outbox of another shard.
     const std::map<std::uint64_t, OutboxPosition>& positions() const { return positions_; }
-    std::uint64_t last_taken(std::uint64_t outbox) const;  // 0: none
+    std::uint64_t last_taken(std::uint64_t outbox) const;  // the last accepted position; 0: none
     void advance(std::uint64_t outbox, Namespace space, std::string_view target, std::uint64_t to,
                  Stamp now);
     void mark_ended(std::uint64_t outbox, Stamp now);
     void forget(std::uint64_t outbox);
 
     Status load(Rows& rows);
-    std::uint64_t hash(std::uint64_t seed) const;  // `seed` if there are no positions
+    std::uint64_t hash(std::uint64_t seed) const;  // returns `seed` if no position is stored
 
 private:
     Flush& flush_;

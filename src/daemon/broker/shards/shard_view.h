@@ -1,4 +1,4 @@
-// broker/shards/shard_view.h: what a state says about its shard. State::shard returns it.
+// broker/shards/shard_view.h: read access to the sharding data of a state, through State::shard.
 #pragma once
 
 #include <optional>
@@ -13,39 +13,39 @@ namespace cmq::broker {
 
 struct Core;
 
-/// Reads the state as it is at each call, and must not outlive it.
+/// A live, read-only view of the shard data in a broker state. It must not outlive the state.
 class ShardView {
 public:
     explicit ShardView(Core& core) : core_(&core) {}
 
     ShardId id() const;
     ShardEpoch epoch() const;
-    LogIndex version() const;  // of the directory
+    LogIndex version() const;  // the version of the cluster directory
     const ShardLayout& layout() const;
     const Owners& owners() const;
     const std::optional<SplitRecord>& split() const;
     bool is_recovering() const;
     std::optional<std::uint64_t> pause() const;  // the token of the PauseShard in force
 
-    bool serves_all() const;  // no name can meet an objection
-    /// Returns `moved` or `moving` unless this shard serves the name now.
+    bool serves_all() const;  // true if no name can be refused as `moved` or `moving`
+    /// Returns a `moved` or `moving` refusal unless this shard currently serves the name.
     std::optional<Refusal> objection_to(Namespace space, std::string_view name) const;
 
-    /// The outboxes that are served here, and are orphans or have messages that no pause or rate
-    /// holds back.
+    /// Returns the outboxes of this shard that need work: their source is deleted, or they have
+    /// messages that no pause or rate limit holds back.
     std::vector<OutboxView> busy_outboxes() const;
 
     bool is_leased(QueueId queue, Handle handle) const;
-    BackupKey backup_key(NodeId node, Stamp now) const;  // only the first shard knows it
+    BackupKey backup_key(NodeId node, Stamp now) const;  // valid only on the first shard
 
-    // These look at every key or every queue.
+    // The functions below scan every key or every queue.
     DirectoryCopy directory() const;
-    std::vector<QueueTraffic> traffic() const;  // by id, with the queues that a split has frozen
+    std::vector<QueueTraffic> traffic() const;  // sorted by id; includes queues frozen by a split
     std::vector<NameLoad> loads() const;
     SharedUsage shared_usage() const;
-    std::vector<QueueLedger> ledgers(std::size_t most) const;  // the most drops first
-    std::uint64_t stored_bytes() const;                        // of all namespaces
-    void add_to(ShardReport& report) const;                    // all that the state knows
+    std::vector<QueueLedger> ledgers(std::size_t most) const;  // queues with the most drops first
+    std::uint64_t stored_bytes() const;                        // the total of all namespaces
+    void add_to(ShardReport& report) const;  // fills in the fields that come from the state
 
 private:
     Core* core_;

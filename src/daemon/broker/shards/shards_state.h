@@ -1,6 +1,6 @@
-// broker/shards/shards_state.h: what a state stores about shards: which one it is, the layout, and
-// the owners of names. It has no rows until `cluster.replicas` is set. The rules of the commands
-// are in apply/apply_shards.h.
+// broker/shards/shards_state.h: the replicated state about sharding: this shard's id, the layout,
+// and the owners of names. Nothing is checkpointed until `cluster.replicas` is set. The commands
+// are implemented in apply/apply_shards.h.
 #pragma once
 
 #include <cstdint>
@@ -15,16 +15,17 @@
 
 namespace cmq::broker {
 
+/// The checkpoint row with a shard's identity and the status of its split, recovery and pause.
 struct ShardRow {
     ShardId id = first_shard;
     ShardEpoch epoch{};
-    LogIndex version{};         // of the directory
-    LogIndex layout_version{};  // at which the layout or the nodes last changed; first shard only
+    LogIndex version{};         // the version of the cluster directory
+    LogIndex layout_version{};  // version of the last layout or node change; first shard only
     std::optional<SplitRecord> split{};
     bool is_recovering = false;
-    std::uint64_t pause_token = 0;  // of the latest PauseShard
-    Stamp pause_ends{};             // 0: it has ended
-    std::uint64_t owner_rows = 0;   // to notice a lost one
+    std::uint64_t pause_token = 0;  // the token of the latest PauseShard command
+    Stamp pause_ends{};             // when the pause for a backup ends; 0: it has ended
+    std::uint64_t owner_rows = 0;   // the number of OwnerRows, to detect a lost row
 };
 
 struct OwnerRow {
@@ -38,6 +39,7 @@ auto members(MaybeConst<ShardRow> auto& v) {
 }
 auto members(MaybeConst<OwnerRow> auto& v) { return std::tie(v.name, v.shard); }
 
+/// The replicated state about sharding: this shard's identity, the layout, and the name owners.
 class Shards {
 public:
     Shards(std::uint64_t its_group, Flush& flush);
@@ -49,19 +51,19 @@ public:
     ShardRow& edit_own() { return own_.edit(0); }
     ShardId id() const { return own().id; }
     bool is_first() const { return id() == first_shard; }
-    /// Whether commands may change the directory. Otherwise this state only adopts it.
+    /// Returns whether commands may change the cluster directory here, and not only copy it.
     bool keeps_directory() const { return is_first() && !own().is_recovering; }
-    /// The version that the directory gets if the entry at `index` changes it.
+    /// Returns the version that the directory gets if the log entry at `index` changes it.
     LogIndex version_at(LogIndex index) const { return directory_version(own().epoch, index); }
     bool is_paused(Stamp now) const { return now < own().pause_ends; }
-    bool is_frozen() const;  // a split is undecided
+    bool is_frozen() const;  // true while a split has begun and is not finished or cancelled
     bool is_retired() const;
 
-    /// The high bits of new message ids.
+    /// Returns the high bits of the message ids that this shard allocates.
     std::uint64_t message_prefix() const {
         return (is_first() ? group : id().value) << shard_shift;
     }
-    /// Returns `counter` in this shard's range of queue ids.
+    /// Returns the queue id that `counter` maps to in this shard's range of ids.
     std::uint64_t in_own_range(std::uint64_t counter) const;
 
     const ShardLayout& layout() const {
@@ -71,34 +73,36 @@ public:
     ShardLayout& edit_layout();
     bool is_scaled() const { return layout().settings.replicas != 0; }
     bool is_live(ShardId shard) const;
-    bool is_released(NodeId node) const;  // then nothing waits for it
-    bool has_several() const;             // planned ones count
+    /// True if the node has left its shard; nothing waits for it.
+    bool is_released(NodeId node) const;
+    bool has_several() const;  // true if there are several shards, planned ones included
 
     const Owners& owners() const { return owners_; }
     bool merge(const Owners& others);  // see merge_owners
 
-    /// Whether no name can meet an objection.
+    /// Returns whether this shard serves every name, so that none is `moved` or `moving`.
     bool serves_all() const { return owners_.empty() && keeps_directory() && !is_frozen(); }
-    /// Returns `moved` or `moving` unless this shard serves the name now.
+    /// Returns a `moved` or `moving` refusal unless this shard currently serves the name.
     std::optional<Refusal> objection_to(const OwnedName& name) const;
     std::optional<Refusal> objection_to(Namespace space, std::string_view name) const;
     bool serves(Namespace space, std::string_view name) const { return !objection_to(space, name); }
-    /// The same for this shard's part of a list; `asked` is that of the Query.
+    /// Returns a refusal if this shard cannot list its part of `space` now (`moving`), or knows an
+    /// owner of the namespace that is not among the shards `asked` (`moved`).
     std::optional<Refusal> objection_to_list(Namespace space,
                                              const std::vector<ShardId>& asked) const;
-    /// Whether a split that is frozen, or finished and not trimmed, has names of `space`.
+    /// Returns whether names of `space` are in a split that is frozen, or finished but untrimmed.
     bool is_splitting(Namespace space) const;
 
     /// errors  corrupt: a row is damaged or missing.
     Status load(Rows& rows);
     std::uint64_t hash(std::uint64_t seed) const;
 
-    const std::uint64_t group;                         // of the log, as in the state's row
-    RowTable<DirectoryChange, shard_format> adopting;  // the commands before the last, from 0
-    RowTable<std::string, shard_format> closers;  // Command::caller, by the namespace that closes
-    RowTable<SharedUsage, ledger_format> usage_elsewhere;  // by shard
-    Outboxes outboxes;  // `load` leaves it out: a repair can do without its rows
-    std::uint64_t layout_changes = 0, owner_changes = 0;  // since this state was loaded
+    const std::uint64_t group;  // the log's Raft group, as stored in the checkpoint
+    RowTable<DirectoryChange, shard_format> adopting;  // parts of an unfinished AdoptDirectory
+    RowTable<std::string, shard_format> closers;       // who asked to delete each closing namespace
+    RowTable<SharedUsage, ledger_format> usage_elsewhere;  // other shards' usage, by shard id
+    Outboxes outboxes;  // `load` skips the outboxes, so that a repair can do without their rows
+    std::uint64_t layout_changes = 0, owner_changes = 0;  // counted since this state was loaded
 
 private:
     bool is_waiting() const;
@@ -107,7 +111,7 @@ private:
     RowTable<ShardLayout, shard_format> layout_;
     RowTable<OwnerRow, shard_format> owner_rows_;
     Owners owners_;
-    std::map<OwnedName, std::uint64_t> owner_numbers_;  // of their rows
+    std::map<OwnedName, std::uint64_t> owner_numbers_;  // the row number of each name's owner
     const ShardRow no_row_{};
     const ShardLayout no_layout_{};
 };

@@ -1,7 +1,7 @@
-// broker/tenants/audit_log.h: the records of control commands, and how long they are kept.
+// broker/tenants/audit_log.h: stores the audit records of control commands, and expires them.
 //
-// Each record is a row with the key (namespace, number), so it stays with its namespace. The row
-// (0, 0) has the limits and the next number. Times here are state times (broker/timeline.h).
+// Each record is a checkpoint row with the key (namespace, number), so it stays with its namespace.
+// Row (0, 0) has the limits and the next number. Times are state times (broker/timeline.h).
 #pragma once
 
 #include <cstdint>
@@ -20,27 +20,27 @@ class AuditLog {
 public:
     explicit AuditLog(Flush& flush) : flush_(flush) {}
 
-    /// Numbers the record, and drops the oldest of its namespace if that has too many.
-    /// With `shard` the number is unique among all shards, and follows the time `wall`.
+    /// Adds and numbers `record`, and drops the oldest record of a namespace that has too many.
+    /// With `shard`, the number is unique among all shards and rises with the wall time `wall`.
     const AuditRecord& add(AuditRecord record, ShardId shard = {}, Stamp wall = {});
-    /// Drops up to `most` records from `time` or before.
+    /// Drops up to `most` records that were made at or before `time`.
     void expire(Stamp time, std::int64_t most);
 
     AuditLimits limits() const { return head_ ? head_->limits : AuditLimits{}; }
-    void set_limits(AuditLimits limits);  // drops the records beyond the new number
+    void set_limits(AuditLimits limits);  // also drops the records that exceed the new limit
 
     /// Returns the newest record with a number below `before`, of `space` if that is given; null:
     /// there is none.
     const AuditRecord* previous(std::optional<Namespace> space, std::uint64_t before) const;
 
-    /// Keeps copies of new records for the process log; they are no part of the state.
+    /// Queues a copy of a new record for the process log. The copies are not replicated state.
     void announce(AuditRecord record) { announced_.push_back(std::move(record)); }
     std::vector<AuditRecord> take_announced();
 
     /// errors  corrupt: a row is damaged.
     Status load(Rows& rows);
     static bool can_load(const Row& row);
-    std::uint64_t hash(std::uint64_t seed) const;  // takes constant time; `seed` if never used
+    std::uint64_t hash(std::uint64_t seed) const;  // constant time; returns `seed` if never used
 
 private:
     struct Head final : Record {
@@ -66,12 +66,12 @@ private:
     void trim(Namespace space);
 
     Flush& flush_;
-    std::optional<Head> head_;                                     // nothing: no row was needed yet
-    std::map<std::uint64_t, Entry> entries_;                       // by number, and so by time
-    std::map<Namespace, std::deque<std::uint64_t>> by_space_;      // rising numbers; none is empty
-    std::map<Namespace, std::deque<std::uint64_t>> of_producers_;  // a part of those
-    std::map<Namespace, std::deque<std::uint64_t>> of_reads_;      // another part
-    std::uint64_t hashes_ = 0;                                     // the sum over all entries
+    std::optional<Head> head_;  // the limits and the next number; unset until first needed
+    std::map<std::uint64_t, Entry> entries_;  // by record number, and so in order of time
+    std::map<Namespace, std::deque<std::uint64_t>> by_space_;  // record numbers, rising; not empty
+    std::map<Namespace, std::deque<std::uint64_t>> of_producers_;  // cancels, transaction ends
+    std::map<Namespace, std::deque<std::uint64_t>> of_reads_;      // only records of message reads
+    std::uint64_t hashes_ = 0;  // the sum of the hashes of all entries
     std::vector<AuditRecord> announced_;
 };
 

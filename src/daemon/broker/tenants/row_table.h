@@ -11,7 +11,8 @@
 
 namespace cmq::broker {
 
-/// `Value` has `members` (broker/tenant_fields.h). The key of a row is (`section`, number).
+/// A map from numbers to values, each of which is one row of the checkpoint, with the key
+/// (`section`, number). `Value` needs a `members` function (broker/tenant_fields.h).
 template <class Value, FormatVersion since = tenant_format>
 class RowTable {
 public:
@@ -37,7 +38,7 @@ public:
     /// Returns a number above all that are in use.
     std::uint64_t next_number() const { return items_.empty() ? 1 : items_.rbegin()->first + 1; }
 
-    /// Returns the value, to be changed at once. A missing one is added.
+    /// Marks a value as dirty, adding it if missing, and returns it. Change the value at once.
     Value& edit(std::uint64_t number) {
         const auto [at, is_new] = items_.try_emplace(number, table_, Key{section_, number});
         is_new ? flush_.add(at->second) : flush_.touch(at->second);
@@ -53,7 +54,8 @@ public:
         while (!items_.empty()) erase(items_.begin()->first);
     }
 
-    /// Returns false, and changes nothing, if `row` is damaged or belongs elsewhere.
+    /// Loads a checkpoint row. Returns false, and changes nothing, if the row is damaged or belongs
+    /// to another table or section.
     bool load(const Row& row) {
         if (row.table != table_ || row.key.major != section_ || !row.value) return false;
         Decoder in(*row.value);

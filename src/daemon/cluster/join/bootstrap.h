@@ -1,15 +1,15 @@
 // cluster/join/bootstrap.h: how nodes with the same configuration form one cluster (D13c). Pure.
 //
-// Every node greets the seeds again and again, and each greeting is answered with one. A node
-// without data decides from these:
+// Every node sends greetings to the seed nodes repeatedly, and each seed answers with its own
+// greeting. A node without data decides from the greetings that it gets:
 //
 //     waiting ── a member answers or calls ──────────────► joining ── admitted ──► member
 //        └────── it is the first seed, and all seeds have answered
 //                for `quiet_time` that they are empty ───► founds the cluster ───► member
 //
-// Silence never founds a cluster, and a node that has heard a member is never empty again.
+// A node never creates a cluster while a seed is unreachable, or once it has heard from a member.
 //
-// Not for: the connections (node/seeds.h), the join itself (cluster/join/join.h).
+// The connections are in node/seeds.h, and the join itself is in cluster/join/join.h.
 #pragma once
 
 #include <chrono>
@@ -28,65 +28,66 @@
 namespace cmq::cluster {
 
 inline constexpr std::size_t seeds_max = 9;
-/// How long all seeds must be empty. Members that are no seeds have that long to call one.
+/// How long all seeds must report no data before a cluster is created. Members that are not seeds
+/// have that long to contact a seed.
 inline constexpr std::chrono::seconds quiet_time{10};
-/// A node whose last greeting is older counts as silent.
+/// A node counts as unreachable once its last greeting is older than this.
 inline constexpr std::chrono::seconds greeting_lifetime{4};
-/// How long a node that has heard a member waits for silent seeds, which may name another cluster.
+/// How long a joining node waits for unreachable seeds, which may belong to another cluster.
 inline constexpr std::chrono::seconds conflict_time{2};
 static_assert(greeting_lifetime < quiet_time);
 
-/// What a node says about itself.
+/// The message in which a node tells a seed node its identity and cluster membership.
 struct Greeting {
     enum class Standing : std::uint8_t { empty, joining, member };
 
-    std::uint64_t process = 0;  // drawn at each start; a node recognises itself by it
+    std::uint64_t process = 0;  // random for each run; lets a node recognise its own greeting
     std::string name{};
-    std::vector<std::string> seeds{};  // as configured
+    std::vector<std::string> seeds{};  // the sender's configured seed addresses
     Standing standing = Standing::empty;
-    // Only a member sets the rest.
+    // Only a member of a cluster sets the fields below.
     std::string cluster{};
     std::string peer_address{};
     bool has_replica = false;
-    bool is_formed = false;  // see Formation
+    bool is_formed = false;  // a majority of the seeds has held replicas; see Formation
 
     friend bool operator==(const Greeting&, const Greeting&) = default;
 };
 std::string encode(const Greeting& greeting);
-/// Skips what a later release appends. errors  corrupt.
+/// Decodes a greeting, and ignores fields that a later release appends. errors  corrupt.
 Result<Greeting> decode_greeting(std::string_view bytes);
 
-/// Decides what a node without data does.
+/// Decides from the seed nodes' greetings whether an empty node waits, joins or creates a cluster.
 class Bootstrap {
 public:
     /// Bugs that tests plant to prove that they would be noticed. Only tests set this.
     enum class Planted {
         none,
-        found_on_silence,  // a silent seed counts as empty
-        ignore_callers,    // a member that calls is not heard
+        found_on_silence,  // an unreachable seed counts as having no data
+        ignore_callers,    // greetings that members send to this node are ignored
     };
 
     struct Wait {
-        std::string why;  // for people
+        std::string why;  // the reason for waiting, as readable text
     };
     struct Found {};
     struct Join {
-        std::vector<std::string> members;  // their peer addresses; at least one
+        std::vector<std::string> members;  // the peer addresses of known members; at least one
         bool is_formed = false;
     };
     using Decision = std::variant<Wait, Found, Join>;
 
-    /// `self` has at least one seed. It is `joining` if an earlier run has heard a member.
+    /// `self` must list a seed. Its standing is `joining` if an earlier run has heard a member.
     explicit Bootstrap(Greeting self, Planted planted = Planted::none,
                        std::chrono::seconds quiet = quiet_time);
 
-    /// What this node tells the others. Once it is `joining`, that must survive a restart.
+    /// Returns this node's greeting. Once its standing is `joining`, the caller must persist that.
     const Greeting& self() const { return self_; }
 
-    /// `seed` is an index into the list of seeds.
+    /// Records the answer of a seed node. `seed` is an index into the list of seeds.
     void answered(std::size_t seed, Greeting answer, Steady now);
-    void lost(std::size_t seed);  // the connection to it has ended
-    void called(Greeting caller, Steady now);
+    void lost(std::size_t seed);               // records that the connection to the seed has ended
+    void called(Greeting caller, Steady now);  // records a greeting that another node sent
 
     Decision decide(Steady now);
 
@@ -106,36 +107,38 @@ private:
     Greeting self_;
     Planted planted_;
     std::chrono::seconds quiet_time_;
-    std::vector<std::optional<Heard>> answers_;  // by seed
-    std::map<std::string, Heard> callers_;       // members, by peer address
-    std::optional<Steady> member_since_;         // a member has been heard since then
-    std::optional<Steady> quiet_since_;          // nothing has kept the seeds from founding
+    std::vector<std::optional<Heard>> answers_;  // the latest answer of each seed
+    std::map<std::string, Heard> callers_;       // greetings sent by members, by peer address
+    std::optional<Steady> member_since_;         // since when this node has been hearing a member
+    std::optional<Steady> quiet_since_;  // since when all conditions for creating a cluster hold
 };
 
-/// Decides at a member whether its cluster has formed: a majority of the seeds has held replicas.
-/// Until then, a founder that loses its disk could found another cluster, so no node is ready.
+/// Tracks on a member whether its cluster has formed, meaning that a majority of the seeds has held
+/// replicas. Until then no node is ready, because the node that created the cluster could lose its
+/// disk and create a second one.
 class Formation {
 public:
-    /// `self` is a member.
+    /// `self` is this node's own greeting, with the standing `member`.
     explicit Formation(const Greeting& self);
 
-    bool is_formed() const { return is_formed_; }  // stays true
+    bool is_formed() const { return is_formed_; }  // once true, stays true
     void answered(std::size_t seed, const Greeting& answer);
     void lost(std::size_t seed);
     void called(const Greeting& caller);
-    /// errors  unavailable: it has not formed; says how far it is.
+    /// Succeeds once the cluster has formed. errors  unavailable, with the progress so far.
     Status ready() const;
 
 private:
     std::size_t replicas() const;
 
     std::string cluster_;
-    std::vector<std::optional<std::uint64_t>> holders_;  // by seed: the process with a replica
+    /// Each seed's process id if it has a replica.
+    std::vector<std::optional<std::uint64_t>> holders_;
     bool is_formed_;
 };
 
-/// Returns the member whose place a node without data takes: a silent one with its peer address and
-/// its name. A member that has not told its name is known by its address. 0: there is none.
+/// Returns the member that an empty node replaces: an unreachable one with the same peer address
+/// and name, or the same address if the member has not told its name. Returns 0 if there is none.
 /// errors  unavailable: a member at that address still counts as up.
 Result<broker::NodeId> member_to_replace(const broker::ClusterView& cluster, std::string_view name,
                                          std::string_view peer_address);

@@ -2,15 +2,15 @@
 //
 //     lists                       merged in the order that a single state would give
 //     audit log, trace, usage     merged from all shards that may have any
-//     outboxes, a key's links     the same; the answer names the shards that it lacks
-//     the view of a queue         gets the sources of dead letters that other shards have
-//     that of a subscription      says whether its queue in another shard is missing
+//     outboxes, a key's links     merged likewise; the answer names the shards that are missing
+//     the view of a queue         gains the queue's dead-letter sources in other shards
+//     the view of a subscription  says whether its queue in another shard is missing
 //     a link to another queue     is checked by queries before its command is sent
 //     the removal of a node       first from its shard, then from the directory
-//     activity                    is read twice, to find a moment at which all were idle
-//     a move of the clock         in every shard
+//     activity                    is read twice, to find a moment at which all shards were idle
+//     a move of the clock         is applied in every shard
 //
-// The parts are read one by one, not at the same instant.
+// The shards are read one by one, so the result is not a consistent snapshot.
 #pragma once
 
 #include <functional>
@@ -24,16 +24,16 @@
 
 namespace cmq::cluster {
 
-/// Whether `call` must go through `fan_out`.
+/// Returns whether `call` involves several shards, and so must go through `fan_out`.
 bool needs_fan_out(const ShardRoutes& routes, const Call& call);
 
 struct FanOutPorts {
     const ShardRoutes* routes = nullptr;
     const Clock* clock = nullptr;
-    /// Takes a call to its one shard. It is answered once, on any thread.
+    /// Sends a call to a single shard. The continuation runs once, on any thread.
     std::function<void(Call, engine::Continuation)> ask{};
-    /// Gets the answer for the client, once; nothing: the call is checked, and must now be sent
-    /// itself. It keeps alive what the call points into.
+    /// Receives the client's answer, once. No answer means that the checks have passed, and the
+    /// call itself must now be sent. This callback keeps alive the data that the call points into.
     std::function<void(const std::optional<broker::Answer>&)> done{};
 };
 

@@ -1,4 +1,5 @@
-// cluster/route/fan_out_rounds.h: what the sources of the fan-out share. Its users need fan_out.h.
+// cluster/route/fan_out_rounds.h: internals of the fan-out, which serves one call by asking several
+// shards. Callers include fan_out.h.
 #pragma once
 
 #include <set>
@@ -12,9 +13,10 @@ using Reason = broker::Reason;
 using PartAnswers = std::vector<broker::Answer>;
 
 inline constexpr std::uint64_t whole_list = UINT32_MAX;  // as a limit
-/// The view of a queue must not fail with another shard, so it goes without that shard's sources.
+/// How long the view of a queue waits for other shards to list the sources that feed the queue.
+/// The view omits the sources of a shard that is down, instead of failing.
 inline constexpr std::chrono::seconds sources_timeout{1};
-/// For the parts of an answer that names the shards which it lacks.
+/// The timeout for one shard's part of an answer that may be partial and names the missing shards.
 inline constexpr std::chrono::seconds optional_part_timeout{5};
 
 template <class Asked>
@@ -29,7 +31,7 @@ const Wanted* action_in(const Call& call) {
     return command ? std::get_if<Wanted>(&command->action) : nullptr;
 }
 
-/// Returns null if `answer` is a refusal.
+/// Returns the reply in `answer`; null if it is a refusal, or a reply of another type.
 template <class Wanted>
 Wanted* reply_in(broker::Answer& answer) {
     return answer.outcome ? std::get_if<Wanted>(&*answer.outcome) : nullptr;
@@ -65,11 +67,11 @@ struct WantedPage {
     std::uint64_t offset = 0, limit = 0;
 };
 
-/// A queue that a command names beside its own.
+/// A second queue that a command refers to, such as a dead-letter queue.
 struct NamedLink {
     broker::Namespace space{};  // the customer's
     std::string_view target{};
-    std::string_view field{};  // that names it; empty: it is to take dead letters
+    std::string_view field{};  // that names `target`; empty for a dead-letter queue
     /// Only for the dead-letter queue of a queue:
     std::string_view source{};
     const broker::AttributeChanges* changes = nullptr;
@@ -83,11 +85,12 @@ broker::AuditPage merged_audit(PartAnswers& answers, std::uint64_t limit);
 /// Merges traces and drops duplicates: a shard's first nodes may have recorded its parent's events.
 broker::TrackFound merged_trace(PartAnswers& answers, std::uint64_t limit);
 
-/// Returns the queue that the command of `call` names beside its own, if there is one.
+/// Returns the second queue that the command of `call` refers to, if there is one.
 std::optional<NamedLink> link_named_by(const Call& call);
-/// Whether one shard serves `call`, and its answer shows links whose other ends may lie elsewhere.
+/// Returns whether one shard serves `call`, but the answer shows links to queues or topics that
+/// may be in other shards.
 bool shows_links(const Call& call);
-/// Returns null unless `call` deletes a queue; the same command also deletes topics.
+/// Returns the command of `call` if it deletes a queue, else null. DeleteQueue also deletes topics.
 const broker::DeleteQueue* queue_deletion_in(const Call& call);
 /// Returns the node's own call for the view of a queue.
 Call look_up_call(broker::Namespace space, std::string_view queue);
@@ -114,11 +117,13 @@ private:
     /// Returns the node's own call to each of `shards`.
     std::vector<Call> own_calls(const std::vector<ShardId>& shards, broker::Query part,
                                 std::chrono::seconds timeout) const;
-    /// Takes the client's call to its one shard. A refusal ends it; otherwise `reply_` is set.
+    /// Sends the client's call to the owning shard. A refusal ends the call; a reply sets `reply_`.
     void ask_owner(std::function<void()> then);
+    /// Sends `calls` in parallel, and passes all answers, including refusals, to `then`.
     void ask_each(const std::vector<Call>& calls, Then then);
-    /// The same, but a refusal ends the call, or begins its list anew with one more shard.
+    /// Like `ask_each`, but a refusal ends the call, or restarts the listing with one more shard.
     void ask_all(const std::vector<Call>& calls, Then then);
+    /// Updates `asked_` if a refusal shows that it is out of date, and returns whether it did.
     bool widen(const broker::Answer& answer);
     void finish(broker::Reply reply) const { ports_.done(broker::Answer{std::move(reply), {}}); }
     void refuse(Reason reason, std::string field) const;
@@ -152,15 +157,15 @@ private:
     void follow_chain(const NamedLink& link, std::string next);
     void check_link(const NamedLink& link, broker::DeadLetterLink facts);
     void check_deletion(const broker::DeleteQueue& deletion);
-    /// Returns whether a look-up got no verdict; then it has ended the call.
+    /// Ends the call and returns true if a look-up did not tell whether the queue exists.
     bool has_failed(const broker::Answer& answer) const;
 
     const FanOutPorts ports_;
     const std::shared_ptr<const Call> call_;
-    std::vector<ShardId> asked_{};                // for a list; rising
-    broker::Reply reply_{};                       // while later rounds add to it
+    std::vector<ShardId> asked_{};                // the shards asked for a list, ascending
+    broker::Reply reply_{};                       // the reply that later rounds add to
     broker::QueueView source_{}, target_{};       // of a dead-letter link
-    std::set<std::string, std::less<>> chain_{};  // queues behind its target
+    std::set<std::string, std::less<>> chain_{};  // the dead-letter chain after `target_`
 };
 
 }  // namespace cmq::cluster

@@ -1,9 +1,9 @@
 // cluster/route/moves.h: a drain or redrive whose targets may be in other shards.
 //
-//     ask the targets what they take ──► move that much into outboxes ──► wait until it has arrived
+//     ask the targets for capacity ──► move that many into outboxes ──► wait until they arrive
 //
-// So the client gets the answer of a single broker, and what does not fit keeps its place in the
-// source. If a target fills up meanwhile, the last step takes back what it has refused.
+// So the client gets the same answer as without shards, and messages that do not fit stay in the
+// source, in order. If a target fills up meanwhile, the last step returns the refused messages.
 #pragma once
 
 #include <chrono>

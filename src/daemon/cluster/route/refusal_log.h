@@ -1,5 +1,5 @@
 // cluster/route/refusal_log.h: counts the sends, publishes, receives and deletes that this node has
-// refused its clients, as a refusal leaves no trace in the state.
+// refused, because the replicated state does not record refusals.
 #pragma once
 
 #include <cstdint>
@@ -16,17 +16,17 @@
 
 namespace cmq::cluster {
 
-/// Any thread.
+/// Counts the client requests that this node has refused recently, for diagnosis. Thread-safe.
 class RefusalLog {
 public:
-    /// Returns false for what is routine: an empty queue, and a change of leader or shard.
+    /// Returns whether `reason` is worth counting; an empty queue or a new leader or shard is not.
     static bool keeps(broker::Reason reason);
     /// Counts a refusal by the router or the broker. `quotas` are those of the call's namespace.
     void add(const Call& call, const broker::Refusal& refusal, const broker::Quotas& quotas,
              Steady now);
-    /// Counts a request that an API has refused by itself, if `action` is one of these.
+    /// Counts a send, publish, receive or delete that an API refused before routing it.
     void add(std::string_view action, broker::RecentRefusal refusal, Steady now);
-    /// Returns whether the two above cover `action`, and the diagnosis reports what they count.
+    /// Returns whether `action` is a send, publish or receive, whose refusals are reported by name.
     static bool is_counted_by_name(std::string_view action);
     void count(broker::RecentRefusal refusal, Steady now);
     enum class Requests : std::uint8_t { deletes, others };

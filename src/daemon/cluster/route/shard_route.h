@@ -5,8 +5,8 @@
 //       ▲  └─other shard─► the leader as far as known, else the shard's nodes in turn
 //       └── Again: the name has moved, or is frozen, or that node does not lead
 //
-// A node's own shard is the one in which its copy of the directory lists it as a replica. Without a
-// copy it is the first, and all calls go there.
+// A node's own shard is the one in which its copy of the cluster directory lists it as a replica. A
+// node without such a copy belongs to the first shard, and sends all calls there.
 #pragma once
 
 #include <atomic>
@@ -23,14 +23,14 @@
 
 namespace cmq::cluster {
 
-/// Any thread. While there is one shard, its replicas take no lock.
+/// Routes calls to shards and their leaders. Thread-safe; lock-free on a sole shard's replicas.
 class ShardRoutes {
 public:
     explicit ShardRoutes(NodeId self) : self_(self) {}
 
-    void know(SharedDirectory directory);  // ignores an older one
-    /// Takes what the first shard's leader says. Returns the leader of another shard that is
-    /// thereby known to be replaced; 0: none.
+    void know(SharedDirectory directory);  // ignores an outdated directory
+    /// Records the leader of `shard`, as reported by the first shard's leader. Returns the previous
+    /// leader if this shows that another shard's leader was replaced; otherwise 0.
     NodeId hint_leader(ShardId shard, NodeId leader);
 
     bool is_scaled() const { return is_scaled_; }  // `cluster.replicas` is set
@@ -40,20 +40,20 @@ public:
     std::vector<ShardId> live_shards() const;
     ShardReach reach_of(ShardId shard, const std::set<NodeId>& connected) const;
     bool is_removed(ShardId shard) const;
-    /// Returns Lanes::Key::name for a command.
+    /// Returns the hash of a command's queue or topic that selects its ordered stream (Lanes::Key).
     std::uint32_t lane_of(const Call& call) const;
-    /// Returns the leader of the call's shard as far as known; 0: none. `own_leader` leads this
-    /// node's shard.
+    /// Returns the last known leader of the call's shard, or 0 if none is known. `own_leader` is
+    /// the leader of this node's own shard.
     NodeId leader_for(const Call& call, NodeId own_leader) const;
 
     /// Chooses the node for the first attempt, or for one after Routing::Again.
     Routing::Next begin(const Call& call, Routing& routing, NodeId tried, Steady now);
-    /// Instead of `begin`: the attempt goes to `node`, which `leader_for` named.
+    /// Begins an attempt like `begin`, but at the given `node`, a result of `leader_for`.
     void begin_at(const Call& call, Routing& routing, NodeId node, Steady now) const;
 
-    enum class Source : std::uint8_t { here, there };  // this node's engine, or another node
-    /// Returns how to go on; nothing: the answer is final. That includes `moved` if the call names
-    /// its shard.
+    enum class Source : std::uint8_t { here, there };  // who answered: this node, or another node
+    /// Returns the next routing step after `answer`, or nothing if the answer is final. A `moved`
+    /// refusal is final for a call that names its shard.
     std::optional<Routing::Next> after(const Call& call, Routing& routing,
                                        const broker::Answer& answer, Source source, Steady now);
 
@@ -63,13 +63,13 @@ private:
                                 Steady now);
 
     const NodeId self_;
-    std::atomic<ShardId> own_{broker::first_shard};  // 0: this node is not a replica
+    std::atomic<ShardId> own_{broker::first_shard};  // this node's shard; 0: it is not a replica
     std::atomic<bool> is_scaled_ = false;
-    std::atomic<bool> has_several_ = false;  // it stays so
+    std::atomic<bool> has_several_ = false;  // the cluster has several shards; never reset
 
     mutable std::mutex mutex_;
     ShardMap map_;
-    std::map<ShardId, NodeId> hinted_;  // by the last `hint_leader`
+    std::map<ShardId, NodeId> hinted_;  // each shard's leader, as last passed to `hint_leader`
 };
 
 }  // namespace cmq::cluster

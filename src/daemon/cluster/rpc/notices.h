@@ -1,10 +1,10 @@
-// cluster/rpc/notices.h: requests between nodes that only inform, and get an empty answer. They
-// share a stream with forwarded calls, and begin with a mark where those have their version. Pure.
+// cluster/rpc/notices.h: one-way requests between nodes, which get an empty answer. They share a
+// stream with forwarded calls, and begin with a marker byte where a call has its version. Pure.
 //
 //     give back   u8 mark | given
 //     given       namespace | queue | count, {handle}
 //
-// Texts and counts as in base/bytes.h.
+// "Give back" releases received messages. Texts and counts are encoded as in base/bytes.h.
 #pragma once
 
 #include <optional>
@@ -17,21 +17,22 @@
 namespace cmq::cluster {
 
 inline constexpr char give_back_mark = 2;
-inline constexpr char check_back_mark = 3;   // server/check_backs.h
-inline constexpr char tcp_address_mark = 4;  // node/tcp_routes.h
-/// No other byte is below the versions of calls, so further marks are 0 and a letter.
-inline constexpr std::string_view keys_mark{"\0k", 2};     // node/key_calls.h; it has an answer
-inline constexpr std::string_view secrets_mark{"\0s", 2};  // node/rotation.h; likewise
-inline constexpr std::string_view health_mark{"\0h", 2};   // node/health_survey.h; likewise
+inline constexpr char check_back_mark = 3;   // marks the requests of server/check_backs.h
+inline constexpr char tcp_address_mark = 4;  // marks the requests of node/tcp_routes.h
+/// The first byte of a message between nodes gives its kind. Values up to 4 are taken, and higher
+/// ones are versions of calls. So the markers below are 0 and a letter; these get an answer.
+inline constexpr std::string_view keys_mark{"\0k", 2};     // used by node/key_calls.h
+inline constexpr std::string_view secrets_mark{"\0s", 2};  // used by node/rotation.h
+inline constexpr std::string_view health_mark{"\0h", 2};   // used by node/health_survey.h
 // "\0d" is taken by cluster/shards/surroundings.h.
 
 std::string encode(const engine::GiveBack& given);
-/// errors  corrupt.
+/// Decodes a list of received messages that are to be released. errors  corrupt.
 Result<engine::GiveBack> decode_given(std::string_view bytes);
 
-/// Returns the call that gives back the messages in `given`.
+/// Builds the request that releases the received messages in `given`, an encoded GiveBack.
 std::string give_back_call(std::string_view given);
-/// Returns what `call` gives back, or nothing if it is another request.
+/// Returns the encoded GiveBack in a request to release messages; nothing for other requests.
 std::optional<std::string_view> given_back(std::string_view call);
 
 }  // namespace cmq::cluster

@@ -1,6 +1,6 @@
 // cluster/shards/coordinator.h: the part of the shard agent that runs on the first shard's leader.
-// It collects the reports of all nodes, tells them when the directory has changed, and commits what
-// the Steward decides. Reports are soft state: the next leader has them all again within a second.
+// It collects the status reports of all nodes, announces directory changes, and commits the layout
+// changes from steward.h. Reports are soft state: a new leader has them all again within a second.
 #pragma once
 
 #include <deque>
@@ -17,30 +17,31 @@ class Coordinator {
 public:
     explicit Coordinator(Surroundings& surroundings) : around_(surroundings) {}
 
-    /// `directory`: that of the state; null: this node does not lead the first shard.
+    /// Does the work that is due. `directory` is null unless this node leads the first shard.
     void advance(const SharedDirectory& directory);
     std::optional<Steady> next_wake() const;
     bool is_active() const { return directory_ != nullptr; }
 
-    void hear(const broker::NodeReport& report);
+    void hear(const broker::NodeReport& report);  // records a node's status report
     void plan(const broker::PlanShard& wish, engine::Continuation done);
 
     const Reports& reports() const { return reports_; }
-    std::map<ShardId, NodeId> leaders() const;  // that have reported lately
-    bool is_replicated() const;                 // as in ReportAnswer
-    bool has_heard_enough() const;              // to take a node without a report for down
+    std::map<ShardId, NodeId> leaders() const;  // only the leaders that have reported recently
+    bool is_replicated() const;     // true if a majority of the first shard's replicas is in sync
+    bool has_heard_enough() const;  // true once a node that has not reported may count as down
 
 private:
     struct Wish {
         broker::PlanShard what{};
         engine::Continuation done{};
-        std::optional<broker::ShardPlan> preview{};  // once the parent has said what would depart
+        /// Set once the parent has named what would move.
+        std::optional<broker::ShardPlan> preview{};
         unsigned attempts = 0;
-        std::optional<broker::SplitCause> cause{};  // of an automatic split
+        std::optional<broker::SplitCause> cause{};  // set only for an automatic split
     };
     struct SplitRetry {
         Steady at{};
-        std::string refusal{};  // as last logged
+        std::string refusal{};  // the last refusal that was logged
     };
 
     void stand_down();
@@ -68,10 +69,10 @@ private:
     std::deque<Wish> wishes_{};
     std::map<DueSplit, SplitRetry> retries_{};
     Steady leads_since_{};
-    std::uint64_t first_new_number_ = 0;  // of nodes that have joined since then
+    std::uint64_t first_new_number_ = 0;  // nodes from this number on joined during this leadership
     Steady next_news_{}, next_decision_{}, next_split_{};
-    bool is_due_ = false;   // something has changed since the last decision
-    bool is_busy_ = false;  // a command or a question is under way
+    bool is_due_ = false;   // something has changed since `decide` last ran
+    bool is_busy_ = false;  // a command or query of this coordinator is in progress
 };
 
 }  // namespace cmq::cluster

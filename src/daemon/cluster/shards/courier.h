@@ -1,8 +1,8 @@
-// cluster/shards/courier.h: delivers the outboxes of the shard that this node leads.
+// cluster/shards/courier.h: the outbox relay, with which a leader sends messages to other shards.
 //
 //     ReadOutbox here ──► DeliverOutbox at the target's owner ──► ConfirmOutbox here
 //
-// It takes no leases. The target skips positions that it has, so any step may be repeated.
+// The relay takes no leases. The target skips messages that it has, so any step may be repeated.
 #pragma once
 
 #include <memory>
@@ -17,8 +17,8 @@ public:
     explicit Courier(Surroundings& surroundings);
     ~Courier();
 
-    /// Does nothing unless this node leads. `routed`: the version of the directory that routing
-    /// has.
+    /// Delivers waiting outbox messages if this node leads its shard. `routed` is the version of
+    /// the cluster directory that the router has.
     void advance(LogIndex routed);
     std::optional<Steady> next_wake() const;
 

@@ -1,5 +1,5 @@
-// cluster/shards/overview.h: the status of a cluster with shards, put together from the directory
-// and from what nodes and leaders report.
+// cluster/shards/overview.h: builds the status of a sharded cluster from the cluster directory and
+// the status reports of nodes and leaders.
 #pragma once
 
 #include "api/cluster.h"
@@ -8,13 +8,13 @@
 
 namespace cmq::cluster {
 
-/// Lists every node and shard. A node that neither reports nor is heard by its leader is down.
-/// first  the first shard as its leader sees it now, which replaces its report; null: there is none
+/// Builds the cluster status. A node is down if it neither reports nor is heard by its leader.
+/// `first`, unless null, is the leader's current view of the first shard, and replaces its report.
 broker::ClusterView overview_of(const broker::DirectoryCopy& directory, const Reports& reports,
                                 Steady now, const broker::ClusterView* first = nullptr);
 
-/// Answers with a ClusterView without the first shard's leader, by asking every node in
-/// `directory`. It says nothing about disks.
+/// Builds a ClusterView by asking every node in `directory`, for when the first shard's leader is
+/// unavailable. The view has no disk statistics.
 void survey_cluster(Surroundings& surroundings, const SharedDirectory& directory,
                     engine::Continuation done);
 

@@ -1,12 +1,12 @@
-// cluster/shards/recovery.h: a repaired shard finds out what it still owns.
+// cluster/shards/recovery.h: lets a repaired shard find out which names it still owns.
 //
-// It asks every node for a Census, and commits EndRecovery once these have answered:
+// The shard's leader sends a Census to every node, and commits EndRecovery once it has heard from:
 //
-//     the first shard's leader     which knows all children; the first shard needs every leader
-//     each child's leader          if anybody knows that its split finished; its founders then fork
-//     a majority of its founders   if nobody does; they can then never fork
+//     the first shard's leader     which knows all child shards; the first shard needs every leader
+//     each child's leader          if any node knows that its split finished; the child then starts
+//     most of a child's voters     if no node knows that; the child can then never start
 //
-// The first shard adopts the newest directory before that.
+// If the repaired shard is the first shard, it first commits the newest directory that a node has.
 #pragma once
 
 #include <memory>
@@ -22,14 +22,14 @@ public:
     explicit Recovery(Surroundings& surroundings);
     ~Recovery();
 
-    /// `report`: of this node's shard, which it leads.
+    /// Does the recovery's next steps. `report` describes the shard that this node leads.
     void advance(const broker::DirectoryCopy& directory, const broker::ShardReport& report);
     std::optional<Steady> next_wake() const;
-    std::vector<NodeId> awaited() const;  // for people
+    std::vector<NodeId> awaited() const;  // the nodes yet to answer, for status output
 
-    /// Whether it waits for `shard`, which has had time to answer.
+    /// Returns whether the recovery still waits for `shard`, although it has had time to answer.
     bool misses(ShardId shard) const;
-    /// The first shard waits for it no longer, and drops it as lost once it has recovered.
+    /// Stops waiting for `shard`. The first shard drops it as lost once its own recovery is over.
     void give_up(ShardId shard);
 
 private:

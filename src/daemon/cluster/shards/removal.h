@@ -3,8 +3,8 @@
 //     retired   RetireShard in its own log ──► its report ──► DropShard: its nodes are released
 //     lost      no leader of it reports ────────────────────► DropShard: its nodes are dropped
 //
-// A request takes one step, and may be repeated. It is refused with removal_waits until the cluster
-// can finish the rest by itself.
+// Each request advances the removal by one step, and may be repeated. It is refused with
+// removal_waits until the cluster can complete the removal by itself.
 #pragma once
 
 #include <optional>
@@ -16,7 +16,7 @@
 
 namespace cmq::cluster {
 
-/// One request. It need not outlive `begin`.
+/// Carries out one request to remove a shard. The object need not outlive the call of `begin`.
 struct ShardRemoval {
     Surroundings& around;
     SharedDirectory directory;
@@ -36,7 +36,7 @@ private:
     engine::Continuation conclusion() const;
 };
 
-/// Returns a shard that has retired, and that the directory still calls live.
+/// Returns a shard that reports itself as retired, but that the directory still lists as live.
 std::optional<ShardId> retired_shard(const broker::DirectoryCopy& directory, const Reports& reports,
                                      Steady now);
 

@@ -1,6 +1,6 @@
-// cluster/shards/shard_map.h: where a node sends a request first, and what it learns from the
-// answers. Pure; the router guards it with a mutex. It may be stale: that costs a hop, because the
-// shard that is asked checks the owner itself.
+// cluster/shards/shard_map.h: a node's routing cache, which learns from the answers to requests.
+// Pure; the router guards it with a mutex. A stale entry only costs an extra hop, because each
+// shard checks that it owns the requested name.
 #pragma once
 
 #include <map>
@@ -15,34 +15,35 @@ namespace cmq::cluster {
 /// How many of a shard's nodes a node is connected to.
 enum class ShardReach : std::uint8_t {
     majority,
-    minority,  // but it reaches most other nodes, so the fault is the shard's
-    cut_off,   // neither; another node may do better
+    minority,  // the node reaches most nodes outside the shard, so the shard is at fault
+    cut_off,   // the node reaches neither most of the shard nor most others; try another node
 };
 
+/// A node's routing cache: the shard that owns each name, and each shard's nodes and leader.
 class ShardMap {
 public:
     void learn(SharedDirectory directory);
     void learn_owner(const broker::OwnedName& name, ShardId shard);
-    void learn_leader(ShardId shard, NodeId leader);  // ignored unless it has a post there
+    void learn_leader(ShardId shard, NodeId leader);  // ignores a node not assigned to `shard`
 
-    bool has_several_shards() const;  // planned ones count
+    bool has_several_shards() const;  // includes planned shards
     ShardId shard_of(const broker::OwnedName& name) const;
     std::vector<ShardId> shards_of(broker::Namespace space) const;
-    std::vector<ShardId> live_shards() const;  // rising, like those of a namespace
+    std::vector<ShardId> live_shards() const;  // in ascending order, like `shards_of`
     bool is_removed(ShardId shard) const;
 
-    /// A node that the directory does not list counts as a spare.
+    /// Returns the assignment of `node`. A node that the directory does not list counts as a spare.
     broker::NodePost post_of(NodeId node) const;
-    bool has_node(ShardId shard, NodeId node) const;  // one that may lead it
-    NodeId leader_of(ShardId shard) const;            // may be a guess; 0: there is none
-    /// The leader as far as known; if that is `tried`, the shard's nodes in turn. 0: none is known.
+    bool has_node(ShardId shard, NodeId node) const;  // true if `node` could lead `shard`
+    NodeId leader_of(ShardId shard) const;            // may be a guess; 0: no leader is known
+    /// Returns the shard's presumed leader or, if that is `tried`, its nodes in turn; 0 if none.
     NodeId node_to_ask(ShardId shard, NodeId tried);
     ShardReach reach_of(ShardId shard, const std::set<NodeId>& connected) const;
 
 private:
     SharedDirectory directory_{};
-    broker::Owners owners_{};  // that answers named, and the directory does not have yet
-    std::map<ShardId, std::vector<NodeId>> nodes_{};  // in the order in which they are asked
+    broker::Owners owners_{};  // owners learned from answers, and not yet in the directory
+    std::map<ShardId, std::vector<NodeId>> nodes_{};  // each shard's nodes, in the order to try
     std::map<ShardId, NodeId> leaders_{};
 };
 

@@ -1,6 +1,6 @@
-// cluster/shards/steward.h: decides which node serves which shard. Pure: the directory and the
-// reports go in, one change of the layout comes out. Each shard's leader then brings its members in
-// line with the layout, as far as that is safe (engine/members/membership.h).
+// cluster/shards/steward.h: the placement controller, which assigns nodes to shards. Pure: it turns
+// the cluster directory and the status reports into one layout change. Each shard's leader then
+// adjusts its Raft membership to the layout, as far as is safe (engine/members/membership.h).
 #pragma once
 
 #include <array>
@@ -15,31 +15,33 @@
 
 namespace cmq::cluster {
 
-/// How a node catches up with its shard, or with the parent that it copies.
+/// The progress of a node that is catching up with its shard, or copying the parent of a split.
 struct CopyProgress {
-    std::uint64_t term = 0;  // of the leader that reported it
+    std::uint64_t term = 0;  // the Raft term of the leader that reported the progress
     Steady at{};
-    std::array<std::uint64_t, 4> peaks{};  // a copy that fails and starts again exceeds none
-    Steady::duration stalled_for{};        // while the node was running
+    /// The peak of each measure of progress, so that a restarted copy does not count as progress.
+    std::array<std::uint64_t, 4> peaks{};
+    Steady::duration stalled_for{};  // time without progress, while the node was running
 };
 
+/// A node's latest status report, with the history that the first shard's leader derives.
 struct HeardReport {
     broker::NodeReport report{};
     Steady at{};
-    Steady well_since{};                 // it has reported without a gap since then
-    std::optional<Steady> busy_since{};  // its shard has been above ScaleSettings::split_at_load
-    std::optional<Steady>
-        trimmed_since{};  // it has reported its latest split as trimmed since then
+    Steady well_since{};                 // since when the node has reported without a gap
+    std::optional<Steady> busy_since{};  // since when its shard's load has exceeded split_at_load
+    std::optional<Steady> trimmed_since{};  // since when its split is reported as trimmed
     CopyProgress progress{};
-    // The node's next incarnation inherits these.
-    Steady avoided_until{};     // a copy has stalled on it, so other spares come first
-    bool has_returned = false;  // it was lost, and has not been well for `rezone_after` since
+    // The fields below carry over to the node's next incarnation.
+    /// A copy to this node stalled, so other spares are preferred until then.
+    Steady avoided_until{};
+    bool has_returned = false;  // the node was lost, and has been back for less than `rezone_after`
 };
 
-/// The latest of each node, since this node began to lead the first shard.
+/// The latest status report of each node, since this node began to lead the first shard.
 using Reports = std::map<NodeId, HeardReport>;
 
-/// An older report is not acted on.
+/// A status report that is older than this is not acted on.
 inline constexpr std::chrono::seconds report_lifetime{5};
 
 /// Updates the progress of the members that a shard's leader has just reported.
@@ -53,12 +55,13 @@ std::map<ShardId, const broker::ShardReport*> leader_reports(const broker::Direc
 std::vector<const broker::NodeEntry*> ready_spares(const broker::DirectoryCopy& directory,
                                                    const Reports& reports, Steady now);
 
-/// Whether a node is taking the place of another in `shard` or is leaving it, or the shard has too
-/// few or too many replicas.
+/// Returns whether the membership of `shard` is in flux: a node is replacing another or leaving, or
+/// the shard has too few or too many replicas.
 bool is_healing(const broker::DirectoryCopy& directory, ShardId shard);
 
-/// Records what shards report (splits, epochs, removals, closed namespaces), then heals, then
-/// spreads over zones, then sheds surplus replicas. Nothing: all is as it should be, or must wait.
+/// Returns the next layout change, or nothing if none is due yet. In order of priority, it records
+/// what shards report (splits, epochs, removals, closed namespaces), replaces lost replicas,
+/// spreads replicas over zones, and removes surplus replicas.
 std::optional<broker::ChangeLayout> next_layout(const broker::DirectoryCopy& directory,
                                                 const Reports& reports, Steady now);
 
@@ -67,7 +70,7 @@ tl::expected<broker::ChangeLayout, broker::Refusal> plan_shard(
     const broker::DirectoryCopy& directory, const Reports& reports, const broker::PlanShard& wish,
     Steady now);
 
-/// Abandons a planned shard. A parent that has not heard of that yet may still finish the split.
+/// Cancels a planned shard. Its parent may still finish the split before it hears of that.
 tl::expected<broker::ChangeLayout, broker::Refusal> cancel_shard(
     const broker::DirectoryCopy& directory, const Reports& reports, ShardId shard, Steady now);
 
@@ -81,8 +84,8 @@ struct DueSplit {
     friend auto operator<=>(const DueSplit&, const DueSplit&) = default;
 };
 
-/// Returns the shards that should split by themselves now, if one split leaves a spare. The fullest
-/// comes first.
+/// Returns the shards that are due for an automatic split, the fullest first, provided that a spare
+/// node would remain after one split.
 std::vector<DueSplit> due_to_split(const broker::DirectoryCopy& directory, const Reports& reports,
                                    Steady now);
 

@@ -1,5 +1,5 @@
-// cluster/shards/surroundings.h: all that the state machines of this folder may use. A node
-// implements it with its engine, router and links; the simulator with its machines.
+// cluster/shards/surroundings.h: the only interface from the shard state machines to the outside. A
+// node implements it with its engine, router and peer links; the simulator with simulated machines.
 #pragma once
 
 #include <functional>
@@ -21,43 +21,43 @@ namespace cmq::cluster {
 
 using SharedDirectory = std::shared_ptr<const broker::DirectoryCopy>;
 
-/// Begins the calls below, on the stream of calls (cluster/rpc/notices.h).
+/// The prefix that identifies a ShardCall among the calls between nodes (cluster/rpc/notices.h).
 inline constexpr std::string_view shards_mark{"\0d", 2};
 
-struct DirectoryNews {};  // report now; the answer is an empty ReportAnswer
+struct DirectoryNews {};  // asks a node to report now; the answer is an empty ReportAnswer
 
 struct ReportAnswer {
-    NodeId leader{};  // of the first shard, as far as the answering node knows
-    std::optional<broker::DirectoryChange> change{};  // any node that has a newer copy gives it
-    std::map<ShardId, NodeId> leaders{};              // hints for routing
+    NodeId leader{};  // the first shard's leader, as far as the answering node knows
+    std::optional<broker::DirectoryChange> change{};  // set if the answerer's directory is newer
+    std::map<ShardId, NodeId> leaders{};              // each shard's leader, as a hint for routing
     bool is_replicated = false;  // a majority of the first shard's replicas is in sync
 };
 
-/// From a repaired shard. A node that answers has recorded `epoch`, and refuses orders to fork from
-/// an earlier one. With shard 0 it only asks.
+/// A repaired shard's question to a node about name owners. Before it answers, the node records
+/// `epoch`, and then refuses a ForkOrder from an earlier epoch. With shard 0 it records nothing.
 struct Census {
     ShardId shard{};
     ShardEpoch epoch{};
-    ShardId finished{};  // a child whose split was finished, so that its founders fork; 0: none
+    ShardId finished{};  // a child whose split finished, so its voters may start its log; 0: none
 };
 
 struct CensusAnswer {
-    ShardId shard{};  // whose log the answering node has; 0: none
+    ShardId shard{};  // the shard whose log the answering node has; 0: none
     bool leads = false;
     broker::Owners owners{};
-    broker::DirectoryChange directory{};  // complete
+    broker::DirectoryChange directory{};  // a full copy of the cluster directory, not a delta
 };
 
-/// Lists `node` in place of all nodes of a lost shard (cluster/shards/restoration.h). The answer is
-/// a CensusAnswer with only the directory.
+/// Asks to replace all nodes of a lost shard by `node` (cluster/shards/restoration.h). The answer
+/// is a CensusAnswer with only the directory.
 struct RestoreShard {
     ShardId shard{};
-    broker::NodeEntry node{};          // without an id
-    Stamp expires{};                   // its token
-    broker::DirectoryChange newest{};  // complete; `admit_restored` fills it in
+    broker::NodeEntry node{};          // the restoring node, which has no id yet
+    Stamp expires{};                   // when the node's join token expires
+    broker::DirectoryChange newest{};  // the newest full directory; set by `admit_restored`
 };
 
-/// Only a leader answers DescribeShard, with ShardState. New alternatives go last.
+/// A request between nodes about shards. Only a leader answers DescribeShard. New types go last.
 using ShardCall = std::variant<broker::NodeReport, DirectoryNews, Census, broker::DescribeShard,
                                RestoreShard, broker::NoteUsage>;
 using ShardAnswer = std::variant<ReportAnswer, CensusAnswer, broker::ShardState>;
@@ -67,19 +67,19 @@ std::string encode(const ShardAnswer& answer);
 Result<ShardCall> decode_shard_call(std::string_view bytes);      // errors  corrupt
 Result<ShardAnswer> decode_shard_answer(std::string_view bytes);  // errors  corrupt
 
-/// This node's own engine, whether it leads or not.
+/// The status of this node's own replica, whether it is the leader or not.
 struct LocalShard {
     engine::ShardLabel label{};
     NodeId leader{};  // 0: unknown
     bool leads = false;
     bool is_log_empty = false;
-    SharedDirectory directory{};                 // as its state has it; null: none yet
-    std::vector<broker::OutboxView> outboxes{};  // ShardView::busy_outboxes, while it leads
+    SharedDirectory directory{};  // the cluster directory in the replica's state; null: none yet
+    std::vector<broker::OutboxView> outboxes{};  // outboxes that need work; only on a leader
     std::uint64_t disk_bytes = 0, used_bytes = 0;
 };
 
-/// The state machines run on one thread. Each callback is called once, on that thread, and never
-/// from within the function that took it.
+/// The interface through which the shard state machines use their node. They run on one thread.
+/// Each callback runs once, on that thread, and never from within the function that took it.
 class Surroundings {
 public:
     virtual ~Surroundings() = default;
@@ -87,25 +87,25 @@ public:
     virtual Steady now() const = 0;
     virtual const broker::NodeEntry& self() const = 0;
     virtual const LocalShard& local() const = 0;
-    /// Returns a wait as a test cluster has it (node::Options::timer_speedup).
+    /// Returns `wait`, shortened in a test cluster by node::Options::timer_speedup.
     virtual Steady::duration shortened(Steady::duration wait) const { return wait; }
 
-    /// Asks this node's engine, and no other.
+    /// Submits a request to this node's own engine, without forwarding it to another node.
     virtual void submit(engine::Request request, engine::Continuation done) = 0;
-    /// Takes a command to the owner of its name. `owner` keeps alive what it points into.
+    /// Routes a command to the shard that owns its name. `owner` keeps the command's data alive.
     virtual void route(broker::Command command, std::shared_ptr<const void> owner,
                        engine::Continuation done) = 0;
     virtual void call(NodeId to, ShardCall request,
                       std::function<void(Result<ShardAnswer>)> done) = 0;
 
-    /// Writes the copy to disk, then gives it to routing, keys and admission.
+    /// Writes `directory` to disk, then passes it to the router, the key table and peer admission.
     virtual void keep(SharedDirectory directory) = 0;
     virtual void hint_leader(ShardId shard, NodeId leader) = 0;
-    virtual void found_shard(engine::ForkOrder order) = 0;  // see engine::Founder::found
-    /// This node is released: it gets a new incarnation, erases its data, and goes on as a spare.
+    virtual void found_shard(engine::ForkOrder order) = 0;  // starts a new shard's log on this node
+    /// Turns this node, which its shard has released, into an empty spare with a new incarnation.
     virtual void renew() = 0;
-    /// Makes an incoming node ignore epochs of its parent before `repaired`, unless it has
-    /// forked. `local` is current when `done` is called with true; false: it could not be done now.
+    /// Makes a node that copies a parent shard ignore the parent's epochs before `repaired`, unless
+    /// the node has forked. `done` gets true once `local` is current, or false to try again later.
     virtual void fence(engine::ShardLabel repaired, std::function<void(bool)> done) = 0;
 };
 

@@ -1,7 +1,7 @@
-// engine/core/copy_pace.h: limits how fast incoming nodes are sent old entries, the state and
-// bodies, so that a split does not take the disk and the network from clients. Pure.
+// engine/core/copy_pace.h: limits how fast a leader sends log entries, state and bodies to the
+// nodes of a new shard, so that a split leaves disk and network bandwidth for clients. Pure.
 //
-// Each piece of work for a node waits until the bytes of the one before are paid for with time.
+// After a transfer of N bytes to a node, the next transfer waits for N / rate seconds.
 #pragma once
 
 #include <algorithm>
@@ -21,17 +21,18 @@
 
 namespace cmq::engine {
 
+/// Limits the rate at which a leader copies its data to each node of a new shard.
 class CopyPace {
 public:
     using Work = std::function<void(bool is_wanted)>;
-    /// The bytes sent to a node. Any thread may add to it.
+    /// A counter of the bytes sent to one node. Any thread may add to it.
     using Meter = std::shared_ptr<std::atomic<std::uint64_t>>;
 
     const Meter& meter(NodeId to) { return lines_[to].sent; }
     void add(NodeId to, Work work) { lines_[to].waiting.push_back(std::move(work)); }
     bool is_idle() const { return lines_.empty(); }
 
-    /// Does the next piece for each node whose time has come. `rate` is in bytes a second.
+    /// Runs the next waiting Work of each node that is within `rate`, in bytes per second.
     void advance(std::int64_t rate, Steady now) {
         std::vector<Work> due;
         for (auto& [to, line] : lines_) {
@@ -52,7 +53,7 @@ public:
         return wake;
     }
 
-    /// Gives up all that waits.
+    /// Cancels all waiting Work, by calling each with false.
     void end() {
         for (const auto& [to, line] : std::exchange(lines_, {}))
             for (const auto& work : line.waiting) work(false);
@@ -61,13 +62,14 @@ public:
 private:
     struct Line {
         Meter sent = std::make_shared<std::atomic<std::uint64_t>>(0);
-        std::uint64_t paid = 0;  // of `sent`
-        Steady began{};          // the last piece
+        std::uint64_t paid = 0;  // the value of `sent` when the last Work began
+        Steady began{};          // when the last Work began
         std::deque<Work> waiting{};
     };
 
     static Steady free_at(const Line& line, std::int64_t rate) {
-        constexpr std::chrono::microseconds pause_max{20'000'000};  // well below bulk_patience
+        constexpr std::chrono::microseconds pause_max{
+            20'000'000};  // far below bulk_patience (60 s)
         const auto owed = static_cast<std::int64_t>(*line.sent - line.paid);
         const std::chrono::microseconds pause{owed * 1'000'000 / std::max<std::int64_t>(rate, 1)};
         return line.began + std::min(pause, pause_max);

@@ -1,8 +1,8 @@
-// engine/core/fork.h: how a new shard's log begins, and whose messages a node listens to. Pure.
+// engine/core/fork.h: how a new shard's log begins, and whose Raft messages a node accepts. Pure.
 //
-// Each founder appends the same two entries in one commit: one with broker::BecomeShard, and a
-// configuration with the shard and its voters. In this order, no voter can lack the command. A
-// shard without a parent does the same on an empty log.
+// Each initial voter forks the parent's log by appending two entries in one transaction: first a
+// broker::BecomeShard command, then a configuration with the shard and its voters. In this order,
+// no voter can lack the command. A shard without a parent appends both entries to an empty log.
 #pragma once
 
 #include <cstdint>
@@ -17,22 +17,23 @@
 
 namespace cmq::engine {
 
-/// Says that a split is finished, or that an empty shard is to begin. A bulk request.
+/// Tells an initial voter to start a new shard's log: after a finished split, or from an empty log.
+/// It travels as a bulk request.
 struct ForkOrder {
     ShardId shard{};
     std::vector<raft::NodeId> voters{};
     ShardEpoch parent_epoch{};
-    raft::Index index{};  // of the entry with BeginSplit, which must be the last; 0: an empty log
+    raft::Index index{};  // the BeginSplit entry, which must end the node's log; 0: an empty log
     raft::Term term{};
     std::uint64_t chain = 0;
     Stamp stamp{};
-    std::string secret{};  // of the cluster; only for an empty log
+    std::string secret{};  // the cluster's secret; set only when starting from an empty log
 };
 
 /// The answer to a ForkOrder.
 struct ForkProgress {
-    bool has_forked = false;  // and that is on disk
-    /// The new shard has trimmed: it had a leader, and all of its replicas were in sync.
+    bool has_forked = false;  // the node has the new shard's first entries on disk
+    /// True once the new shard has had a leader and all replicas in sync, and has been trimmed.
     bool is_settled = false;
 };
 
@@ -40,15 +41,15 @@ inline raft::Configuration first_configuration(const ForkOrder& order) {
     return {order.voters, {}, {}, order.shard, {}};
 }
 
-/// The entries after `order.index`. They have the term after `order.term`.
+/// Returns the new shard's first entries. They follow `order.index`, in term `order.term` + 1.
 std::vector<raft::Entry> fork_entries(const ForkOrder& order);
 
-/// The last entry that incoming nodes may get, in the log or in a snapshot: the last one applied,
-/// but none beyond a split that is frozen or finished.
+/// Returns the last log index that the nodes of a planned shard may get from its parent, as entries
+/// or in a snapshot: `applied`, but nothing beyond a split that is frozen or finished.
 raft::Index feed_limit(raft::Index applied, const std::optional<broker::SplitRecord>& split);
 
-/// Goes with each consensus message. It is that of the sender's latest configuration; shard 0 if
-/// the sender is not in that, or says nothing.
+/// The shard and epoch that tag each Raft message, from the sender's latest configuration. The
+/// shard is 0 if the sender is not in that configuration, or sends no label.
 struct ShardLabel {
     ShardId shard{};
     ShardEpoch epoch{};
@@ -57,22 +58,24 @@ struct ShardLabel {
 
 ShardLabel label_of(const raft::Configuration& configuration, raft::NodeId node);
 
-/// A node without a label listens to all, as only one shard ever borrows it. Others listen to their
-/// own label, and to replies without one. A request without one is of the first shard and epoch.
+/// Returns whether a node labelled `own` accepts a Raft message from `sender`. It accepts replies
+/// without a label, and whatever takes_orders_from allows.
 bool listens_to_label(ShardLabel own, ShardLabel sender, const raft::Message& message);
-/// The same for any request.
+/// Returns whether a node labelled `own` accepts requests from `sender`. An unlabelled node accepts
+/// all, as only one shard ever borrows it. Otherwise the labels must be equal; an unlabelled sender
+/// counts as the first shard in its first epoch.
 bool takes_orders_from(ShardLabel own, ShardLabel sender);
 
-/// What an engine tells its node about its shard (cluster::LocalShard).
+/// The status of a shard's replica, which the engine reports to its node (cluster::LocalShard).
 struct ShardNews {
     ShardLabel label{};
     raft::NodeId leader{};  // 0: unknown
     bool leads = false;
     bool is_log_empty = false;
-    /// As the state has it. Null while the cluster has no spares, and until a repaired first shard
-    /// has recovered.
+    /// The cluster directory in the replica's state. Null while the cluster has no spares, and
+    /// until a repaired first shard has recovered.
     std::shared_ptr<const broker::DirectoryCopy> directory{};
-    std::vector<broker::OutboxView> outboxes{};  // ShardView::busy_outboxes, while it leads
+    std::vector<broker::OutboxView> outboxes{};  // outboxes that need work; only on a leader
 };
 
 }  // namespace cmq::engine

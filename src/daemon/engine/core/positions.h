@@ -1,5 +1,5 @@
-// engine/core/positions.h: how far the parts of a group are in its log, and how that must relate
-// between two steps. Pure.
+// engine/core/positions.h: the log indexes that the parts of a Raft group have reached, and the
+// invariants that hold between two steps of the group. Pure.
 //
 //     checkpoint, acknowledged to clients   <=  applied  =  released  <=  committed  <=  last
 //     checkpoint, acknowledged to the leader  <=  durable  <=  last
@@ -15,16 +15,16 @@ namespace cmq::engine {
 
 struct LogPositions {
     raft::Index checkpoint;        // the state on disk includes the entries up to here
-    raft::Index applied;           // the state in memory does
-    raft::Index released;          // consensus has handed them out to be applied
-    raft::Index committed;         // as far as this node knows
-    raft::Index durable;           // on this node's disk
+    raft::Index applied;           // the state in memory includes the entries up to here
+    raft::Index released;          // Raft has handed out the entries up to here to be applied
+    raft::Index committed;         // the commit index, as far as this node knows
+    raft::Index durable;           // the entries up to here are synced to this node's disk
     raft::Index last;              // the end of this node's log
     raft::Index acked_to_clients;  // the high watermark (D9); 0 unless this node leads
     raft::Index acked_to_leader;   // 0 unless this node follows
 };
 
-/// errors  internal: names the first relation that does not hold, with both positions.
+/// Checks the order of the positions. errors  internal: names the first violation and its values.
 Status check_invariants(const LogPositions& at);
 
 }  // namespace cmq::engine

@@ -1,10 +1,9 @@
-// engine/members/digests.h: notices replicas whose state differs from the others'
-// (broker/digest.h).
+// engine/members/digests.h: detects diverged replicas by comparing state hashes (broker/digest.h).
 //
 // Every node takes a digest after the first entry of each `digest_interval` of state time, so all
-// choose the same log positions without a word about it. A node also takes one when it is asked,
+// nodes choose the same log indexes without coordination. A node also takes a digest when asked,
 // which covers an idle cluster. The leader collects the latest digests and compares those of one
-// position. Nothing is written to the log, and a difference is only reported.
+// index. Nothing is written to the log, and a difference is only reported.
 #pragma once
 
 #include <chrono>
@@ -23,13 +22,13 @@ inline constexpr std::chrono::seconds digest_interval{5};
 using DigestsByNode = std::map<raft::NodeId, std::vector<broker::Digest>>;
 
 struct DigestComparison {
-    broker::Digest reference;                      // what the nodes should have
-    std::map<raft::NodeId, broker::Digest> nodes;  // what they have at that index
+    broker::Digest reference;                      // the digest that all nodes should have
+    std::map<raft::NodeId, broker::Digest> nodes;  // each node's digest at the reference's index
 };
 
-/// Returns the digests at the latest of the leader's indexes that most nodes have; nothing if no
-/// other node has any of them. The most frequent digest is the reference. A tie goes to nodes that
-/// are not among `suspects`, and then to the leader, whose state is what clients have seen.
+/// Compares the replicas' state digests at the leader's latest index that most nodes also have;
+/// nothing if no other node shares an index. The most frequent digest is the reference. A tie goes
+/// to nodes that are not `suspects`, and then to the leader, whose state clients have seen.
 std::optional<DigestComparison> compare_digests(const DigestsByNode& digests, raft::NodeId leader,
                                                 const std::set<raft::NodeId>& suspects);
 
@@ -54,13 +53,13 @@ private:
 
     GroupContext& group_;
     const Consensus& consensus_;
-    std::vector<broker::Digest> own_;  // by rising index
-    std::int64_t period_;              // the state's clock, counted in intervals
+    std::vector<broker::Digest> own_;  // this node's recent digests, by ascending log index
+    std::int64_t period_;              // the state's clock, in units of `digest_interval`
     Steady take_again_;
 
-    // Only while this node leads.
+    // The fields below are used only while this node is the leader.
     Steady compare_at_;
-    std::set<raft::NodeId> awaited_;  // their answers are outstanding
+    std::set<raft::NodeId> awaited_;  // the nodes that have yet to send their digests
     DigestsByNode answers_;
     std::set<raft::NodeId> compared_, differing_;
 };

@@ -1,7 +1,7 @@
-// engine/members/posts.h: which nodes belong to a shard by the layout that it has adopted. Pure.
+// engine/members/posts.h: derives a shard's intended members from its copy of the layout. Pure.
 //
-// The first shard's leader decides the posts (cluster/shards/steward.h). Each shard's leader brings
-// its members in line with them, by the rules of engine/members/membership.h.
+// The first shard's leader assigns nodes to shards (cluster/shards/steward.h). Each shard's leader
+// adjusts its Raft membership to the assignments, by the rules of engine/members/membership.h.
 #pragma once
 
 #include <vector>
@@ -13,21 +13,21 @@ namespace cmq::engine {
 
 broker::NodePost post_of(const broker::ShardLayout& layout, NodeId node);
 
-/// Returns the latest incarnation of `node` if that is another one; else null.
+/// Returns the latest incarnation of `node` in `nodes`, or null if `node` is itself the latest.
 const broker::NodeEntry* successor_of(const std::vector<broker::NodeEntry>& nodes, NodeId node);
 
-/// `members` are those of `shard` now.
+/// Returns the nodes that must join or leave `shard` so that its `members` match the layout.
 Postings postings_of(const broker::ShardLayout& layout, const std::vector<broker::NodeEntry>& nodes,
                      ShardId shard, const std::vector<Member>& members);
 
-/// Whether the layout knows of the shard's last repair. Until then it lists members that are lost.
+/// Returns whether `layout` reflects the shard's repair to `epoch`. If not, it lists lost members.
 bool knows_epoch(const broker::ShardLayout& layout, ShardId shard, ShardEpoch epoch);
 
-/// Returns the request with which a released node asks for its next incarnation. It is the same
-/// each time, so it may be repeated. The node keeps its key and its addresses.
+/// Returns the request with which a node that left its shard asks for its next incarnation. The
+/// request is deterministic, so it may be repeated. The node keeps its key and its addresses.
 AddNode renewal_request(const broker::NodeEntry& self, Stamp now);
 
-/// Returns the incarnation that `self` has asked for, once `nodes` list it; else 0.
+/// Returns the id of the new incarnation that `self` has asked for, once `nodes` list it; else 0.
 NodeId renewed_id(const std::vector<broker::NodeEntry>& nodes, const broker::NodeEntry& self);
 
 }  // namespace cmq::engine

@@ -1,20 +1,21 @@
-// engine/serve/backpressure.h: which sends are acknowledged late (D4b). Pure.
+// engine/serve/backpressure.h: slows producers by acknowledging their sends late (D4b). Pure.
 //
-// Under overload each client gets as many messages through as it gets commits. A producer needs one
-// for a message and a consumer up to two, so a backlog grows although the consumers are idle. A
-// late acknowledgement gives them a commit more. The log keeps its order, and other queues go on.
+// Under overload, a client's throughput depends on how many log commits it gets. A producer needs
+// one commit per message and a consumer up to two, so a backlog grows although consumers are idle.
+// Delaying the acknowledgement of a send gives the consumers one more commit. The order of the log
+// and other queues are not affected.
 //
-// This applies to a queue only while all of the following held in the last interval:
+// A queue's sends are delayed only if all of the following held in the last interval:
 //
 //     overload          Many of its receives wait for the broker at a time.
-//     quick consumers   They hold a message for little longer than a receive takes.
-//     busy producers    They send a good part of what is received.
+//     quick consumers   Consumers hold a message for little longer than a receive takes.
+//     busy producers    Producers send a large share of the number of messages received.
 //
-// Its backlog must also be more than two rounds of receives take, and so short that the consumers
-// can clear it in half a second. A longer one is what a queue is for, and slows no producer.
+// The backlog must also exceed two rounds of receives, yet be short enough for the consumers to
+// clear in half a second. A longer backlog is normal buffering, and slows no producer.
 //
-// One commit is too little where requests take longer to read and answer than to commit, as those
-// of SQS do. So sends get the longest deferral if the backlog keeps the consumers busy beyond it.
+// A delay of one commit is too short where parsing and answering a request take longer than a
+// commit, as with SQS. So sends get the longest delay if the backlog outlasts that delay.
 #pragma once
 
 #include <chrono>
@@ -28,16 +29,17 @@
 
 namespace cmq::engine {
 
+/// Delays the acknowledgement of sends to a queue whose consumers are starved of commits.
 class Backpressure {
 public:
-    /// `state` outlives it.
+    /// `state` must outlive this object.
     explicit Backpressure(broker::State& state) : state_(state) {}
 
-    /// Notes that a receive was applied, and got so many messages.
+    /// Records that a receive was applied and returned `messages` messages.
     void received(const Waiter& waiter, std::size_t messages, Steady now);
     /// Notes that a send was stored, and returns how long its acknowledgement is deferred.
     Deferral sent(broker::Namespace space, const broker::Send& send);
-    /// Judges all queues once an interval is over. Call it before each commit begins.
+    /// Decides after each `interval` which queues get delayed sends. Call it before each commit.
     void advance(Steady now);
 
     static constexpr std::chrono::milliseconds interval{50};
@@ -45,12 +47,13 @@ public:
 private:
     /// The traffic of a queue in the present interval.
     struct Traffic {
-        std::uint64_t sent = 0, received = 0;                 // messages
-        Steady::duration requests_took{0}, messages_took{0};  // sums over the receives
+        std::uint64_t sent = 0, received = 0;  // numbers of messages
+        /// The latency of receives, summed once per request and once per message.
+        Steady::duration requests_took{0}, messages_took{0};
     };
     struct Backlog {
-        std::uint64_t least = 0, most = 0;  // ready messages; both are excluded
-        std::uint64_t deep = 0;             // beyond it, one commit is too little
+        std::uint64_t least = 0, most = 0;  // sends are delayed if least < ready messages < most
+        std::uint64_t deep = 0;  // above this many ready messages, sends get the longest delay
     };
     struct Flow {
         broker::Namespace space;
@@ -62,8 +65,8 @@ private:
     Backlog judge(const Flow& flow, Steady::duration elapsed);
 
     broker::State& state_;
-    std::map<broker::QueueId, Flow> flows_;  // of queues that were received from lately
-    Steady begun_;                           // the present interval
+    std::map<broker::QueueId, Flow> flows_;  // the queues that had receives recently
+    Steady begun_;                           // when the current interval began
 };
 
 }  // namespace cmq::engine

@@ -1,7 +1,7 @@
 // engine/serve/consumers.h: the clients that have received from this leader (M23).
 //
-// This is soft state: it is neither logged nor replicated. A lease carries the id of its holder
-// (broker::Held::holder), and this table says who that is.
+// This is soft state: it is neither logged nor replicated. An in-flight message stores only its
+// consumer's id (broker::Held::holder), and this table maps that id to the client's details.
 #pragma once
 
 #include <map>
@@ -12,6 +12,7 @@
 
 namespace cmq::engine {
 
+/// The leader's in-memory table of the clients that have received from each queue.
 class ConsumerTable {
 public:
     /// What a request does to the messages that its consumer holds.
@@ -19,10 +20,10 @@ public:
 
     /// Notes a receive, and returns its consumer's id; 0 if no client waits for it.
     broker::ConsumerId note(const Waiter& waiter, Holding holding, Stamp now);
-    /// Notes another request of a consumer, unless that is unknown.
+    /// Records a consumer's request other than a receive. Ignores an unknown consumer.
     void note(broker::QueueId queue, broker::ConsumerId id, Holding holding, Stamp now);
 
-    // These complete an answer of the state, and may be repeated.
+    // These idempotent functions add consumer details to an answer from the state machine.
     void name_holders(broker::Activity& activity) const;
     void name_holders(broker::QueueId queue, broker::Peeked& page) const;
     void complete(broker::QueueId queue, broker::ConsumerList& list, const Waiting& waiting,
@@ -31,7 +32,7 @@ public:
 private:
     struct Known {
         broker::ConsumerView view{};
-        bool may_hold = false;  // then it is forgotten last
+        bool may_hold = false;  // the consumer may have messages in flight, so it is evicted last
     };
     using ByQueue = std::map<std::pair<broker::QueueId, broker::ConsumerId>, Known>;
 

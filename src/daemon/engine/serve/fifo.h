@@ -9,7 +9,7 @@
 
 namespace cmq::engine {
 
-/// Every change invalidates references to the elements.
+/// A FIFO queue that reuses its memory. Every change invalidates references to the elements.
 template <class T>
 class Fifo {
 public:
@@ -27,7 +27,7 @@ public:
         }
         items_.push_back(std::move(item));
     }
-    /// The element is destroyed later, so the caller first moves out what it owns.
+    /// Removes the first element but destroys it later, so first move out whatever it owns.
     void pop_front() {
         if (++popped_ < std::ssize(items_)) return;
         popped_ = 0;

@@ -1,7 +1,7 @@
 // engine/serve/traffic_recorder.h: the last hour of every queue's counts, in the leader's memory.
 //
-// A frame holds only what has changed since the one before, so idle queues cost nothing. When
-// there are too many changes, adjacent frames are merged: the hour gets coarser, not shorter.
+// Each sample (Frame) holds only the counts that changed since the previous one, so idle queues
+// cost nothing. With too many changes, adjacent frames are merged, at a loss of resolution.
 #pragma once
 
 #include <chrono>
@@ -24,20 +24,20 @@ public:
         (std::size_t{8} << 20) / sizeof(broker::QueueTraffic);
 
     bool is_due(Steady now) const { return frames_.empty() || now >= frames_.back().at + interval; }
-    /// Returns nothing while the state is still at the entry `applied` of the last frame.
+    /// Returns when the next sample is due; nothing if `applied` has not moved since the last one.
     std::optional<Steady> next_wake(std::uint64_t applied) const;
-    /// `present` has all queues, by id.
+    /// Stores a sample. `present` has the current counts of all queues, sorted by id.
     void record(Steady now, std::uint64_t applied, std::vector<broker::QueueTraffic> present);
 
-    /// Adds the past to an answer of the state.
+    /// Adds the recorded samples to `history`, which the state machine filled with current counts.
     void complete(broker::TrafficHistory& history, Steady now) const;
     std::size_t changes() const;
 
 private:
-    using Counts = std::vector<broker::QueueTraffic>;  // by id
+    using Counts = std::vector<broker::QueueTraffic>;  // sorted by queue id
     struct Frame {
         Steady at{};
-        Counts changes{};  // empty in the first frame
+        Counts changes{};  // the counts that changed since the previous frame; empty in the first
     };
 
     void merge_shortest_frames();
@@ -45,7 +45,7 @@ private:
                                                   Steady now, std::chrono::minutes window) const;
 
     std::vector<Frame> frames_;
-    Counts latest_;  // at the last frame
+    Counts latest_;  // the counts of all queues at the last frame
     std::uint64_t applied_ = 0;
 };
 

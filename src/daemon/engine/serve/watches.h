@@ -24,46 +24,47 @@
 
 namespace cmq::engine {
 
-inline constexpr std::chrono::seconds watch_timeout{60};  // without a read
-inline constexpr std::size_t watches_max = 10'000;  // beyond it the longest unused one is dropped
-inline constexpr std::size_t watch_buffer_bytes_max = std::size_t{64} << 20;    // of one queue
-inline constexpr std::size_t watch_buffers_bytes_max = std::size_t{256} << 20;  // of all queues
+inline constexpr std::chrono::seconds watch_timeout{60};  // an unread watch ends after this
+/// The most watches that a leader keeps. Beyond that, the least recently used watch is dropped.
+inline constexpr std::size_t watches_max = 10'000;
+inline constexpr std::size_t watch_buffer_bytes_max = std::size_t{64} << 20;    // per queue
+inline constexpr std::size_t watch_buffers_bytes_max = std::size_t{256} << 20;  // for all queues
 
 class Watches {
 public:
     Watches(GroupContext& group, Consensus& consensus, Commands& commands, Bodies& bodies)
         : group_(group), consensus_(consensus), commands_(commands), bodies_(bodies) {}
 
-    /// Answers a broker::Watch, once a majority agrees that this node leads.
+    /// Answers a broker::Watch query, once a majority has confirmed that this node is the leader.
     void submit(Look look, Continuation done);
-    /// Call after each log entry: buffers the messages that it removed.
+    /// Buffers the watched messages that a log entry removed. Call it after applying each entry.
     void applied();
     void expire();
     std::optional<Steady> next_deadline() const;
     void drop_all();
 
 private:
-    using Number = std::uint64_t;  // of a watch; rises, and is never 0
+    using Number = std::uint64_t;  // identifies a watch; ascending, and never 0
 
     struct Watcher {
         broker::QueueId queue;
-        std::uint64_t from = 0;  // the client has read all sequences below
+        std::uint64_t from = 0;  // the client has read all sequence numbers below this one
         std::uint64_t epoch = 0;
-        std::optional<std::uint64_t> rewound_to;  // until the client has a cursor of `epoch`
+        std::optional<std::uint64_t> rewound_to;  // a rewind's target, until the client has seen it
         std::string_view gap_cause;               // reported if a message turns out to be missing
         Steady deadline;
-        std::list<Number>::iterator place;  // in by_deadline_
+        std::list<Number>::iterator place;  // this watcher's position in `by_deadline_`
     };
     struct Buffered {
         broker::Peeked::Item item;
-        Number newest_watch = 0;           // when it was removed; later ones started without it
-        std::optional<broker::Body> body;  // nothing: it is being read from disk
+        Number newest_watch = 0;  // the newest watch at the removal; later watches began without it
+        std::optional<broker::Body> body;  // unset while the body is being read from disk
         std::size_t bytes = 0;
     };
-    /// Shared by all watchers of a queue.
+    /// The removed messages of one queue, kept for all watchers of that queue.
     struct Buffer {
-        std::set<std::pair<std::uint64_t, Number>> watchers;  // by Watcher::from
-        std::map<std::uint64_t, Buffered> messages;           // by sequence
+        std::set<std::pair<std::uint64_t, Number>> watchers;  // (Watcher::from, watch number)
+        std::map<std::uint64_t, Buffered> messages;           // by sequence number
         std::size_t bytes = 0;
     };
 
@@ -88,7 +89,7 @@ private:
     std::map<Number, Watcher> watchers_;
     std::list<Number> by_deadline_;
     std::map<broker::QueueId, Buffer> buffers_;
-    std::size_t bytes_ = 0;  // of all buffers
+    std::size_t bytes_ = 0;  // the total size of all buffers
     Number newest_ = 0;
 };
 

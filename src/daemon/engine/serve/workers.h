@@ -1,7 +1,8 @@
 // engine/serve/workers.h: which workers of a queue are active, and how their jobs end (M23a).
 //
-// This is soft state in real time. Every replica derives it from the commands that it applies, so
-// a new leader knows who is busy. The leader writes its verdict into each worker's receive.
+// This is soft state, timed by the local clock. Every replica derives it from the commands that it
+// applies, so a new leader knows which workers are busy. The leader adds the workers' health to
+// each receive that it proposes.
 #pragma once
 
 #include <cstdint>
@@ -16,29 +17,31 @@
 
 namespace cmq::engine {
 
+/// Tracks which workers of each queue are active, and whether their jobs succeed.
 class WorkerTable {
 public:
     WorkerTable(const broker::State& state, const Waiting& waiting)
         : state_(state), waiting_(waiting) {}
 
     bool empty() const { return queues_.empty(); }
-    /// Notes a sign of life, unless the queue has no workers.
+    /// Records that the worker behind a receive is alive, unless the queue has no workers.
     void note_poll(const Waiter& waiter, Steady now);
     void note_applied(const broker::Command& command, const broker::Reply& reply, Steady now);
 
-    /// Fills in the standing of Receive::worker, its peers, and the messages that have just failed.
+    /// Adds to `receive` its worker's health, the other workers, and the messages that just failed.
     void complete(broker::QueueId queue, broker::Receive& receive, Steady now) const;
-    /// Returns the workers from which messages are withheld for longer than a moment.
+    /// Returns the workers from which failed messages are withheld for longer than a moment.
     std::vector<broker::Withholding> withholdings(broker::QueueId queue, Steady now) const;
-    /// All consumers without an id count as one untried worker with the id 0. It is nobody's peer.
+    /// Returns the queue's active workers that are not failing. All consumers without an id count
+    /// as one untried worker with the id 0, which is never listed in Receive::peers.
     std::vector<broker::HealthyWorker> healthy(broker::QueueId queue, Steady now,
                                                std::uint64_t in_flight = 0) const;
 
 private:
     struct Known {
-        Steady seen{}, progressed{};  // Progress is the start or the end of a job.
+        Steady seen{}, progressed{};  // last contact; last start or end of a job
         bool has_succeeded = false;
-        std::set<broker::MessageId> failed{};  // since its last success; only the first few
+        std::set<broker::MessageId> failed{};  // the first few failures since its last success
         broker::Standing standing() const;
     };
     struct Lease {
@@ -48,19 +51,19 @@ private:
     };
     struct OfQueue {
         std::map<broker::WorkerId, Known> workers{};
-        std::map<std::uint64_t, Lease> leases{};                      // by handle
-        std::deque<std::pair<Steady, broker::MessageId>> failures{};  // the latest, oldest first
+        std::map<std::uint64_t, Lease> leases{};                      // by receipt handle
+        std::deque<std::pair<Steady, broker::MessageId>> failures{};  // recent ones, oldest first
     };
     enum class Run { succeeded, failed, undone };
     struct Active {
         broker::Worker worker{};
         bool is_busy = false;
-        bool is_asking = false;  // It has a receive waiting, or has just made a request.
+        bool is_asking = false;  // the worker has a receive waiting, or has just made a request
     };
 
     Known& note_seen(broker::QueueId queue, broker::WorkerId worker, Steady now);
     static void end_run(OfQueue& queue, std::uint64_t handle, Run run, Steady now);
-    std::vector<Active> active(broker::QueueId queue, Steady now) const;  // the best first
+    std::vector<Active> active(broker::QueueId queue, Steady now) const;  // healthiest first
     void prune(Steady now);
 
     const broker::State& state_;

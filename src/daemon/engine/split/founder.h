@@ -1,11 +1,11 @@
-// engine/split/founder.h: a node's part in founding a shard. It forks its log when it is told that
-// the split is finished, and passes that on to the other founders.
+// engine/split/founder.h: a node's part in starting a new shard. The node forks its copy of the
+// parent's log when it learns that the split is finished, and tells the other initial voters.
 //
 //     incoming ──ForkOrder──► forked ──a leader, all in sync──► trimmed: the parent may trim, too
 //        │                      ▲
 //        └─► fenced ────────────┘ only by order of the repaired parent
 //
-// Nothing else forks a log: neither applying nor replaying a split does.
+// Only a ForkOrder forks a log; applying or replaying a split never does.
 #pragma once
 
 #include <optional>
@@ -15,19 +15,21 @@
 
 namespace cmq::engine {
 
+/// Starts a new shard's log on one of its initial voters, by forking the parent shard's log.
 class Founder {
 public:
     Founder(GroupContext& group, Consensus& consensus) : group_(group), consensus_(consensus) {}
 
     void answer(raft::NodeId from, const ForkOrder& order, const BulkReply& reply);
-    /// Begins a shard without a parent, if the log is empty. An order without voters says that the
-    /// split of its shard was finished: it forks a log that ends with that split, unless it is
-    /// from before a repair of the parent.
+    /// Starts a shard that has no parent, if this node's log is empty. An order without voters
+    /// instead reports a finished split: it forks a log that ends with that split, unless the log
+    /// predates a repair of the parent.
     void found(const ForkOrder& order);
 
-    /// A shard was repaired, and must learn for good whether this node has forked from it.
+    /// Records that a shard was repaired, and fences this node if it copies an older epoch of that
+    /// shard. The repaired shard must get a final answer on whether this node has forked from it.
     void hear_of_repair(ShardLabel repaired);
-    /// Whether what follows from that is on disk.
+    /// Returns whether this node's fork or fence, if it has one, is durable on disk.
     bool is_certain() const;
 
     void advance();
@@ -45,7 +47,7 @@ private:
 
     GroupContext& group_;
     Consensus& consensus_;
-    Steady tell_at_{};  // the other founders
+    Steady tell_at_{};  // when to send the ForkOrder to the other initial voters again
 };
 
 }  // namespace cmq::engine

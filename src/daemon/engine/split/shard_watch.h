@@ -1,5 +1,5 @@
-// engine/split/shard_watch.h: what a group tells about its shard: news for the rest of this node
-// (cluster/shards/agent.h), and the leader's report for the directory and for people.
+// engine/split/shard_watch.h: reports a shard's status: to this node's shard agent
+// (cluster/shards/agent.h) and, on the leader, to the first shard and to status commands.
 #pragma once
 
 #include <functional>
@@ -12,6 +12,7 @@
 
 namespace cmq::engine {
 
+/// Reports the status of this replica's shard to the node and, on the leader, to the cluster.
 class ShardWatch {
 public:
     using ViewOf =
@@ -25,23 +26,24 @@ public:
           founder_(founder),
           view_of_(std::move(view_of)) {}
 
+    /// Requests the shard's current ShardNews, after recording any repair that `event` names.
     void look(LookAtShard event);
-    /// Answers with broker::ShardState, once a majority agrees that this node leads.
+    /// Answers with broker::ShardState, once a majority has confirmed that this node is the leader.
     void describe(broker::DescribeShard request, Continuation done);
 
-    void turn_begins();  // call for each event
-    /// Call at the end of a turn: tells what has changed.
+    void turn_begins();  // starts timing the group's work; call it before handling each event
+    /// Reports changes of the shard's status to the node. Call it after handling each event.
     void advance();
-    void end();  // another state replaces this one
+    void end();  // call it when the broker state is replaced
 
 private:
-    /// All that ShardNews depends on.
+    /// The values that ShardNews depends on; news is sent when any of them changes.
     struct Marks {
         ShardLabel label{};
         raft::NodeId leader{};
         bool leads = false;
         bool is_log_empty = false;
-        LogIndex directory{};  // 0: the state has none to give
+        LogIndex directory{};  // the cluster directory's version; 0: the state has no directory
         std::uint64_t outboxes = 0;
         friend bool operator==(const Marks&, const Marks&) = default;
     };
@@ -58,13 +60,13 @@ private:
     Founder& founder_;
     const ViewOf view_of_;
     std::optional<Marks> told_{};
-    std::shared_ptr<const broker::DirectoryCopy> directory_{};  // the last that was made
+    std::shared_ptr<const broker::DirectoryCopy> directory_{};  // the latest copy that was built
     std::vector<LookAtShard> looks_{};
-    bool is_timed_ = false;  // only a leader of a cluster that can grow times its turns
+    bool is_timed_ = false;  // true if busy time is measured: on the leader of a scalable cluster
     std::optional<Steady> turn_began_{};
     Steady period_began_{};
-    Steady::duration busy_{0};   // in this period
-    unsigned busy_percent_ = 0;  // in the last one
+    Steady::duration busy_{0};   // the time spent on events in the current period
+    unsigned busy_percent_ = 0;  // the busy share of the previous period
 };
 
 }  // namespace cmq::engine

@@ -1,5 +1,5 @@
-// engine/split/splits.h: a leader's part in the split of its shard. It feeds the incoming nodes,
-// carries out what the Splitter says, and keeps requests for frozen names out of the log.
+// engine/split/splits.h: a leader's part in splitting its shard. It copies data to the new shard's
+// nodes, runs the Splitter's steps, and keeps requests for frozen names out of the log.
 #pragma once
 
 #include <optional>
@@ -9,18 +9,19 @@
 
 namespace cmq::engine {
 
-/// For how long names are still refused after they thawed. A connection whose command was refused
-/// has stopped sending by then, so no later command passes that one (cluster/route/lanes.h).
+/// How long names stay refused after a cancelled split unfreezes them. A connection whose command
+/// was refused stops sending by then, so no later command overtakes it (cluster/route/lanes.h).
 inline constexpr std::chrono::milliseconds thaw_delay{100};
 
+/// Carries out the split of a shard on its leader.
 class Splits {
 public:
     Splits(GroupContext& group, Consensus& consensus, Commands& commands)
         : group_(group), consensus_(consensus), commands_(commands) {
-        entry_applied();  // the checkpoint may have a frozen split
+        entry_applied();  // The checkpoint may contain a split that is still in progress.
     }
 
-    /// Returns the refusal of a command or receive whose name is frozen, or has just thawed.
+    /// Returns the refusal of a command or receive whose name a split freezes or has just unfrozen.
     std::optional<broker::Refusal> objection_to(const Request& request) const;
 
     void entry_applied();
@@ -46,8 +47,8 @@ private:
     Commands& commands_;
     Splitter splitter_;
     Steady look_at_{};
-    bool is_frozen_ = false;   // as of the last entry
-    broker::Owners thawed_{};  // the owners that a cancelled split would have led to
+    bool is_frozen_ = false;   // a split is undecided as of the last applied entry
+    broker::Owners thawed_{};  // the name owners that the last cancelled split would have set
     Steady thawed_until_{};
 };
 

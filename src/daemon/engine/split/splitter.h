@@ -1,5 +1,5 @@
-// engine/split/splitter.h: what a leader does next about a split of its shard. Pure. It remembers
-// nothing that a new leader would miss.
+// engine/split/splitter.h: decides a leader's next step in splitting its shard. Pure. Each step
+// follows from replicated state, so a new leader can continue the split.
 //
 //     copy ──all keep up──► BeginSplit ──all have it──► DecideSplit ──► ForkOrder ──► TrimShard
 //       ▲                       │ 2 s
@@ -18,27 +18,29 @@
 
 namespace cmq::engine {
 
+/// How long a split may keep names frozen before the leader cancels the attempt.
 inline constexpr std::chrono::seconds freeze_patience{2};
 
 struct IncomingNode {
     raft::NodeId id{};
     raft::Index match{};
     bool is_heard = false;
-    bool is_complete = false;  // it has all bodies
+    bool is_complete = false;  // the node has copied all message bodies
 };
 
+/// The facts from which the Splitter decides the next step of a split.
 struct SplitSituation {
     Steady now{};
     ShardLabel own{};
-    const broker::ShardLayout* layout = nullptr;  // as adopted
+    const broker::ShardLayout* layout = nullptr;  // this shard's copy of the cluster's layout
     std::optional<broker::SplitRecord> split{};
-    std::vector<IncomingNode> incoming{};  // of the configuration
+    std::vector<IncomingNode> incoming{};  // the new shard's nodes in the Raft configuration
     raft::Index applied{};
     bool are_replicas_in_sync = false;
-    bool is_paused = false;  // for a backup, or until a recovery ends
+    bool is_paused = false;  // true during a backup or a recovery
 };
 
-/// A founder that has this entry will soon have all up to `applied`.
+/// Returns the log index that a new shard's node must reach to count as caught up with `applied`.
 raft::Index caught_up_at(raft::Index applied);
 
 /// Whether a split of shard `own` is planned or under way.
@@ -47,25 +49,26 @@ bool has_split_work(const broker::ShardLayout& layout, ShardId own,
 
 ForkOrder order_for(const broker::SplitRecord& split, ShardEpoch parent_epoch);
 
+/// Decides the next step of a shard split for the parent shard's leader.
 class Splitter {
 public:
     struct Order {
         raft::NodeId to{};
         ForkOrder order{};
     };
-    /// These nodes, and no others, are to be incoming.
+    /// The step that makes exactly `nodes` the non-voting nodes that copy this shard for the split.
     struct Admit {
         std::vector<raft::NodeId> nodes{};
     };
-    /// The caller chooses the names of a BeginSplit that has none, and gives a DecideSplit the term
-    /// and the chain of its entry.
+    /// An action for the leader to take. The caller chooses the names of a BeginSplit that has
+    /// none, and gives a DecideSplit the term and chain hash of the BeginSplit's entry.
     using Step =
         std::variant<broker::BeginSplit, broker::DecideSplit, Order, broker::TrimShard, Admit>;
 
-    /// Call every few milliseconds, and again at once after an Order.
+    /// Returns the next step, if any. Call it every few milliseconds, and at once after an Order.
     std::optional<Step> next(const SplitSituation& situation);
 
-    void command_ended();  // whatever its outcome
+    void command_ended();  // call it when a proposed command has succeeded or failed
     void heard(raft::NodeId node, ForkProgress progress);
 
 private:
@@ -81,8 +84,8 @@ private:
     Step propose(Step command);
 
     bool is_proposing_ = false;
-    Steady again_{};                 // no attempt begins before
-    std::chrono::seconds pause_{0};  // after the last one that was cancelled
+    Steady again_{};                 // the earliest time for the next attempt to split
+    std::chrono::seconds pause_{0};  // the backoff after the last cancelled attempt
     std::optional<Steady> frozen_since_{};
     std::map<raft::NodeId, Ordered> orders_{};
 };

@@ -1,7 +1,7 @@
-// engine/storage/needed_files.h: does the data directory still have the files that a restart needs?
+// engine/storage/needed_files.h: checks that the files needed for a restart still exist.
 //
-// A process goes on writing to files that were deleted, so no write tells it (D14d). The pool,
-// traces, snapshots and `N.kept` are not needed.
+// Writes to a deleted file still succeed, so the broker must look for the files (D14d).
+// Preallocated log files, traces, snapshots and the index files `N.kept` are not needed.
 #pragma once
 
 #include <filesystem>
@@ -18,17 +18,18 @@ class NeededFiles {
 public:
     using Paths = std::vector<std::filesystem::path>;
 
-    /// Call it once the log and the state are open. Of `others`, those that exist now are needed.
-    /// Their paths, and that of `checkpoint`, are relative to `data`.
+    /// Records the files that a restart needs: log, checkpoint, and those `others` that exist now.
+    /// Paths are relative to `data`. Call it once the log and the state are open.
     static Result<NeededFiles> open(const std::filesystem::path& data,
                                     std::filesystem::path checkpoint, Paths others);
 
     struct Missing {
-        std::string text;         // for people; empty: all are there
-        bool is_storage = false;  // files of the log or the state are among them
+        std::string text;         // a readable description; empty: no file is missing
+        bool is_storage = false;  // a file of the log or the checkpoint is missing
         bool is_directory = false;
     };
-    /// The log may be written and compacted meanwhile, but the checkpoint must not be replaced.
+    /// Returns which needed files are missing. Meanwhile the log may be written and compacted, but
+    /// the checkpoint must not be replaced.
     Missing look(const log::Log& log) const;
 
 private:
@@ -38,7 +39,7 @@ private:
     store::OpenDirectory directory_;
     std::filesystem::path data_, checkpoint_;
     Paths others_;
-    std::optional<ino_t> mark_;  // Another inode belongs to a copy, or to a new log.
+    std::optional<ino_t> mark_;  // inode of the log's mark file; it differs in a copied or new log
 };
 
 }  // namespace cmq::engine

@@ -10,16 +10,16 @@
 
 namespace cmq::config {
 
-/// errors  invalid: not host:port, listed twice, or one too many.
+/// Adds a seed node's address. errors  invalid: not host:port, a duplicate, or too many seeds.
 Status add_seed(std::vector<std::string>& seeds, const std::string& text);
-/// 1 to 253 letters, digits, '-', '_' and '.'. errors  invalid.
+/// Validates a node name: 1 to 253 letters, digits, '-', '_' and '.'. errors  invalid.
 Result<std::string> parse_node_name(const std::string& text);
 /// Returns `text` with `name` in place of each {name}.
 std::string with_name(std::string text, std::string_view name);
 
 /// Whether a node with these settings, as they are in the file, issues its own server certificate.
 bool issues_certificate(const node::Options& options);
-/// errors  invalid: says which setting is missing, or has no effect.
+/// Checks the settings that go with seeds. errors  invalid: names a missing or ineffective one.
 Status check_seed_settings(const node::Options& options);
 
 /// Fills in what differs from node to node: the name, the addresses and the files of its own

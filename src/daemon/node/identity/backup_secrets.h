@@ -1,8 +1,8 @@
-// node/identity/backup_secrets.h: takes the secrets out of a backup, and gives a restored copy
-// secrets again.
+// node/identity/backup_secrets.h: removes the cluster secrets from a backup, and adds secrets again
+// at a restore.
 //
-// Such a backup keeps the files with client keys, sealed under the root key, so that a restore with
-// the cluster secrets is like any other.
+// A backup without secrets keeps the files with client keys, encrypted under the root key. So a
+// restore that is given the cluster secrets works like any other restore.
 #pragma once
 
 #include <filesystem>
@@ -12,18 +12,19 @@
 
 namespace cmq::node {
 
-/// `data` is the directory of a node that joined, and has stopped.
+/// Deletes the cluster secrets from a backup. `data` belongs to a node that joined and has stopped.
 Status remove_secrets(store::Files& files, const std::filesystem::path& data);
 Result<bool> lacks_secrets(store::Files& files, const std::filesystem::path& data);
 
-/// Takes the secrets from `file`. If that has only the root key, the copy gets a new CA.
+/// Restores the secrets of the backup in `data` from `file`. If `file` has only the root key, the
+/// backup gets a new CA.
 /// errors  invalid: they are not those of the backup; corrupt, not_found, io.
 Status restore_secrets(store::Files& files, const std::filesystem::path& data,
                        const std::filesystem::path& file);
-/// Makes a new CA, root key and first client key. What the old root key sealed stays unreadable.
+/// Gives a backup a new CA, root key and first client key. Old encrypted secrets stay unreadable.
 Status replace_secrets(store::Files& files, const std::filesystem::path& data);
-/// Gives `data` the secrets that one of the two has given to `first`: the shards of a cluster need
-/// the same ones.
+/// Copies to `data` the secrets that restore_secrets or replace_secrets has given to `first`,
+/// because all shards of a cluster need the same secrets.
 Status share_secrets(store::Files& files, const std::filesystem::path& first,
                      const std::filesystem::path& data);
 

@@ -1,5 +1,5 @@
-// node/identity/cluster_record.h: notices that a broker has started on other data than before, as
-// when its volume is not mounted.
+// node/identity/cluster_record.h: detects that a broker has started on a different data directory
+// than before, for example because its volume is not mounted.
 //
 //     cmq.yaml.cluster       beside the configuration: the id of the cluster that it last ran, and
 //                            the line "several nodes" if that cluster ever had a second node
@@ -21,7 +21,8 @@ Result<std::vector<std::string>> former_clusters(store::Files& files,
 Status add_former_cluster(store::Files& files, const std::filesystem::path& data,
                           const std::string& cluster);
 
-/// Failures are logged: a broker also runs with a configuration that is mounted read-only.
+/// The file beside cmq.yaml that records which cluster this configuration last ran. Failures are
+/// only logged, because a broker must also run with a configuration that is mounted read-only.
 class ClusterRecord {
 public:
     explicit ClusterRecord(const std::filesystem::path& configuration);
@@ -29,24 +30,24 @@ public:
     /// Refuses a start that would found a cluster in `data` while other nodes may still run the
     /// recorded one. errors  unavailable: `data` has no node, and the record notes a second node.
     Status check_may_found(store::Files& files, const std::filesystem::path& data) const;
-    /// Records `cluster`, unless the record names one from which `data` does not descend.
+    /// Records `cluster`, unless the file names an unrelated one, which `mismatch` then reports.
     void compare(store::Files& files, const std::filesystem::path& data,
                  const std::string& cluster);
-    /// Notes that the cluster has a second node that is no backup. Any thread.
+    /// Records that the cluster has a second node, backup nodes aside. Thread-safe.
     void note_second_node(store::Files& files);
     /// Accepts the present cluster if the operator has deleted the record. Call it regularly.
     void refresh(store::Files& files);
 
-    /// Says how the data differs from the record; empty if it does not. Any thread.
+    /// Returns how the data directory differs from the record; empty if they match. Thread-safe.
     std::string mismatch() const;
     const std::filesystem::path& file() const { return file_; }
 
 private:
-    void write(store::Files& files, const std::string& cluster);  // needs file_mutex_
+    void write(store::Files& files, const std::string& cluster);  // the caller holds file_mutex_
 
     const std::filesystem::path file_;
     std::string cluster_;
-    std::mutex file_mutex_;  // apart from mutex_, so that mismatch() never waits for the disk
+    std::mutex file_mutex_;  // separate from mutex_, so that mismatch() never waits for the disk
     bool has_second_node_ = false;
     mutable std::mutex mutex_;
     std::string mismatch_;

@@ -16,12 +16,13 @@
 
 namespace cmq::node {
 
-/// Brings both files of the backup in `data` up to date with a survey of the nodes. No name is
-/// dropped while a node has not reported its own. errors  io, disk_full.
+/// Updates the shared settings and certificate names in the backup in `data` from `cluster`. No
+/// name is dropped while some node has not reported its names. errors  io, disk_full.
 Status save_names_and_settings(store::Files& files, const std::filesystem::path& data,
                                const broker::ClusterView& cluster);
 
-/// Returns none if the broker's release did not report them. `data` may also be a node's own.
+/// Returns the certificate names of the backup or node in `data`. The list is empty if the broker's
+/// release did not report the names.
 Result<std::vector<std::string>> saved_names(store::Files& files,
                                              const std::filesystem::path& data);
 

@@ -3,7 +3,7 @@
 // A file of secrets is PEM. Each generation is a certificate, a private key, and last a root key;
 // during a rotation there are two, the older one first. Such files can be joined with cat.
 //
-//     cluster.secrets            if set: all of them. It is only read.
+//     cluster.secrets            if this setting names a file: all secrets. It is never written.
 //     identity/secrets.pem       otherwise: the root key, while the CA is in its own files
 //                                (node/identity/node_certificate.h); during a rotation, both
 //                                generations
@@ -22,39 +22,41 @@
 
 namespace cmq::node {
 
+/// One generation of the cluster secrets: a CA and a root key. A rotation makes the next one.
 struct Generation {
-    net::Identity authority{};  // empty: the CA is in its own files
+    net::Identity authority{};  // the CA; empty if the CA is stored in separate files
     std::string root_key{};
 
-    std::string id() const;  // of the root key
+    std::string id() const;  // returns the id of the root key
     bool has_authority() const { return !authority.certificate.empty(); }
 };
 using Generations = std::vector<Generation>;
 
 Result<Generation> make_generation(Stamp now);
 std::string secrets_text(const Generations& generations);
-/// Returns at least one. errors  invalid: says what is wrong, and quotes nothing.
+/// Parses a PEM file of secrets into one or more generations. errors  invalid, quoting no secret.
 Result<Generations> parse_secrets(std::string_view text);
-/// errors  invalid: names the file; not_found, io.
+/// Reads and parses a PEM file of secrets. errors  invalid, with the file name; not_found, io.
 Result<Generations> read_secrets(store::Files& files, const std::filesystem::path& file);
 
-/// The secret with which join tokens are signed (auth/join_token.h).
+/// Returns the secret with which join tokens are signed (auth/join_token.h).
 std::string token_secret_of(const Generation& generation);
-/// `generation` must have its CA.
+/// Returns a token that lets a node join until `expires`. `generation` must include its CA.
 Result<std::string> make_join_token(const Generation& generation, Stamp expires);
-/// The secret of the key `broker::owner_key_id`.
+/// Returns the secret of the access key `broker::owner_key_id`, derived from `generation`.
 std::string owner_secret_of(const Generation& generation);
 
+/// Records which generation of the cluster secrets is active, and which are retired.
 struct SecretsInUse {
-    bool is_elsewhere = false;           // `cluster.secrets` is set
-    std::string active{};                // id of the root key that seals; empty: the first
-    std::vector<std::string> retired{};  // ids
-    /// Under a root key of this node; empty: it is derived from the first one.
+    bool is_elsewhere = false;  // the secrets are in the file that `cluster.secrets` names
+    std::string active{};       // the id of the root key that encrypts; empty: the first key
+    std::vector<std::string> retired{};  // the ids of the root keys that are no longer trusted
+    /// The key for fingerprints of secrets, encrypted; if empty, derived from the first root key.
     std::string sealed_fingerprint_key{};
-    /// The root key before the active one, under that. It gives no access, but the log and the last
-    /// checkpoint may still have what it sealed.
+    /// The previous root key, encrypted under the active one. It gives no access, but the log and
+    /// the last checkpoint may still hold secrets that it encrypted.
     std::string sealed_previous_key{};
-    /// Until then, join tokens that were made before the upgrade to root keys are valid.
+    /// Join tokens from before the upgrade to root keys are valid until this time.
     Stamp old_tokens_until{};
 
     bool has_rotated() const { return !sealed_fingerprint_key.empty(); }
@@ -63,16 +65,16 @@ std::string in_use_text(const SecretsInUse& in_use);
 
 std::filesystem::path stored_secrets_file(const std::filesystem::path& data);
 std::filesystem::path secrets_in_use_file(const std::filesystem::path& data);
-/// Returns the defaults if the file is missing. errors  corrupt, io.
+/// Reads which secrets are in use; a missing file gives the defaults. errors  corrupt, io.
 Result<SecretsInUse> read_secrets_in_use(store::Files& files, const std::filesystem::path& data);
 
 struct HeldSecrets {
-    Generations generations{};  // the oldest first, without the retired ones
+    Generations generations{};  // oldest first; excludes retired generations
     SecretsInUse in_use{};
 
     const Generation* find(std::string_view id) const;
     const Generation& active() const;
-    /// The certificates of all CAs, that of the active generation first.
+    /// Returns the certificates of all trusted CAs, the active generation's first.
     std::string trusted() const;
 };
 

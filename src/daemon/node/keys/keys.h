@@ -1,5 +1,5 @@
-// node/keys/keys.h: keeps the table of keys of a node current, and declares its file of keys to the
-// cluster.
+// node/keys/keys.h: keeps a node's table of access keys current, and reports ("declares") the
+// node's key file to the cluster.
 //
 //     the state ──on_tenants──┐                       ┌──► the APIs and the router
 //                             ├──► cluster::Keyring ──┤
@@ -30,7 +30,7 @@ namespace cmq::node {
 /// How long a change of keys may take to reach a node.
 inline constexpr std::chrono::seconds key_change_timeout{5};
 
-/// Any thread. Outlives the engine and the router.
+/// Keeps this node's table of access keys current. Thread-safe; must outlive engine and router.
 class Keys {
 public:
     struct Options {
@@ -39,7 +39,7 @@ public:
         std::function<std::shared_ptr<const auth::RootKeys>()> root_keys{};
         /// Called after the table has changed, on a thread of its own.
         std::function<void()> on_change{};
-        std::function<std::string()> owner_secret{};  // see KeyTableBuilder::Sources
+        std::function<std::string()> owner_secret{};  // returns the secret of the owner key
     };
     Keys(Options options, const Clock& clock);
 
@@ -48,44 +48,45 @@ public:
     void know(broker::TenantsView tenants);
     /// Builds the table again, because the root keys have changed.
     void refresh();
-    /// Begins to declare the file. A node that leads the first shard alone waits until an edit is
-    /// in force.
+    /// Starts reporting this node's key file to the cluster. If this node alone leads the first
+    /// shard, the call waits until any edit of the file is in force.
     void start(cluster::Router& router, engine::Engine& engine, bool is_in_first_shard);
     void stop();
-    /// Takes the file as it was read again, and waits for a while until it is in force.
+    /// Reports a reloaded key file to the cluster, and waits a limited time for it to take effect.
     void redeclare(std::vector<auth::Credential> file);
 
     raft::NodeId self() const { return options_.self; }
     const cluster::Keyring& keyring() const { return keyring_; }
     std::shared_ptr<const auth::RootKeys> root_keys() const { return options_.root_keys(); }
-    std::vector<auth::Credential> declared() const;  // the keys of the file
+    std::vector<auth::Credential> declared() const;  // the keys in this node's key file
     std::vector<std::string> unreadable() const;     // ids of keys whose secret does not decrypt
-    /// errors  unavailable: the node has not caught up with the keys of its cluster since it
-    /// started.
+    /// Succeeds once this node has caught up with the cluster's keys since it started.
+    /// errors  unavailable.
     Status ready() const;
 
-    /// Both call `then` once, on any thread: with true, or with false after `key_change_timeout`.
+    /// The callback of a wait. It runs once, on any thread; with false after `key_change_timeout`.
     using Then = std::function<void(bool is_so)>;
-    /// Waits until the changes up to `index` are in force here, and revoked keys hold nothing.
+    /// Calls `then` once the key changes up to `index` are in force on this node, and revoked keys
+    /// no longer hold anything.
     void when_current(LogIndex index, Then then);
-    /// Waits until the state knows the keys of the file, if it is about to.
+    /// Calls `then` once any pending report of this node's key file has reached the state.
     void when_declared(Then then);
 
 private:
     struct Waiter {
         LogIndex index{};
-        std::uint64_t reading = 0;  // of the file, which must have been declared
+        std::uint64_t reading = 0;  // the reading of the key file that must be declared first
         Steady deadline{};
         Then then{};
     };
-    /// The readings of the file are numbered from 1.
+    /// The progress of reporting the key file to the leader. Each reading has a number, from 1.
     struct Declaration {
-        std::uint64_t reading = 1;   // the latest
-        std::uint64_t answered = 0;  // the latest that a leader has answered, even with a refusal
-        LogIndex index{};            // the table must reach it to reflect that answer
+        std::uint64_t reading = 1;   // the number of the latest reading of the file
+        std::uint64_t answered = 0;  // the latest reading that a leader has accepted or refused
+        LogIndex index{};  // the log index at which the key table reflects the leader's answer
         bool is_due = true, is_under_way = false;
         Steady next_try{};
-        std::chrono::milliseconds pause{1};  // before the next try
+        std::chrono::milliseconds pause{1};  // the backoff before the next try
     };
 
     void rebuild();  // `mutex_` must be held
@@ -104,18 +105,18 @@ private:
     cluster::Keyring keyring_;
     cluster::Router* router_ = nullptr;
     engine::Engine* engine_ = nullptr;
-    bool leads_alone_ = false;  // at the start
+    bool leads_alone_ = false;  // this node was the first shard's leader when `start` was called
 
     mutable std::mutex mutex_;
     std::condition_variable_any woken_;
-    bool has_news_ = false;  // for the thread
+    bool has_news_ = false;  // the background thread has work to do
     broker::TenantsView tenants_;
     std::vector<auth::Credential> file_;
     KeyTableBuilder builder_;
     std::optional<Stamp> next_expiry_;
     std::vector<std::string> unreadable_;
     bool is_changed_ = false;  // `on_change` has not been called for the present table
-    LogIndex in_force_{};      // it has been called for the table as of this entry
+    LogIndex in_force_{};      // the log index of the last table that `on_change` was called for
     Declaration declaration_;
     mutable bool was_ready_ = false;
     std::vector<Waiter> waiters_;

@@ -1,5 +1,5 @@
-// node/shards/directory_file.h: a node's copy of the directory, on disk. With it a node checks keys
-// and routes requests while the first shard is down, also after a restart.
+// node/shards/directory_file.h: stores a node's copy of the cluster directory on disk. The copy
+// lets the node check keys and route requests while the first shard is down, even after a restart.
 //
 //     u32 checksum | u8 format | cluster | broker::DirectoryCopy | broker::DirectoryChange ...
 //
@@ -9,7 +9,7 @@
 // Updating it commits a change. So an interrupted append is ignored, whereas the loss of a
 // committed change, which may have revoked a key, shows as damage.
 //
-// Secrets of keys are sealed in it, as they are in the state. It has mode 0600.
+// The secrets of keys are encrypted in the file, as they are in the state. The file has mode 0600.
 #pragma once
 
 #include <cstdint>
@@ -26,14 +26,14 @@ namespace cmq::node {
 
 std::filesystem::path directory_file(const std::filesystem::path& data);
 
-/// errors  io, disk_full.
+/// Writes the whole cluster directory `copy` to its file in `data`. errors  io, disk_full.
 Status write_directory(store::Files& files, const std::filesystem::path& data,
                        std::string_view cluster_id, const broker::DirectoryCopy& copy);
 
-/// Keeps the file current. It appends changes until they take as much room as the copy.
+/// Keeps the cluster directory's file current: appends changes, and rewrites it at twice the size.
 class DirectoryWriter {
 public:
-    /// errors  io, disk_full; the next call then writes the whole file.
+    /// Saves `copy`. errors  io, disk_full; the next call then rewrites the whole file.
     Status write(store::Files& files, const std::filesystem::path& data,
                  std::string_view cluster_id, const broker::DirectoryCopy& copy);
 
@@ -46,13 +46,13 @@ private:
     std::uint64_t size_ = 0, rewrite_at_ = 0;
 };
 
-/// Returns null if there is none, or it is that of another cluster: the node may have been restored
-/// from a backup since. errors  corrupt, io.
+/// Reads this node's copy of the cluster directory. Returns null if the file is missing or belongs
+/// to another cluster, as it may after a restore from a backup. errors  corrupt, io.
 Result<cluster::SharedDirectory> read_directory(store::Files& files,
                                                 const std::filesystem::path& data,
                                                 std::string_view cluster_id);
 
-/// Returns the cluster that the file names; nothing if there is no file. errors  corrupt, io.
+/// Returns the cluster id in the directory's file; nothing without a file. errors  corrupt, io.
 Result<std::optional<std::string>> cluster_of_directory(store::Files& files,
                                                         const std::filesystem::path& data);
 

@@ -1,10 +1,10 @@
-// node/shards/renewal.h: a node that its shard has released becomes a spare.
+// node/shards/renewal.h: turns a node that has left its shard into a spare.
 //
 //     asks for its next incarnation ──► the directory lists it ──► note_renewal ──► the node stops
 //                                       the node opens again ◄── finish_renewal ◄──┘
 //
-// It needs a new incarnation because it forgets its votes (D13). The old one stays in the directory
-// until the new one reports, so a crash at any point loses nothing but time.
+// The node needs a new incarnation (node id) because it forgets its Raft votes (D13). The old one
+// stays in the cluster directory until the new one reports, so a crash at any point is safe.
 #pragma once
 
 #include <filesystem>
@@ -16,14 +16,14 @@
 
 namespace cmq::node {
 
-/// Records on disk that the node of `issuing` goes on as `next`, with the same key.
+/// Records on disk that this node is to restart as the incarnation `next`, with the same key.
 /// errors  as node::authority; io, disk_full.
 Status note_renewal(store::Files& files, const Issuing& issuing, NodeId next, Stamp now);
 
 Result<bool> has_renewal_note(store::Files& files, const std::filesystem::path& data);
 
-/// If there is such a note, erases the log, the state and the track, and makes `data` the directory
-/// of the new incarnation. The caller holds its lock. errors  corrupt: the note; io.
+/// If note_renewal has left a note, erases the log, state and message traces, and gives `data` to
+/// the new incarnation. The caller holds the lock on `data`. errors  corrupt: the note; io.
 Status finish_renewal(store::Files& files, const std::filesystem::path& data);
 
 }  // namespace cmq::node

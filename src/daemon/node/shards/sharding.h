@@ -5,7 +5,7 @@
 //     other nodes ─calls─┼──► ShardAgent ──┼──► keys, admission, routing
 //     the clock ─────────┘                 └──► commands to the engine, calls to other nodes
 //
-// Until the cluster has a number of replicas, the thread sleeps and there is no copy.
+// Until `cluster.replicas` is set, the thread sleeps and the node has no copy of the directory.
 #pragma once
 
 #include <chrono>
@@ -29,14 +29,15 @@
 
 namespace cmq::node {
 
-/// Any thread. Must be stopped before the router and the engine are.
+/// Runs the ShardAgent on its own thread. Thread-safe. Stop it before the router and the engine.
 class Sharding final : private cluster::Surroundings {
 public:
     struct Options {
         NodeId self{};
         std::string cluster_id{};
         std::filesystem::path data{};
-        std::int64_t replicas = 0;  // to propose if this node leads and the cluster has none yet
+        /// The `cluster.replicas` that a leader proposes if none is set yet.
+        std::int64_t replicas = 0;
         int timer_speedup = 1;
     };
     struct Ports {
@@ -45,45 +46,46 @@ public:
         cluster::Links& links;
         Keys& keys;
         std::function<void(const broker::DirectoryView&)> on_nodes;
-        /// Gets the node's shard (0: none) and, on the first shard's leader, the overview.
+        /// Receives this node's shard (0 if none) and, on the first shard's leader, the status.
         std::function<void(ShardId, broker::ClusterView)> on_overview;
-        /// This node is released, and the directory lists its next incarnation. Called each second.
+        /// Called each second once this node has left its shard, with its next incarnation's id.
         std::function<void(NodeId)> go_on_as;
     };
 
-    /// Reads the copy on disk. The node does without a damaged one until it gets the next.
+    /// Reads the cluster directory from disk. A damaged file is ignored until a new copy arrives.
     Sharding(Options options, store::Files& files, const Clock& clock);
     ~Sharding() override;
 
-    /// Gives that copy to the ports. Call it before the node takes requests.
+    /// Stores `ports` and passes them the cluster directory. Call it before serving requests.
     void connect(Ports ports);
-    void start(broker::NodeEntry row);  // of this node
+    void start(broker::NodeEntry row);  // `row` is this node's own entry in the cluster directory
     void stop();
 
-    void know(engine::ShardNews news);  // called in the group's turn, also before `start`
-    /// Takes a request of another node, and returns true, if it is a call about shards.
+    void know(engine::ShardNews news);  // the engine calls it, possibly before `start`
+    /// Serves another node's call about shards. Returns false if `request` is something else.
     bool hear(NodeId from, std::string_view request, const cluster::Responder& reply);
-    /// Takes a request, and returns true, if the agent answers it instead of the engine.
+    /// Serves a cluster request that is for the shard agent. Returns false if it is for the engine.
     bool serve(const engine::ClusterRequest& request, const engine::Continuation& done);
-    /// Answers with the status of the cluster without the first shard's leader. Needs a copy.
+    /// Answers with the cluster status without the first shard's leader. Needs `directory()`.
     void survey(const engine::Continuation& done);
-    /// See cluster::admit_restored.
+    /// Admits a node that restores a lost shard from a backup; see cluster::admit_restored.
     void restore(const cluster::RestoreShard& request,
                  const std::function<void(Result<broker::DirectoryCopy>)>& done);
 
-    /// Calls `see` on the agent's thread; not at all once the node stops.
+    /// Calls `see` with the shard agent on the agent's thread, unless the node is stopping.
     void look(std::function<void(const cluster::ShardAgent&)> see);
-    /// Calls `then` once: with true as soon as `holds`, which runs on the agent's thread; with
-    /// false after `timeout`, or when the node stops.
+    /// `when` waits for a Condition, which it tests on the agent's thread. It calls `then` once:
+    /// with true as soon as the condition holds, with false after `timeout` or when the node stops.
     using Condition = std::function<bool(const cluster::LocalShard&, const broker::DirectoryCopy&)>;
     void when(Condition holds, std::chrono::milliseconds timeout, std::function<void(bool)> then);
 
-    cluster::SharedDirectory directory() const;  // null: there is no copy
+    cluster::SharedDirectory directory() const;  // null: this node has no copy of the directory
 
     struct Standing {
-        bool is_spare = false;    // it has a copy, and no shard counts on it
-        bool has_joined = false;  // it has its shard's state; a spare: the first shard has replicas
-        bool misses_first = false;  // these two as in ShardAgent::Contact
+        bool is_spare = false;  // the node has a cluster directory, but is no shard's replica
+        /// True once a replica has its shard's state; for a spare, once the first shard is in sync.
+        bool has_joined = false;
+        bool misses_first = false;  // the first shard's leader has not answered for seconds
         bool reaches_leader = false;
     };
     Standing standing() const;
@@ -112,7 +114,7 @@ private:
     void renew() override;
     void fence(engine::ShardLabel repaired, std::function<void(bool)> done) override;
 
-    bool post(std::function<void()> task);  // false: the node stops
+    bool post(std::function<void()> task);  // returns false if the node is stopping
     engine::Continuation on_own_thread(engine::Continuation done);
     void run();
     std::optional<Steady> next_wake() const;
@@ -132,7 +134,7 @@ private:
     std::unique_ptr<Ports> ports_;
     Mailbox<std::function<void()>> tasks_;
 
-    // Only for the thread.
+    // Only the agent's thread uses the fields below.
     broker::NodeEntry self_;
     cluster::LocalShard local_;
     std::unique_ptr<cluster::ShardAgent> agent_;
@@ -140,7 +142,7 @@ private:
     std::vector<Waiter> waiters_;
     Steady next_measurement_{};
     Steady next_overview_{};
-    Steady next_proposal_{};  // of the number of replicas; max: one is under way
+    Steady next_proposal_{};  // when to propose `cluster.replicas`; max: a proposal is pending
     bool has_warned_of_surplus_ = false;
 
     mutable std::mutex mutex_;

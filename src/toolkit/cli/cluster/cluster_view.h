@@ -1,5 +1,5 @@
-// cli/cluster/cluster_view.h: turns a client's description of a cluster into what the rules of
-// diagnosis/diagnosis.h read.
+// cli/cluster/cluster_view.h: turns a client's description of a cluster into the input of the
+// diagnosis rules (diagnosis/diagnosis.h).
 #pragma once
 
 #include "api/cluster.h"

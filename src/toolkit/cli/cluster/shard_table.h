@@ -32,7 +32,7 @@ inline Record shard_record(const client::ClusterShard& shard) {
              {{"recovering", "RECOVERING", 0, true}, shard.is_recovering}}};
 }
 
-/// Leaves out shards that were abandoned.
+/// Returns a table with a row for each shard, except abandoned and removed shards.
 inline Table shard_table(const std::vector<client::ClusterShard>& shards) {
     Table table{"shards", {}, {}};
     for (const auto& field : shard_record({}).fields) table.columns.push_back(field.first);

@@ -17,8 +17,8 @@ inline constexpr auto safe_shell_form = R"(sh -c '... "$1" ...' sh {})";
 /// Returns whether this machine can run a program of that name or path.
 using IsProgram = std::function<bool(const std::string&)>;
 
-/// Returns why a body could run as code, with advice, if it follows the words `before` and then the
-/// `start` of its own argument.
+/// Returns a warning with advice if a message body could run as code at its position in a command:
+/// after the words `before`, in an argument that begins with `start`.
 std::optional<std::string> danger_of_position(std::span<const std::string> before,
                                               std::string_view start);
 
@@ -27,9 +27,9 @@ std::optional<std::size_t> find_shell_script(std::span<const std::string> words)
 
 // A `shape` is an argument with NUL for each byte of its placeholders.
 
-/// Returns whether it has only letters, digits and _./=:- around its placeholders.
+/// Returns whether `shape` has only letters, digits and _./=:- around its placeholders.
 bool is_plain_shape(const std::string& shape);
-/// Returns whether it is plain, a URL, or a path with blanks that does not read as a command.
+/// Returns whether `shape` is plain, a URL, or a path with blanks that does not read as a command.
 bool is_data_shape(const std::string& shape, const IsProgram& is_program);
 
 }  // namespace cmq::cmd

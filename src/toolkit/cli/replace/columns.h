@@ -14,10 +14,10 @@ namespace cmq::cmd {
 
 enum class CellQuotes : std::uint8_t { literal, csv };  // csv: as in RFC 4180
 
-/// errors  invalid: `separator` is no regular expression, or matches the empty string.
+/// Fails with `invalid` if `separator` is not a regular expression, or matches the empty string.
 Status check_column_separator(const std::string& separator);
 
-/// Removes the white space around each column, except inside the quotes of CSV.
+/// Splits `row` at `separator`, and trims white space from each column, except inside CSV quotes.
 ///
 /// errors  invalid: the separator matches the empty string, or a quote is misplaced.
 Result<std::vector<std::string>> split_columns(std::string_view row, const RE2& separator,

@@ -28,7 +28,7 @@ struct CsvFile {
     std::uint64_t empty_rows = 0;    // not counting blank lines
 };
 
-/// Reads the descriptor to its end, and checks every row.
+/// Reads a CSV file from `descriptor` to its end, and checks every row.
 /// errors  invalid: a bad separator, or the file is too large, malformed or ambiguous; io;
 /// timed_out.
 Result<CsvFile> read_csv_file(int descriptor, const CsvRules& rules, Deadline deadline);

@@ -1,7 +1,7 @@
 // cli/replace/placeholders.h: fills GNU parallel's placeholders, such as {.}, in arguments.
 //
-// Nothing is quoted, so a placeholder is refused where its argument may be code.
-// The values are checked too, because an empty one turns out/{1} into the whole directory.
+// Nothing is quoted, so a placeholder is refused where its argument may run as code. The values are
+// checked too, because an empty one turns out/{1} into the whole directory.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,8 @@ namespace cmq::cmd {
 
 enum class BodyIn : std::uint8_t { input, arguments };
 
-/// In all functions, `words` are the program and its arguments.
+/// Checks and fills the placeholders in a worker's command. In all member functions, `words` are
+/// the program and its arguments.
 struct Placeholders {
     struct Job {
         std::string body, number;
@@ -25,25 +26,26 @@ struct Placeholders {
     struct Filled {
         std::vector<std::string> words{};  // empty: the body is an empty row, and nothing runs
         std::string warning{};             // about this job; may be empty
-        std::string advice{};  // about the options, so the same for many jobs; may be empty
+        std::string advice{};  // advice about the options rather than this job; may be empty
     };
 
     bool is_on = false;  // false: only an argument that is exactly {} is filled, as for --arg
-    std::optional<std::string> separator{};  // of columns; a regular expression
+    std::optional<std::string> separator{};  // the column separator, a regular expression
     bool is_csv = false;
 
     bool has_columns() const { return separator || is_csv; }
-    /// errors  invalid: a bad separator, or a placeholder that cannot be filled safely.
+    /// Fails with `invalid` if the separator is bad, or a placeholder cannot be filled safely.
     Status check(const std::vector<std::string>& words, const IsProgram& is_program) const;
-    /// errors  invalid: a shell script needs $1, but nothing follows its $0.
+    /// Fails with `invalid` if a `sh -c` script needs $1, but no argument follows its $0.
     Status check_script(const std::vector<std::string>& words, BodyIn body) const;
     /// Returns a warning if `fill` puts a value into a $0 that the shell script does not read.
     std::optional<std::string> script_warning(const std::vector<std::string>& words) const;
-    /// Returns a warning for each argument with a placeholder that stays as it is.
+    /// Returns a warning for each argument with a placeholder that will not be filled.
     std::vector<std::string> warnings(const std::vector<std::string>& words) const;
     /// Returns a warning if `fill` makes the body an argument that could run as code.
     std::optional<std::string> code_warning(const std::vector<std::string>& words) const;
-    /// `words` must have passed `check`. errors  invalid: the job must not run with this body.
+    /// Returns `words`, which must have passed `check`, with the placeholders filled from `job`.
+    /// errors  invalid: the job must not run with this body.
     Result<Filled> fill(const std::vector<std::string>& words, const Job& job) const;
 };
 

@@ -8,8 +8,8 @@
 
 namespace cmq::cmd {
 
-/// Returns whether `script` certainly expands its own $1, $@ or $*, and neither mentions $0 nor
-/// allows for their absence. A command is refused for this, so every doubt gives false.
+/// Returns whether `script` certainly expands its own $1, $@ or $*, does not mention $0, and does
+/// not handle missing arguments. True makes cmq refuse the command, so any doubt gives false.
 bool needs_first_argument(const std::string& script);
 
 /// Returns whether `script` mentions $1 or a later argument, but not $0.

@@ -20,12 +20,12 @@ struct QueueStatus {
     bool is_empty = false;
 };
 
-/// Asks the broker about the queue. Up to `held` messages in flight are the caller's, and count as
-/// gone. errors  of the broker, not explained.
+/// Fetches the queue's details, and decides whether it is empty. Up to `held` messages in flight
+/// are the caller's own, and do not count. errors  the broker's, unchanged.
 Result<QueueStatus> queue_status(client::Client& client, const std::string& queue,
                                  std::uint64_t held = 0);
 
-/// Returns which messages an empty queue still has, as a notice; empty if it has none.
+/// Returns a notice about the delayed messages that an "empty" queue still has; empty if none.
 std::string left_behind(const client::QueueDetails& details, const std::string& queue);
 
 /// How long a command waits without progress before it looks for the cause.
@@ -35,7 +35,7 @@ inline constexpr std::chrono::seconds stall_time{5};
 std::string cause_of_stall(client::Client& client, const std::string& name);
 
 /// Waits until the queue is empty, and explains a stall on `notices`.
-/// errors  timed_out: it is not empty at `deadline`; those of the broker, explained.
+/// errors  timed_out: it is not empty at `deadline`; the broker's, with advice added.
 Status await_empty(client::Client& client, const std::string& queue, Steady deadline,
                    std::ostream& notices);
 

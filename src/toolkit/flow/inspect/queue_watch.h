@@ -1,6 +1,6 @@
-// flow/inspect/queue_watch.h: reads what is undeleted in a queue at the start and all that arrives
-// later, even if a consumer deletes it at once (engine/serve/watches.h). A broker that cannot do
-// that is sampled.
+// flow/inspect/queue_watch.h: reads a queue's undeleted messages and all later arrivals, even those
+// that a consumer deletes at once (engine/serve/watches.h). With a broker that lacks watches, the
+// queue is polled instead.
 #pragma once
 
 #include <cstdint>
@@ -17,30 +17,31 @@
 
 namespace cmq::cmd {
 
-/// To be printed once if `is_sampling`.
+/// The warning to print once if QueueWatch::is_sampling.
 inline constexpr std::string_view sampling_warning =
     "cmq: warning: this broker can only be sampled, so a message that is deleted between two polls "
     "is missed; upgrade all its nodes to see every message\n";
 
+/// Follows the messages that arrive in a queue, without receiving them.
 class QueueWatch {
 public:
-    /// `client` outlives this.
+    /// `client` must outlive the watch.
     QueueWatch(client::Client& client, std::string queue, client::WatchOptions options = {})
         : client_(client), queue_(std::move(queue)), options_(std::move(options)) {}
 
-    /// Returns once the broker watches. If the queue does not exist, a later call may succeed; it
-    /// then covers the queue from its creation. errors  of the broker, not explained.
+    /// Starts the watch at the broker. If the queue does not exist, a later call may succeed; the
+    /// watch then covers the queue from its creation. errors  the broker's, unchanged.
     Status start();
     /// Calls `take` for each new message, up to those that arrived before this call. After `take`
     /// has returned false, only `close` may be called.
-    /// errors  unavailable: messages were missed; of the broker, explained; those of `take`.
+    /// errors  unavailable: messages were missed; the broker's, with advice added; those of `take`.
     Status read(const TakePeeked& take);
     /// Frees the broker's buffer, which would otherwise expire.
     void close();
 
     bool is_started() const { return is_sampling_ || !options_.cursor.empty(); }
     bool is_sampling() const { return is_sampling_; }
-    /// The sequence that follows the last page; 0 if it samples.
+    /// Returns the sequence number after the last page that was read; 0 when sampling.
     std::uint64_t position() const { return position_; }
 
 private:
@@ -50,16 +51,16 @@ private:
     client::Client& client_;
     std::string queue_;
     client::WatchOptions options_;
-    std::optional<client::Watched> first_page_;  // came with the start, and is not read yet
+    std::optional<client::Watched> first_page_;  // fetched by `start`; not yet delivered by `read`
     std::uint64_t position_ = 0;
     bool is_sampling_ = false;
-    bool has_failed_ = false;  // the last request
+    bool has_failed_ = false;  // The last request to the broker failed.
 };
 
 /// Whether `subscription` of `topic` gives SNS envelopes to a queue; false if that is not known.
 bool delivers_envelopes(client::Client& client, std::string_view topic,
                         const client::SubscriptionName& subscription);
-/// The warning for such a subscription, named TOPIC.NAME, that has delivered a bare body.
+/// Returns the warning that `subscription` (TOPIC.NAME) delivered a body without an SNS envelope.
 std::string bare_body_warning(const std::string& subscription, const std::string& queue);
 
 /// Watches the queues that get SNS envelopes on a development broker, to find bodies that were
@@ -69,12 +70,12 @@ std::string bare_body_warning(const std::string& subscription, const std::string
 /// This only leads to warnings, so it ignores errors: they must not change a verdict.
 class EnvelopeWatch {
 public:
-    /// `client` outlives this. `ignored` has names of queues, topics and subscriptions.
+    /// `client` must outlive the watch. `ignored` names queues, topics and subscriptions to skip.
     EnvelopeWatch(client::Client& client, const std::vector<std::string>& ignored)
         : client_(client), ignored_(ignored.begin(), ignored.end()) {}
 
     void start();
-    void poll();  // Call it often, so that the broker's buffers stay small.
+    void poll();  // Reads new arrivals; call it often to keep the broker's buffers small.
     std::set<std::string> warnings();
     void close();
 
@@ -82,9 +83,10 @@ private:
     struct Target {
         QueueWatch watch;
         bool is_lost = false;
-        std::uint64_t counted = 0;              // arrivals since the queue's creation
-        std::uint64_t delivered = 0;            // by its subscriptions, at the last comparison
-        std::uint64_t envelopes = 0, bare = 0;  // arrivals since then
+        std::uint64_t counted = 0;    // arrivals since the queue's creation
+        std::uint64_t delivered = 0;  // deliveries by subscriptions at the last `compare`
+        /// The messages that arrived since the last `compare`, with and without an SNS envelope.
+        std::uint64_t envelopes = 0, bare = 0;
     };
     void read_all();
     void compare();

@@ -21,29 +21,32 @@
 
 namespace cmq::cmd {
 
-/// The values of `--id`. A decimal id names all copies of a published message, one of SQS only one.
+/// The message ids given with `--id`. A decimal id selects all copies of a published message, while
+/// an SQS message id selects only one copy.
 class WantedIds {
 public:
-    /// errors  invalid: a text is not a message id.
+    /// Parses the values of `--id`. errors  invalid: a text is not a message id.
     static Result<WantedIds> parse(const std::vector<std::string>& texts);
 
-    /// Returns whether the message is wanted, and notes that it was found. Without ids, all are.
+    /// Returns whether `message` is wanted, and marks its id as found. With no ids, any message is.
     bool take(const client::KnownMessage& message);
     /// Returns the ids that have not been found, as they were written.
     std::vector<std::string> missing() const;
     /// Calls `found` for the undeleted messages with these ids, from sequence `start` on, until it
-    /// returns false. errors  of the broker, explained; those of `found`.
+    /// returns false. errors  the broker's, with advice added; those of `found`.
     Status look_up(client::Client& client, const std::string& queue, std::uint64_t start,
                    const TakePeeked& found, const std::function<bool()>& is_interrupted = {}) const;
 
 private:
-    /// By decimal id and copy. A text is cleared once its message is found.
+    /// The ids as typed, keyed by decimal id and copy number. A text is cleared once its message is
+    /// found.
     std::map<std::pair<std::string, std::optional<std::uint64_t>>, std::string> texts_;
 };
 
+/// The options by which a user selects messages: `--id` and `--match`.
 struct Selection {
     std::vector<std::string> ids{}, conditions{};
-    bool only_delayed = false;  // narrows a pass without ids
+    bool only_delayed = false;  // selects only delayed messages, unless ids are given
 
     void describe(Arguments& arguments);
     bool is_given() const { return !ids.empty() || !conditions.empty() || only_delayed; }
@@ -54,8 +57,8 @@ struct Selection {
 /// Messages that were selected, in queue order.
 struct SelectedBatch {
     std::vector<client::Selected> messages{};
-    std::vector<std::string> origins{};  // of each message; empty: it is no dead letter
-    std::uint64_t uncommitted = 0;       // dead letters of transactions
+    std::vector<std::string> origins{};  // each message's source queue; empty: not a dead letter
+    std::uint64_t uncommitted = 0;       // how many are dead letters of uncommitted transactions
 };
 
 struct SelectionResult {
@@ -63,19 +66,19 @@ struct SelectionResult {
     std::vector<std::string> missing{};  // ids that selected no message
 };
 
-/// One pass through a queue. A selection without ids and conditions selects what is ready.
+/// Scans a queue once for selected messages. Without ids and conditions, it selects all ready ones.
 struct SelectionPass {
     client::Client& client;
     Environment environment;
     const Selection& selection;
     std::string queue{};
-    std::string attempt{};  // in errors: could not "delete messages of"
-    std::string origin{};   // selects only dead letters from there; empty: any message
+    std::string attempt{};  // the operation as errors name it, such as "delete messages of"
+    std::string origin{};   // selects only dead letters from this queue; empty: any message
     std::size_t batch_size = broker::selected_max;
-    std::string why_unhandled = "the rest stayed, or left the queue meanwhile";  // in errors
+    std::string why_unhandled = "the rest stayed, or left the queue meanwhile";  // error text
 
     /// Calls `take` for each batch. Ends early after an interrupt, and then reports no missing ids.
-    /// errors  of the broker, explained; those of `take`.
+    /// errors  the broker's, with advice added; those of `take`.
     Result<SelectionResult> run(const std::function<Status(const SelectedBatch&)>& take) const;
 
     /// Fails unless every message that was named by its id is among the `handled` ones. Lists the
@@ -83,7 +86,7 @@ struct SelectionPass {
     /// errors  not_found, exists: nothing was handled; partial.
     Status verdict(const SelectionResult& result, std::uint64_t handled, std::ostream& err) const;
 
-    /// Returns an explained error, which also says if the broker is too old for this.
+    /// Adds the queue, the attempt and advice to `error`, such as to upgrade an old broker.
     tl::unexpected<Error> failed(Error error) const;
 };
 

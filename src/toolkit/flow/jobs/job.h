@@ -27,12 +27,12 @@ namespace cmq::cmd {
 
 class WarmFunction;
 
-/// How bodies were sent: --base64 carries any bytes.
+/// How message bodies are encoded; with --base64 a body can carry any bytes.
 enum class Coding { none, base64 };
 /// The reason that a dead letter shows if its body could not be decoded.
 inline constexpr std::string_view not_base64 = "the body is not base64";
 
-/// What the user chose for the programs.
+/// The user's options for running a worker's program.
 struct JobRules {
     static constexpr auto grace_period = Child::grace_default;  // between SIGTERM and SIGKILL
 
@@ -41,11 +41,12 @@ struct JobRules {
     std::optional<LambdaRules> lambda{};  // nothing: a program gets the body of one message
     bool body_as_argument = false;
     Together together = Together::none;
-    std::string output_to{};       // a queue; empty: none
-    std::filesystem::path log{};   // empty: none
-    Placeholders placeholders{};   // for `body_as_argument`
+    std::string output_to{};       // the queue that gets each job's output; empty: none
+    std::filesystem::path log{};   // the file that gets a JSON line for each job; empty: none
+    Placeholders placeholders{};   // how the body fills the arguments, with `body_as_argument`
     bool is_output_exact = false;  // text for `output_to` keeps its final line end
-    bool awaits_reader = false;    // even one that may be waiting for our exit
+    /// Waits for the reader of standard output, even one that may read only after cmq exits.
+    bool awaits_reader = false;
 };
 
 struct JobOptions {
@@ -61,31 +62,32 @@ struct JobOptions {
 struct JobFailure {
     enum class Kind : std::uint8_t {
         counted,
-        final,     // no retry: it becomes a dead letter
+        final,     // The message is dead-lettered without a retry.
         uncounted  // the worker is stopping or cannot go on, which is not the job's fault
     };
-    std::string reason{};  // for the broker
-    std::string text{};    // for the user
+    std::string reason{};  // the failure as it is reported to the broker
+    std::string text{};    // the failure as it is shown to the user
     Kind kind = Kind::counted;
 };
 
 struct JobRun {
     client::RunReport report{};  // has the output if a sender or JobRules::output_to wants it
     std::vector<std::optional<JobFailure>> failures{};  // one for each message
-    Status printed{};                                   // an error: output was lost
-    bool may_have_printed = false;                      // its result, to our standard output
+    Status printed{};               // an error if some of the job's output could not be printed
+    bool may_have_printed = false;  // The job may have written to cmq's standard output.
 };
 
 inline tl::unexpected<Error> stream_closed(const std::string& name) {
     return fail(Code::io, "standard " + name + " is closed; nothing more is received");
 }
 
-/// Takes several `messages` only with LambdaRules. With a Runtime, `function` runs the job; else it
-/// is null. errors  io, internal: the program cannot be started.
+/// Runs the program once for `messages`, of which there are several only with LambdaRules. With a
+/// serverless Runtime, `function` runs the job; otherwise it is null.
+/// errors  io, internal: the program cannot be started.
 Result<JobRun> run_job(const JobOptions& options, const Environment& environment,
                        std::span<const client::Message> messages, WarmFunction* function);
 
-/// Returns the start of the body in quotes, safe for a terminal.
+/// Returns a job's name for output: the start of its body in quotes, safe for a terminal.
 std::string job_name(const client::Message& message);
 
 /// Returns what JobRules::log gets for a run that began at `started`: a JSON line for each message.

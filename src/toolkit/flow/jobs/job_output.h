@@ -1,4 +1,4 @@
-// flow/jobs/job_output.h: prints what jobs print, so that jobs that run at once do not mix it up.
+// flow/jobs/job_output.h: relays the output of concurrent jobs without interleaving it.
 #pragma once
 
 #include <cstddef>
@@ -13,29 +13,30 @@
 
 namespace cmq::cmd {
 
-/// What is printed in one piece.
+/// The unit of a job's output that is never interleaved with the output of other jobs.
 enum class Together : std::uint8_t { none, lines, jobs };
 
-/// Waits until all is written. errors  io: the message is only the system's reason.
+/// Writes all `bytes`, blocking as needed. errors  io: the message is only the system's reason.
 Status write_fully(int descriptor, std::string_view bytes);
-/// write_fully, or what a test puts in its place.
+/// The type of write_fully, so that tests can replace that function.
 using WriteOutput = std::function<decltype(write_fully)>;
 
 /// Whether `descriptor` is a pipe or a socket that its reader has closed.
 bool is_broken_pipe(int descriptor);
 
-/// Passes one stream of one job on to ours. Beyond 1 MiB, a piece waits in a temporary file.
+/// Copies a job's standard output or error to our descriptor `to`, in the units of Together. An
+/// incomplete unit of more than 1 MiB is buffered in a temporary file.
 class OutputRelay {
 public:
-    /// `progress` and `write` outlive this.
+    /// `progress` and `write` must outlive the relay.
     OutputRelay(Progress& progress, const WriteOutput& write, int to, Together together)
         : progress_(progress), write_(write), to_(to), together_(together) {}
 
     void add(std::string_view bytes);
     bool has_rest() const { return !waiting_.empty(); }
-    /// Prints the rest. Call it within Progress::print_above.
+    /// Prints the output that is still buffered. Call it within Progress::print_above.
     void finish();
-    /// After an error nothing more is printed. errors  io.
+    /// Returns the first write error (io), after which nothing more is printed.
     const Status& status() const { return status_; }
 
 private:
@@ -46,8 +47,8 @@ private:
     const WriteOutput& write_;
     int to_;
     Together together_;
-    Descriptor spilled_;   // the start of the piece
-    std::string waiting_;  // its end; not empty if there is a start
+    Descriptor spilled_;   // a temporary file with the start of a large unfinished line or output
+    std::string waiting_;  // output not yet printed; follows `spilled_`, and is then never empty
     Status status_;
 };
 

@@ -1,9 +1,10 @@
 // flow/jobs/warm_function.h: the process of a serverless function, which handles one event after
 // another.
 //
-// To flow/jobs/job.h each invocation looks like a run of a program, which exits with 0 once it has
-// answered. A process that has ended or was signalled is replaced at the next invocation. The new
-// one gets a new port, so that nothing that the old one left behind can answer for it.
+// To flow/jobs/job.h each invocation looks like a run of a program, which exits with 0 once the
+// function has answered. A process that has ended or was signalled is replaced at the next
+// invocation. The new process gets a new port, so that leftovers of the old process cannot answer
+// in its place.
 #pragma once
 
 #include <memory>
@@ -19,23 +20,24 @@
 
 namespace cmq::cmd {
 
-/// Used and destroyed by one thread: see Child.
+/// A serverless function's process, reused across invocations. One thread must use and destroy it,
+/// for the reason given at Child.
 class WarmFunction final : public Child {
 public:
-    /// `progress` outlives this.
+    /// `progress` must outlive this object.
     WarmFunction(FunctionSettings settings, Progress& progress)
         : settings_(std::move(settings)), progress_(progress) {}
     WarmFunction(const WarmFunction&) = delete;
     WarmFunction& operator=(const WarmFunction&) = delete;
     ~WarmFunction() override;
 
-    /// Returns once the process has fetched the event, `options.input`. The readers are called only
-    /// from here and from `wait_until`.
-    /// errors  those of start_child; internal: a new process did not get that far.
+    /// Offers the event `options.input` to the process, and returns once the process has fetched
+    /// it. The output readers of `options` are called only from here and from `wait_until`.
+    /// errors  those of start_child; internal: a new process did not fetch the event.
     Status invoke(ChildOptions options);
     std::optional<ChildEnd> wait_until(Steady until) override;
     void signal(int number) override;
-    /// As RuntimeApi::answer, after `invoke` has succeeded.
+    /// Returns the function's response to the last event. Call it only after a successful `invoke`.
     const Result<std::string>& answer() const { return api_->answer(); }
 
 private:

@@ -18,13 +18,13 @@
 
 namespace cmq::cmd {
 
-/// Looks for it in PATH, unless the name holds a slash. errors  invalid: none that can be run.
+/// Fails with `invalid` unless `name` is an executable. A name without a slash is sought in PATH.
 Status check_program(const std::string& name);
 
 /// Starts `words[0]`; each word is one argument, and there is no shell. `variables` are added to
 /// our environment. The program inherits ignored signals (nohup) except those that we ignore for
-/// our own purposes. `prepare` runs in the new process, and may only make system calls; false:
-/// errno says why nothing starts.
+/// our own purposes. `prepare` runs in the new process, and may only make system calls; if it
+/// returns false, the start fails with its errno.
 /// errors  invalid: the arguments or the environment are too long; io.
 Result<pid_t> start_program(std::vector<std::string> words,
                             const std::map<std::string, std::string>& variables,
@@ -34,9 +34,9 @@ struct ChildEnd {
     enum class How : std::uint8_t { exited, killed, unknown };
     How how = How::unknown;
     int number = 0;               // exit status, or the signal
-    bool is_output_open = false;  // a process that it left behind still has its output pipe
+    bool is_output_open = false;  // A process that the program left behind holds the output pipe.
     bool is_good() const { return how == How::exited && number == 0; }
-    int status() const;          // as shells give it: 128 + a signal
+    int status() const;          // Returns the status as a shell does: 128 + the signal if killed.
     std::string text() const;    // "exited with 3", "was killed by signal 9"
     std::string reason() const;  // for a dead letter: "exit status 3", "signal 9"
 };
@@ -49,7 +49,7 @@ public:
     enum class Stopped : std::uint8_t { terminated, killed, still_running };
 
     virtual ~Child() = default;
-    /// Calls the readers of its output meanwhile. Nothing: it still runs at `until`.
+    /// Waits for the program's end, passing on its output. Returns nothing if it outlasts `until`.
     virtual std::optional<ChildEnd> wait_until(Steady until) = 0;
     /// Sends a signal to the program and its descendants. From then on `wait_until` waits for all
     /// of them.
@@ -61,47 +61,48 @@ public:
                  const Clock& clock = SystemClock());
 };
 
-/// A program that its thread also has to serve.
+/// A Child whose thread can wait for another descriptor too, for example to serve its requests.
 class PolledChild : public Child {
 public:
-    /// As `wait_until`, but looks at least once, and returns after any output, or when `descriptor`
-    /// is readable; -1: none.
+    /// Like `wait_until`, but checks the program at least once, and also returns after any output,
+    /// or when `descriptor` is readable. Pass -1 for no descriptor.
     virtual std::optional<ChildEnd> poll(int descriptor, Steady until) = 0;
     /// Sends a signal to the program alone, if it still runs.
     virtual void forward(int number) = 0;
 };
 
-/// Takes what a program has printed. False: it takes no more, and the program's pipe is closed.
+/// Receives a program's output. If it returns false, the program's pipe is closed.
 using OutputReader = std::function<bool(std::string_view bytes)>;
 
 struct ChildOptions {
     std::vector<std::string> words{};
     std::map<std::string, std::string> variables{};
-    std::string input{};                    // all of it is readable before the program starts
-    OutputReader on_output{}, on_errors{};  // empty: the program shares that stream with us
-    bool shares_input = false;              // it reads our standard input instead of `input`
-    /// Makes it a subreaper, so that `signal` also finds orphans that cleared their environment. A
-    /// program that waits for all its children then waits for its daemons, too.
+    std::string input{};  // standard input; fully written before the program starts
+    OutputReader on_output{}, on_errors{};  // empty: the program inherits our stdout or stderr
+    bool shares_input = false;  // The program reads our standard input instead of `input`.
+    /// Makes the program a subreaper, so `signal` also finds orphans that cleared their
+    /// environment. A program that waits for all its children then waits for its daemons, too.
     bool adopts_orphans = false;
     /// If we die, even of SIGKILL, a watchdog process kills the program with its descendants.
     /// Otherwise only the program is killed. It costs a second process, and needs /proc.
     bool has_watchdog = false;
 };
 
-/// As start_program. SIGCHLD must not be ignored, or the system discards the exit status.
+/// Starts a program, with the rules and errors of start_program. SIGCHLD must not be ignored, or
+/// the system discards the exit status.
 Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options);
-/// start_child, or what a test puts in its place.
+/// A function like start_child, so that tests can replace that function.
 using StartChild = std::function<Result<std::unique_ptr<Child>>(const ChildOptions&)>;
 
-/// Kills the programs of start_child that still run or start later, with their descendants. Any
-/// thread.
+/// Kills the programs of start_child that still run or start later, with their descendants.
+/// Thread-safe.
 void kill_children();
 
-/// If start_child has started this process as a watchdog, does that work and returns true.
+/// If start_child has started this process as a watchdog, runs the watchdog and returns true.
 bool run_as_watchdog();
 
-/// In process 1, returns in a child, while process 1 stays behind to reap orphans and pass on
-/// signals. Call it before any thread starts. errors  io.
+/// If this process has PID 1, forks and returns in the child; the parent stays behind to reap
+/// orphans and forward signals. Call it before any thread starts. errors  io.
 Status leave_process_one();
 
 }  // namespace cmq::cmd

@@ -22,23 +22,23 @@ namespace cmq::cmd {
 /// waiting for our exit instead, so it counts only if the pipe was given to it as its input.
 bool has_concurrent_reader(int pipe);
 
-/// Counts the processes that have all of `arguments` before any `--`, and none of `without`. `only`
-/// limits the search to one.
+/// Counts the processes whose command line has all of `arguments` before any `--`, and none of
+/// `without`. If `only` is not 0, only the process with that id is examined.
 std::uint64_t count_processes_with(const std::vector<std::string>& arguments,
                                    const std::vector<std::string>& without, pid_t only = 0);
 
 class ProcessTree {
 public:
-    /// errors  invalid: /proc is not mounted, or belongs to another PID namespace.
+    /// Fails with `invalid` if /proc is not mounted, or belongs to another PID namespace.
     static Status check_available();
 
-    /// A descendant whose parent has exited is found if `root` is a subreaper
-    /// (PR_SET_CHILD_SUBREAPER), or by the unique `mark` in its environment.
+    /// Tracks `root` and its descendants. A descendant whose parent has exited is found if `root`
+    /// is a subreaper (PR_SET_CHILD_SUBREAPER), or by the unique `mark` in its environment.
     ProcessTree(pid_t root, std::string_view mark);
-    /// Finds our descendants by `mark` alone.
+    /// Tracks the descendants of this process that have `mark` in their environment.
     explicit ProcessTree(std::string_view mark);
 
-    /// Processes that were found stay in the tree when their parents exit.
+    /// Signals every process in the tree. A process stays in the tree when its parent exits.
     void signal(int number);
     bool has_ended();
     bool ends_within(std::chrono::milliseconds timeout);
@@ -47,16 +47,16 @@ public:
 
 private:
     struct Member {
-        std::uint64_t started = 0;  // tells it from a later process with the same id
+        std::uint64_t started = 0;  // the start time, which detects a reused process id
         bool is_zombie = false;
     };
 
-    /// Drops the members that are gone, and adds new ones. True: there were new ones.
+    /// Drops the members that are gone, and adds new ones. Returns whether there were new ones.
     bool update();
     void send(int number) const;
 
     std::string mark_;
-    std::uint64_t since_ = 0;  // no process that started earlier has the mark
+    std::uint64_t since_ = 0;  // processes that started before this time cannot have `mark_`
     std::map<pid_t, Member> members_;
 };
 

@@ -32,29 +32,29 @@ public:
         std::optional<std::chrono::seconds> hides_for{};  // in place of the visibility timeout
         bool keeps = false;                               // printed messages are not deleted
         Coding coding = Coding::none;
-        std::vector<std::string> program{};  // and its arguments; empty: messages are printed
-        std::uint32_t parallel = 1;          // programs at once
+        std::vector<std::string> program{};  // the program and its arguments; empty: print messages
+        std::uint32_t parallel = 1;          // how many programs run concurrently
         client::Options broker{};
-        std::optional<std::chrono::milliseconds> timeout{};  // that broker.deadline came from
-        std::function<void(client::Client&)> keep_alive{};   // as in Shell::Parts
+        std::optional<std::chrono::milliseconds> timeout{};  // --timeout; it set broker.deadline
+        std::function<void(client::Client&)> keep_alive{};   // runs every few seconds; may be empty
         receiving::Shell::Connect connect = client::Client::open;
         JobRules rules{};
-        OutputMonitor* job_output = nullptr;  // as in JobHandler::Options
+        OutputMonitor* job_output = nullptr;  // monitors the pipe that jobs print to; null: none
     };
 
-    /// Asks the broker about the queue, if that is needed.
-    /// errors  of the broker, explained; invalid, exists: the queue or the broker does not allow an
-    /// option.
+    /// Connects to the broker, and fetches the queue's settings if the options need them.
+    /// errors  the broker's, with advice added; invalid, exists: the queue or the broker does not
+    ///         allow an option.
     static Result<Consumer> open(Options options);
 
-    // Call one of these two, once: `execute` if there is a program. The outcome means nothing after
-    // a signal. errors  empty: no message came; timed_out; io: the reader has gone; partial,
-    // internal: some or all messages failed; those of the broker.
+    // `print` prints the messages, and `execute` runs Options::program for them. Call only one, and
+    // only once. After a signal, ignore the result. errors  empty: no message came; timed_out; io:
+    // the reader has gone; partial, internal: some or all messages failed; those of the broker.
     Status print(const Environment& environment, OutputMonitor& output, MessagePrinter printer);
     Status execute(const Environment& environment, const StartChild& start = start_child,
                    const WriteOutput& write = write_fully);
 
-    /// Ends the requests that wait for messages. Any thread; call it repeatedly after a signal.
+    /// Cancels the pending long polls. Thread-safe; call it repeatedly after a signal.
     void cancel() { shell_->cancel(); }
 
 private:
@@ -65,8 +65,8 @@ private:
                    const std::atomic<bool>& is_over) const;
 
     Options options_;
-    std::vector<client::Client> clients_;        // one for each slot
-    std::optional<client::QueueDetails> queue_;  // left out where that saves a request
+    std::vector<client::Client> clients_;        // one for each slot (parallel worker)
+    std::optional<client::QueueDetails> queue_;  // fetched only if the options require it
     std::unique_ptr<receiving::Shell> shell_;
 };
 

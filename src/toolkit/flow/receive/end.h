@@ -11,15 +11,16 @@ using Duration = std::chrono::milliseconds;
 inline constexpr Duration forever = Duration::max();
 inline constexpr std::uint64_t unlimited = UINT64_MAX;
 
-/// A consumer ends at the first of these limits that it reaches.
+/// The limits of a consumer's run. The consumer ends at the first limit that it reaches.
 struct End {
-    std::uint64_t count = unlimited;  // of messages
-    bool are_ready = false;           // So many were ready at the start, so a shortfall is news.
-    bool is_one_batch = false;        // The first answer with messages is the last.
-    std::optional<Duration> wait = forever;  // for the next message; nothing: the queue's setting
-    std::optional<Duration> empty_for{};     // The queue has been empty for this long,
-    std::optional<Duration> first_wait{};    // and a message has come or this time has passed.
-    /// How long the broker may be away; nothing: until `wait` is over.
+    std::uint64_t count = unlimited;  // the most messages to receive
+    bool are_ready = false;  // `count` is the number ready at the start; a shortfall is reported.
+    bool is_one_batch = false;  // The consumer ends after the first batch of messages.
+    /// How long to wait for the next message; nothing: the queue's long-poll setting.
+    std::optional<Duration> wait = forever;
+    std::optional<Duration> empty_for{};   // The run ends once the queue is empty for this long.
+    std::optional<Duration> first_wait{};  // `empty_for` waits this long for a first message.
+    /// How long the broker may be unreachable; nothing: until `wait` is over.
     std::optional<Duration> outage = std::chrono::seconds{30};
 
     static End after(std::uint64_t count, std::optional<Duration> wait) {
@@ -35,10 +36,10 @@ struct End {
     }
     static End never() { return {.outage = forever}; }
 
-    /// Returns whether a message that fails may come again. With a count, it would take the place
-    /// of another message.
+    /// Returns whether this consumer may receive a failed message again. With a limit on the count,
+    /// the retry would take the place of another message.
     bool allows_retries() const { return count == unlimited; }
-    /// Returns whether the queue decides how many messages come.
+    /// Returns whether the number of messages depends on the queue, not on a count from the user.
     bool is_stream() const { return count == unlimited || are_ready; }
     bool is_never() const { return count == unlimited && !empty_for; }
 };

@@ -1,6 +1,7 @@
-// flow/receive/events.h: what the consumer's machine asks of its shell, and what the shell reports.
+// flow/receive/events.h: the tasks that the consumer's state machine gives its I/O shell, and the
+// events that the shell reports back.
 //
-// The machine gives out tasks, and each task comes back inside its answer.
+// Each task comes back inside its answer.
 #pragma once
 
 #include <chrono>
@@ -21,15 +22,17 @@
 
 namespace cmq::cmd::receiving {
 
-/// Names a held message. Keys rise in the order of arrival.
+/// Identifies a message that the consumer holds. Keys rise in the order of arrival.
 using Key = std::uint64_t;
 
 struct Now {
     Steady steady{};
-    Stamp wall{};  // The steady clock stands still while the computer sleeps.
+    Stamp wall{};  // needed because the steady clock stops while the computer sleeps
 };
 
-/// Where a task runs. Each lane does its tasks in order; all but `slot` may pipeline them.
+/// The thread and connection that run a task: those of a slot (one of the --parallel workers), or
+/// the shared ones for receives, for deletes and releases, and for lease renewals. Each lane runs
+/// its tasks in order; all but `slot` may pipeline them.
 enum class Lane : std::uint8_t { slot, receives, settles, renewals };
 
 struct Receive {
@@ -44,7 +47,7 @@ struct Extend {
     Now asked{};
 };
 struct Delete {
-    std::vector<Key> keys{};  // 1 to 16
+    std::vector<Key> keys{};  // 1 to 16 messages to delete
     std::vector<std::string> handles{};
     std::optional<client::RunReport> report{};
     std::uint32_t next = 0;  // messages to receive in the same request
@@ -52,24 +55,24 @@ struct Delete {
 struct Release {
     Key key = 0;
     std::string handle{};
-    /// Nothing: nobody has seen the message, so it is ready at once and loses no attempt.
+    /// Why processing failed. If empty, the message is ready at once and loses no attempt.
     std::optional<client::Failure> failure{};
     std::optional<std::chrono::seconds> delay{};  // nothing: the queue's retry delay
 };
-/// Asks about the queue.
+/// A task that fetches the queue's settings and message counts.
 struct Look {
     enum class For : std::uint8_t { attributes, emptiness, rate, shortfall };
     For purpose = For::attributes;
-    std::uint64_t held = 0;      // as for queue_status
-    std::uint64_t activity = 0;  // State::activity, to notice that the answer is out of date
+    std::uint64_t held = 0;      // in-flight messages that this consumer holds; they count as gone
+    std::uint64_t activity = 0;  // State::activity when the task was issued; detects a stale answer
 };
 struct ListWorkers {};
-/// Prints or forwards the messages, or runs a job for them.
+/// A task that prints or forwards messages, or runs a job for them.
 struct Start {
     std::vector<Key> keys{};
     std::vector<std::shared_ptr<const client::Message>> messages{};
 };
-/// Prints the output of a job that its sender will not get, and then the warning.
+/// A task that prints a job's output and a warning, because the job's sender will not get it.
 struct PrintUnstored {
     std::string output{}, warning{};
 };
@@ -80,7 +83,7 @@ using Work =
     std::variant<Receive, Extend, Delete, Release, Look, ListWorkers, Start, PrintUnstored, Finish>;
 struct Task {
     Lane lane = Lane::slot;
-    std::uint32_t slot = 0;  // whose messages it concerns
+    std::uint32_t slot = 0;  // the slot (parallel worker) whose messages the task concerns
     Work work{};
 };
 
@@ -92,14 +95,15 @@ struct Received {
 struct Extended {
     Extend task{};
     Result<Stamp> until{};
-    /// What is left of a timeout that the job has set itself; then nothing was extended.
+    /// What is left of a visibility timeout that the job set itself; the lease is then not renewed.
     std::optional<std::chrono::seconds> own_timeout{};
 };
 struct Deleted {
     Delete task{};
     Result<std::vector<client::NotDeleted>> refused{};
-    bool is_assumed = false;                             // as for Client::delete_messages
-    std::optional<std::vector<client::Message>> next{};  // nothing: that answer was lost
+    bool is_assumed = false;  // The delete is assumed to have worked, since an answer was lost.
+    /// The messages that were received in the delete's request; nothing if the answer was lost.
+    std::optional<std::vector<client::Message>> next{};
 };
 struct Released {
     Release task{};
@@ -112,16 +116,16 @@ struct Looked {
 struct WorkersListed {
     Result<broker::ConsumerList> list{};
 };
-/// A message was looked at but not dealt with, so it goes back and loses an attempt.
+/// A message that could not be printed or forwarded, so it is released and loses an attempt.
 struct Rejected {
     Key key = 0;
     std::string reason{};
 };
-/// The first `count` messages were printed or forwarded.
+/// The answer to a Start that prints or forwards: the first `count` messages were passed on.
 struct Passed {
     Start task{};
     std::size_t count = 0;
-    std::vector<Key> confirmed{};  // as in Confirmed
+    std::vector<Key> confirmed{};  // messages that the reader has read, or the target has stored
     std::vector<Rejected> rejected{};
     Status status{};  // An error ends the consumer.
 };
@@ -130,16 +134,17 @@ struct JobEnded {
     Result<JobRun> run{};  // an error: the program did not start
     Status status{};       // An error ends the consumer.
     std::vector<std::optional<std::chrono::seconds>> own_timeouts{};  // none, or one per message
-    std::optional<client::QueueDetails> queue{};                      // if it was read again
-    Steady deadline = Steady::max();                                  // which may have moved
+    std::optional<client::QueueDetails> queue{};  // the queue's details, if fetched again
+    Steady deadline = Steady::max();  // the --timeout deadline, which may have been postponed
 };
+/// The answer to Finish: the slot's last confirmed and rejected messages.
 struct Finished {
     std::vector<Key> confirmed{};
     std::vector<Rejected> rejected{};
-    bool is_late = false;  // The deadline has ended the wait for the others.
+    bool is_late = false;  // The deadline passed before all messages were confirmed.
 };
 
-/// The answer to a task. Only PrintUnstored has none but the empty one.
+/// An event that carries the result of a task. PrintUnstored yields std::monostate.
 struct Answered {
     using Answer = std::variant<std::monostate, Received, Extended, Deleted, Released, Looked,
                                 WorkersListed, Passed, JobEnded, Finished>;
@@ -147,15 +152,16 @@ struct Answered {
     std::uint32_t slot = 0;
     Answer answer{};
 };
-/// The reader has read the bytes of these messages, or the target has stored them.
+/// An event: the reader of the output has read these messages, or the target queue has stored them.
 struct Confirmed {
     std::vector<Key> keys{};
 };
+/// The state of the process that reads our standard output.
 enum class ReaderIs : std::uint8_t {
     reading,
-    absent,         // It has not begun for some time.
-    awaiting_exit,  // It may read only after our exit.
-    late,           // It has paused after the deadline.
+    absent,         // The reader has read nothing yet, after a long wait.
+    awaiting_exit,  // The reader may read only after this process exits.
+    late,           // The reader has paused after the deadline.
     gone
 };
 struct Signalled {};
@@ -163,7 +169,7 @@ struct TimePassed {};
 
 using Event = std::variant<TimePassed, Answered, Confirmed, ReaderIs, Signalled>;
 
-/// A line for standard error. The last three are for client::RetryNotices.
+/// A line for standard error. The kinds waiting, resumed and gave_up go to client::RetryNotices.
 struct Notice {
     enum class Kind : std::uint8_t { line, news, waiting, resumed, gave_up };
     Kind kind = Kind::line;
@@ -171,7 +177,7 @@ struct Notice {
     Error error{};
 };
 
-/// What the shell must do after a step.
+/// The output of one step of the consumer's state machine: what its I/O shell must do.
 struct Actions {
     std::vector<Task> tasks{};
     std::vector<Notice> notices{};

@@ -1,5 +1,5 @@
-// flow/receive/job_handler.h: runs the jobs of one slot. A job has ended when its program has, and
-// its output was read or stored. flow/jobs/job.h has the run itself.
+// flow/receive/job_handler.h: runs the jobs of one slot (parallel worker). A job ends once its
+// program has exited and its output was read or stored. flow/jobs/job.h runs the program.
 #pragma once
 
 #include <cstdint>
@@ -17,17 +17,17 @@ namespace cmq::cmd::receiving {
 
 class JobHandler final : public Handler {
 public:
-    /// The pointers outlive the handler.
+    /// The settings of a JobHandler. The objects behind the pointers must outlive the handler.
     struct Options {
         JobOptions job{};
-        std::optional<Duration> retry_for{};  // limits the repeats of one request
-        int log = -1;                         // the open JobRules::log
-        OutputMonitor* output = nullptr;      // of the pipe that jobs print to; null: there is none
-        TimeLimit* deadline = nullptr;        // shared by all slots
+        std::optional<Duration> retry_for{};  // how long a failed request is retried
+        int log = -1;                     // the descriptor of the job log (JobRules::log); -1: none
+        OutputMonitor* output = nullptr;  // monitors the pipe that jobs print to; null: none
+        TimeLimit* deadline = nullptr;    // the --timeout deadline, shared by all slots
         OwnTimeouts* own_timeouts = nullptr;  // may be null
     };
 
-    /// The references outlive this.
+    /// The references must outlive the handler.
     JobHandler(Shell& shell, client::Client& client, const Environment& environment,
                Options options)
         : shell_(shell), client_(client), environment_(environment), options_(std::move(options)) {}
@@ -51,7 +51,8 @@ private:
     Options options_;
     std::unique_ptr<WarmFunction> function_;
     std::optional<ReaderWait> reader_;
-    /// What others have left in the pipe before the first job; 0 once that has changed.
+    /// The bytes that other writers left in the pipe before the first job; 0 once the pipe's count
+    /// of unread bytes has changed.
     std::uint64_t foreign_bytes_ = options_.output ? options_.output->unread_bytes() : 0;
     Steady attributes_read_ = now();
 };

@@ -1,7 +1,8 @@
-// flow/receive/machine.h: decides all that a consumer does. It reads no clock, socket or pipe:
-// events and the time go in, and tasks, notices and the exit status come out (events.h).
+// flow/receive/machine.h: the state machine that decides all that a consumer does. It reads no
+// clock, socket or pipe: events and the time go in, and tasks, notices and the exit status come out
+// (events.h).
 //
-// A received message is in one phase, and its lease is renewed until it leaves the table:
+// A received message is in one phase, and its lease is renewed until it leaves State::table:
 //
 //     hiding --> waiting --> working --> passed --confirmed--> settling --> (deleted or released)
 //                   |           |                                 ^
@@ -9,8 +10,8 @@
 //                   |                            +----------------+   come back to us
 //                   +--we stop, or the reader is slow-------------+
 //
-// A slot deals with one batch at a time, and asks for the next when that has left. Where the queue
-// allows it, a slot that prints or forwards widens its window, and has many batches under way.
+// A slot (parallel worker) handles one batch at a time, and then receives the next. If the queue
+// allows it, a slot that prints or forwards prefetches, and so has many batches under way.
 #pragma once
 
 #include <array>
@@ -36,7 +37,7 @@ namespace cmq::cmd::receiving {
 
 inline constexpr auto batch_max = static_cast<std::uint32_t>(broker::batch.most);
 
-/// What a consumer was asked to do.
+/// The options of a consumer, as its state machine needs them.
 struct Rules {
     enum class Use : std::uint8_t { print, forward, run };
 
@@ -49,14 +50,14 @@ struct Rules {
     std::optional<std::chrono::seconds> hides_for{};  // in place of the visibility timeout
     std::chrono::seconds renewal_min{0};              // the shortest length of a renewed lease
     std::optional<Duration> timeout{}, retry_for{};
-    Steady deadline = Steady::max();  // of `timeout`
+    Steady deadline = Steady::max();  // when `timeout` expires
     // For programs:
-    std::uint64_t worker_id = 0;  // 0: the broker does not know it as a worker
+    std::uint64_t worker_id = 0;  // identifies this worker to the broker; 0: it is anonymous
     std::optional<LambdaRules> lambda{};
-    bool prints_output = false;  // of a job that has no sender
+    bool prints_output = false;  // The output of jobs that no sender awaits is printed.
 };
 
-/// Returns whether it pays to ask `queue` for more messages before earlier ones are deleted.
+/// Returns whether prefetching pays: receiving from `queue` before earlier messages are deleted.
 inline bool may_run_ahead(const client::QueueDetails& queue) {
     const auto& attributes = queue.attributes;
     return !attributes.fifo && attributes.max_in_flight == 0 && attributes.rate == 0;
@@ -65,55 +66,59 @@ inline bool may_run_ahead(const client::QueueDetails& queue) {
 /// Returns how many messages of the queue have expired or were purged, as far as the broker tells.
 std::uint64_t expired_or_purged(const client::QueueDetails& queue);
 
+/// The progress of a held message; the diagram above has the transitions.
 enum class Phase : std::uint8_t { hiding, waiting, working, passed, failed, settling };
+/// The progress of the consumer's shutdown.
 enum class Stage : std::uint8_t { running, stopping, finishing, releasing };
 
 struct Lease {
     std::chrono::seconds length{};
     Now renewed{};
-    Steady due{};                  // of the next renewal; max: none
+    Steady due{};                  // when the next renewal is due; max: never
     bool has_ended_early = false;  // Somebody else has deleted or released the message.
     bool is_in_time(Now now) const {
         return now.steady - renewed.steady < length && now.wall - renewed.wall < length;
     }
 };
+/// A message that the consumer has received, and has not yet deleted or released.
 struct Held {
     Phase phase = Phase::waiting;
     std::uint32_t slot = 0;
-    std::shared_ptr<client::Message> message{};  // its latest delivery
+    std::shared_ptr<client::Message> message{};  // the message as last delivered
     Lease lease{};
     Steady arrived{};
-    bool is_ahead = false;                // It was asked for before its turn.
-    std::shared_ptr<const JobRun> run{};  // once its job has ended
-    std::string line{}, line_end{};       // of a failure, before and after the outcome
+    bool is_ahead = false;                // The message was prefetched.
+    std::shared_ptr<const JobRun> run{};  // the job's result; null until the job has ended
+    std::string line{}, line_end{};  // a failure notice's text before and after the lease's outcome
 };
+/// One of the consumer's parallel workers, which handles one batch at a time.
 struct Slot {
-    std::deque<Key> waiting{};              // the messages that are hiding or waiting
-    std::array<std::uint32_t, 6> counts{};  // of its messages, by phase
-    std::uint32_t asked = 0;                // messages in its receives under way
-    std::uint32_t tasks = 0;                // on its own lane
-    std::uint32_t plain_deletes = 0;        // until a delete receives again
-    bool is_idle = false;                   // Its last receive got nothing.
-    bool rests = false;                     // Its wait is over.
-    Steady retry_overdue = Steady::max();   // of the job that failed last
+    std::deque<Key> waiting{};  // messages not yet started: in Phase::hiding or Phase::waiting
+    std::array<std::uint32_t, 6> counts{};  // the number of the slot's messages in each Phase
+    std::uint32_t asked = 0;                // messages that the slot's pending receives ask for
+    std::uint32_t tasks = 0;                // unanswered tasks on the slot's own thread
+    std::uint32_t plain_deletes = 0;  // deletes to go before one is combined with a receive again
+    bool is_idle = false;             // The slot's last receive returned no message.
+    bool rests = false;  // The slot's wait for messages has expired, so it receives no more.
+    Steady retry_overdue = Steady::max();  // when the last failed job should have come back
     std::uint32_t& count(Phase phase) { return counts.at(static_cast<std::size_t>(phase)); }
     std::uint32_t count(Phase phase) const { return counts.at(static_cast<std::size_t>(phase)); }
 };
-/// A worker that fails each job at once is always free, so it would use up the attempts of jobs
-/// that others could do.
+/// The state of the pause that a worker takes after repeated failures. A worker that fails each job
+/// at once is always free, so it would otherwise use up the attempts of jobs that others could do.
 struct BackOff {
-    std::set<std::string> failed{};  // the first jobs since the last success
+    std::set<std::string> failed{};  // the first few distinct messages that failed since a success
     Duration pause{0};
     Steady until{};
-    Steady others_work_until{};  // saves requests
+    Steady others_work_until{};  // Until then, no request checks for healthier workers.
     bool is_alone = false;       // No healthier worker was found since the last failure.
 };
 
-/// It begins with the first three members. Programs, drains and the wait for an empty queue need
-/// `queue` from the start.
+/// The whole state of the consumer's machine. The caller initializes `rules`, `queue` and `now`.
+/// `queue` is required to run programs, to drain, and to wait for an empty queue.
 struct State {
     Rules rules;
-    std::optional<client::QueueDetails> queue{};  // as last seen
+    std::optional<client::QueueDetails> queue{};  // the queue's details as last fetched
     Now now;
     Steady begun = now.steady;
     Actions actions{};
@@ -121,31 +126,32 @@ struct State {
     Status status{};
     bool is_signalled = false, has_receive_failed = false;
 
-    // The table.
+    // The messages that the consumer holds.
     std::map<Key, Held> table{};
-    std::unordered_multimap<std::size_t, Key> by_id{};  // by a hash of the id
+    std::unordered_multimap<std::size_t, Key> by_id{};  // keys of `table`, by hash of message id
     Key next_key = 1;
     Steady next_turn = Steady::max();  // No held message needs attention before then.
     std::vector<Slot> slots = std::vector<Slot>(rules.slots);
-    std::vector<Release> deferred{};                // of the messages in Phase::failed
-    std::unordered_set<std::string> left_behind{};  // A drain has dealt with them, but not deleted.
+    std::vector<Release> deferred{};  // releases of failed messages, postponed until the end
+    std::unordered_set<std::string> left_behind{};  // messages that --drain failed to delete
 
-    // The window.
+    // The prefetch window.
     std::uint64_t wanted = rules.end.count;  // messages that are not asked for yet
-    std::uint32_t window = 1;                // batches
-    bool keeps_up = !rules.is_paced;         // The latest message did not wait long.
-    bool has_gap = false;  // The answers under way would overtake messages that have gone back.
+    std::uint32_t window = 1;                // how many batches may be under way
+    bool keeps_up = !rules.is_paced;         // The output took the latest message promptly.
+    bool has_gap = false;  // Pending receives would overtake messages that were released.
     ReaderIs reader = ReaderIs::reading;
     Steady next_attributes = queue ? begun + std::chrono::seconds{10} : Steady{};
 
-    // The end.
+    // Deciding when the consumer ends.
     std::uint64_t activity = 0;  // rises when messages arrive or leave
     Steady active_at = begun;
     Steady next_look{};
-    std::optional<std::pair<Steady, std::uint64_t>> empty_since{};  // with the count of sends
+    /// Since when the queue has been empty, and the queue's count of sent messages at that time.
+    std::optional<std::pair<Steady, std::uint64_t>> empty_since{};
     bool has_found_empty = false;
-    std::uint64_t lost = 0;  // messages at most, in answers that did not come
-    Steady hidden_until{};   // A drain waits for those.
+    std::uint64_t lost = 0;  // the most messages that receives with lost answers may have leased
+    Steady hidden_until{};   // --drain waits until then for the `lost` messages to reappear.
 
     // Outages.
     bool was_reached = queue.has_value();
@@ -162,10 +168,12 @@ struct State {
     BackOff back_off{};
     Steady next_listing{};
     Steady others_seen = Steady::min();  // when another consumer was last at work
-    std::uint64_t lost_before = queue ? expired_or_purged(*queue) : 0;  // at the start
+    /// How many messages of the queue had expired or been purged when the consumer started.
+    std::uint64_t lost_before = queue ? expired_or_purged(*queue) : 0;
 };
 
-/// Takes what has happened since the last step; at the start, nothing. No step follows the exit.
+/// Advances the state machine by the `events` since the last step (none at the start), and returns
+/// what the shell must do. Do not call it again after Actions::exit is set.
 Actions step(State& state, std::vector<Event> events, Now now);
 
 inline std::uint64_t taken(const State& state) { return state.passed + state.tally.taken(); }

@@ -15,7 +15,8 @@
 
 namespace cmq::cmd::receiving {
 
-/// Any thread. Each function asks the broker through the caller's client.
+/// Detects visibility timeouts that handlers set themselves, by asking the broker through the
+/// caller's client. Thread-safe.
 class OwnTimeouts {
 public:
     explicit OwnTimeouts(std::string queue) : queue_(std::move(queue)) {}
@@ -26,11 +27,12 @@ public:
     /// message, the lease counts as ours.
     std::optional<std::chrono::seconds> left(client::Client& client, const std::string& handle);
 
-    /// Returns what is left of that timeout; nothing: it is about to end or not set, so renew.
+    /// Returns what is left of a timeout that the handler has set. Returns nothing if there is none
+    /// or it is about to end; the caller must then renew the lease.
     std::optional<std::chrono::seconds> before_renewal(client::Client& client,
                                                        const std::string& handle);
-    /// Notes the new end of the lease. Under a frozen clock, the answer to a renewal does not tell
-    /// it.
+    /// Reads the new end of the lease from the broker. If the broker's clock is frozen, the answer
+    /// to the renewal does not tell it.
     void after_renewal(client::Client& client, const std::string& handle) { left(client, handle); }
 
 private:
@@ -44,7 +46,7 @@ private:
 
     const std::string queue_;
     std::mutex mutex_;
-    std::map<std::string, Watched> watched_;  // by handle
+    std::map<std::string, Watched> watched_;  // by receipt handle
 };
 
 }  // namespace cmq::cmd::receiving

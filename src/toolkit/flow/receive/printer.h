@@ -1,7 +1,7 @@
-// flow/receive/printer.h: prints messages, and confirms each one when its bytes were taken.
+// flow/receive/printer.h: prints messages, and confirms each one once its bytes are consumed.
 //
-// A file or a terminal takes bytes when they are written. A pipe holds them until its reader reads
-// them, and drops them when that reader ends. ReaderWait decides how long to wait.
+// A file or a terminal consumes bytes when they are written. A pipe holds them until its reader
+// reads them, and drops them when that reader ends. ReaderWait decides how long to wait.
 #pragma once
 
 #include <cstdint>
@@ -16,16 +16,16 @@
 
 namespace cmq::cmd::receiving {
 
-std::vector<std::string> message_keys();  // of what is printed, for templates
+std::vector<std::string> message_keys();  // Returns the message fields that templates may use.
 
 class Printer final : public Handler {
 public:
     struct Options {
         Coding coding = Coding::none;
-        bool awaits_reader = false;  // even one that may be waiting for our exit
+        bool awaits_reader = false;  // waits even for a reader that may read only after cmq exits
     };
 
-    /// `output` watches what `printer` prints to. The references outlive this.
+    /// `output` monitors the stream that `printer` writes to. The references must outlive this.
     Printer(Shell& shell, const Environment& environment, const Rules& rules, OutputMonitor& output,
             MessagePrinter printer, Options options);
 
@@ -36,7 +36,7 @@ public:
 private:
     struct Unread {
         Key key;
-        std::uint64_t end;  // of its bytes, counted from the start of the output
+        std::uint64_t end;  // the offset in the output at which the message ends
     };
 
     Result<bool> print(const client::Message& message);
@@ -53,7 +53,7 @@ private:
     TimeLimit deadline_{rules_.deadline};
     ReaderWait reader_;
     ReaderIs reported_ = ReaderIs::reading;
-    std::deque<Unread> unread_;  // oldest first
+    std::deque<Unread> unread_;  // messages that are printed but not yet read, oldest first
 };
 
 }  // namespace cmq::cmd::receiving

@@ -1,7 +1,8 @@
-// flow/receive/requests.h: carries out the tasks of one lane that are requests to the broker.
+// flow/receive/requests.h: performs the broker requests of one lane (a thread with its connection).
 //
 // A lane that pipelines makes its first request through its client, which finds an endpoint that
-// works. The requests after that go out together. One that fails is repeated through the client.
+// works. Later requests are pipelined. A pipelined request that fails is retried through the
+// client.
 #pragma once
 
 #include <chrono>
@@ -20,30 +21,30 @@
 
 namespace cmq::cmd::receiving {
 
-/// Returns the options of a client that renews leases. It gives up on a silent broker soon, because
-/// the next renewal may reach it.
+/// Returns the options for the client that renews leases. That client gives up soon on a silent
+/// broker, because the next renewal may get through.
 client::Options renewing(client::Options broker);
 
-/// Used by one thread.
+/// Performs the broker requests of one lane, pipelined where possible. Used by one thread.
 class Requests {
 public:
-    /// Makes a request about a held message, and may repeat it. `what` names it: "delete a
-    /// message".
+    /// A function that makes a request about a held message, with retries. `what` describes the
+    /// request for errors: "delete a message".
     using Repeat =
         std::function<Status(Key, const std::string& what, const std::function<Status()>&)>;
     struct Options {
         std::string queue;
         Lane lane = Lane::slot;
-        Repeat repeat{};                      // for deletes and counted releases; empty: only once
-        OwnTimeouts* own_timeouts = nullptr;  // null: a renewal replaces what a job has set
+        Repeat repeat{};  // retries deletes and failed jobs' releases; may be empty
+        OwnTimeouts* own_timeouts = nullptr;  // null: renewals override timeouts that jobs set
     };
 
     /// `client` and `stop` outlive this.
     Requests(client::Client& client, const StopSignal& stop, Options options)
         : client_(client), stop_(stop), options_(std::move(options)) {}
 
-    /// Carries out the first of `tasks`, and may begin those behind it. The caller then removes the
-    /// first, and may add more.
+    /// Performs the first of `tasks` and returns its answer; it may pipeline later tasks. The
+    /// caller then removes the first task, and may append more.
     Answered::Answer perform(std::deque<Task>& tasks);
 
 private:
@@ -64,10 +65,10 @@ private:
     const StopSignal& stop_;
     Options options_;
     std::unique_ptr<client::Pipeline> pipeline_;
-    std::size_t asked_ = 0;    // the first tasks, which are in the pipeline
+    std::size_t asked_ = 0;    // how many of the queued tasks are already in the pipeline
     bool is_cut_off_ = false;  // The pipeline has failed, and gets no more requests.
     bool has_answered_ = false;
-    /// After a request without an answer, those that were waiting behind it fail without a try.
+    /// The error of an unanswered request; the requests queued behind that one fail untried.
     std::optional<Error> silence_;
     std::size_t hopeless_ = 0;
 };

@@ -1,8 +1,8 @@
-// flow/receive/shell.h: gives the consumer's machine its threads, clients and clock.
+// flow/receive/shell.h: gives the consumer's state machine its threads, clients and clock.
 //
-// Each lane has a thread and a client. The thread that has done a task steps the machine itself, so
-// a slot's receive, job and delete follow each other without waking another thread. The first slot
-// runs on the caller's thread, and the lane of renewals also keeps the time.
+// Each Lane (events.h) has a thread and a client. The thread that has done a task steps the machine
+// itself, so a slot's receive, job and delete follow each other without waking another thread. The
+// first slot runs on the caller's thread, and the thread that renews leases also runs the timer.
 #pragma once
 
 #include <condition_variable>
@@ -25,44 +25,45 @@
 
 namespace cmq::cmd::receiving {
 
-/// Deals with the messages of one slot, on that slot's thread.
+/// Prints, forwards or runs the messages of one slot (parallel worker), on that slot's thread.
 class Handler {
 public:
     virtual ~Handler() = default;
 
-    /// Returns Passed or JobEnded.
+    /// Processes a batch of messages. Returns Passed if it prints or forwards them, else JobEnded.
     virtual Answered::Answer start(Start task) = 0;
-    /// Runs when the slot has no task. It may block until `has_task`.
+    /// Does background work while the slot has no task. It may block until `has_task` is true.
     virtual void attend(const std::function<bool()>& /*has_task*/) {}
     virtual void print_unstored(const PrintUnstored& /*task*/) {}
     virtual Finished finish() = 0;
 };
 
+/// Runs the consumer's state machine, and performs its tasks with threads and clients.
 class Shell {
 public:
     using Connect = std::function<Result<client::Client>(client::Options)>;
-    /// What one run works with. All of it outlives that run.
+    /// The inputs of one call of `run`. Whatever they point to must outlive that call.
     struct Parts {
         Rules rules{};
-        std::optional<client::QueueDetails> queue{};  // as in State
+        std::optional<client::QueueDetails> queue{};  // the queue's details, if they were fetched
         std::vector<Handler*> handlers{};             // one for each slot
         OwnTimeouts* own_timeouts = nullptr;
-        std::function<bool()> is_reader_gone{};             // any thread; may be empty
+        std::function<bool()> is_reader_gone{};             // called on any thread; may be empty
         std::function<void(client::Client&)> keep_alive{};  // runs every few seconds; may be empty
     };
 
-    /// `clients` has one for each slot, and outlives this. Other lanes `connect` when they need to.
+    /// `clients` has a client for each slot, and must outlive the shell. Other lanes use `connect`.
     Shell(std::span<client::Client> clients, client::Options broker, Connect connect);
 
-    /// Call it once. errors  the machine's exit status.
+    /// Runs the consumer to its end, and returns its exit status. Call it once.
     Status run(const Environment& environment, Parts parts);
-    /// Ends the requests that wait for messages. Any thread; call it repeatedly after a signal.
+    /// Cancels the pending long polls. Thread-safe; call it repeatedly after a signal.
     void cancel();
 
-    // For handlers, during the run.
+    // Handlers call the following functions during `run`.
     void post(Event event);
-    /// Repeats `request` while its error may pass, the lease holds, and the consumer is not to
-    /// stop.
+    /// Retries `request` while its error is transient, the lease of the message `key` holds, and
+    /// the consumer is not stopping.
     Status while_leased(Key key, const std::string& what, const std::function<Status()>& request);
     struct Counts {
         std::uint64_t taken = 0, failed = 0;
@@ -93,12 +94,12 @@ private:
     const std::uint32_t slots_;
     Parts parts_;
 
-    std::mutex mutex_;                          // of all below
-    const Environment* environment_ = nullptr;  // null: it does not run
-    std::deque<Worker> workers_;                // the slots, then the other lanes
+    std::mutex mutex_;                          // guards all members below
+    const Environment* environment_ = nullptr;  // null outside `run`
+    std::deque<Worker> workers_;                // one for each slot, then one for each shared lane
     std::optional<State> machine_;
     Steady wake_at_ = Steady::max(), deadline_ = Steady::max();
-    bool is_cancelled_ = false;  // since the timer last stepped the machine
+    bool is_cancelled_ = false;  // `cancel` was called since the timer last stepped the machine.
     std::optional<Status> exit_;
 };
 

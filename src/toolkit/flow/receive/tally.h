@@ -11,10 +11,11 @@
 
 namespace cmq::cmd::receiving {
 
-/// Returns the same text for every delivery of a message. Copies of one published message share
-/// their id, and can meet in a dead-letter queue.
+/// Returns a text that identifies a message across deliveries. The id alone does not: copies of one
+/// published message share their id, and can meet in a dead-letter queue.
 std::string identity_of(const client::KnownMessage& message);
 
+/// Counts the messages that a worker has run, and how many failed or were not deleted.
 class Tally {
 public:
     /// The last run of a message that this worker has not deleted.
@@ -23,11 +24,11 @@ public:
         std::string handle{};
         Result result = Result::succeeded;
         Steady ended{}, ready_again{};
-        std::string outcome{};  // as final_outcome_text returns it
+        std::string outcome{};  // the message's final fate in words (final_outcome_text)
         bool is_final = false;  // No worker can get the message again.
     };
 
-    /// is_endless  remember no run beyond its delete or release, as they would pile up.
+    /// With `is_endless`, a run is forgotten at its delete or release, so that runs do not pile up.
     explicit Tally(bool is_endless) : is_endless_(is_endless) {}
 
     std::uint64_t taken() const { return taken_; }
@@ -36,21 +37,22 @@ public:
 
     /// Counts a run in place of any earlier run of the message.
     void note_run(const client::Message& message, bool has_failed, Steady now);
-    // These do nothing if another slot has run the message again in the meantime.
+    // note_deleted and note_left do nothing if another slot has run the message again meanwhile.
     void note_deleted(const client::Message& message);
-    /// The message stays with the broker, which has said `lease` of it.
+    /// Records that the message was not deleted. `lease` is the outcome that the broker reported.
     void note_left(const client::Message& message, const client::LeaseOutcome& lease,
                    bool was_last_attempt, Steady ready_again);
 
-    /// Takes back the failures that `was_taken` by another worker, except `lost` of them.
+    /// Stops counting the failed runs whose message another worker has taken, as `was_taken` says.
+    /// `lost` runs stay counted, since that many messages expired or were purged.
     void forgive(const std::function<bool(const Run&)>& was_taken, std::uint64_t lost);
-    /// Says what became of the messages that were not deleted. `others` describes those that have
-    /// no final outcome.
+    /// Returns a text on what became of the undeleted messages. `others` is the phrase for messages
+    /// without a final outcome.
     std::string summary(const std::string& others) const;
     bool has_unknown_outcome() const { return has_unknown_outcome_; }
 
 private:
-    using Runs = std::map<std::string, Run>;  // by identity
+    using Runs = std::map<std::string, Run>;  // keyed by identity_of(message)
 
     Runs::iterator find(const client::Message& message);
     Runs::iterator take_back(Runs::iterator run);

@@ -1,8 +1,8 @@
-// flow/send/results.h: waits for the jobs of a ticket, and prints their results.
+// flow/send/results.h: waits for the jobs of a ticket (a batch), and prints their results.
 //
-// The broker keeps the results in the order of the sends, so this holds one page of them at most.
-// The result of an unnamed ticket is deleted there after it was read from the output. A named
-// ticket keeps its results.
+// The broker keeps the results in the order of the sends, so the client holds at most one page. A
+// result of an unnamed ticket is deleted from the broker once the output's reader has read it. A
+// named ticket keeps its results.
 #pragma once
 
 #include <chrono>
@@ -29,21 +29,22 @@
 
 namespace cmq::cmd {
 
-std::vector<std::string> result_keys();  // for templates
-/// errors  invalid: `pattern` has a key that is not in `keys`; the message ends with `reason`.
+std::vector<std::string> result_keys();  // Returns the result fields that templates may use.
+/// Fails with `invalid` if `pattern` uses a key that is not in `keys`. `reason` ends the message.
 Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason);
+/// Returns the tickets (batches of jobs) of `queue`. `attempt` and `features` are words for errors.
 /// errors  invalid: the broker is too old for `features`, a plural; those of the broker.
 Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
                                                        const std::string& queue,
                                                        std::string_view attempt,
                                                        const std::string& features);
-/// errors  invalid: the broker cannot halt or restart a ticket, which `feature` needs.
+/// Fails with `invalid` if the broker is too old to halt or restart a ticket, as `feature` needs.
 Status check_broker_halts(client::Client& client, const std::string& queue,
                           const std::string& feature);
 /// Returns `cmq results QUEUE TICKET`, with the options that reach the same broker and namespace.
 std::string results_command(const Context& context, const std::string& queue,
                             const std::string& ticket);
-/// Adds what to do if `error` is a quota, and the queue has tickets that count towards it.
+/// Adds advice to `error` if a quota caused it, and the queue has tickets that count towards that.
 Error with_quota_advice(const Context& context, client::Client& client, const std::string& queue,
                         Error error);
 
@@ -52,28 +53,29 @@ struct ResultOptions {
     bool is_unordered = false, is_detached = false, awaits_reader = false;
     TimeLimit::ReaderTime reader_time = TimeLimit::ReaderTime::counted;
 
-    /// Declares the options of a collector, which need the option `partner`, if there is one.
+    /// Declares the command-line options for these fields. They require `partner`, if it is given.
     void describe(Arguments& arguments, const std::string& partner = {});
     Status check(const Form& form, const std::string& ticket) const;
 };
 
+/// Fetches the results of a ticket's jobs from the broker, and prints them.
 class ResultCollector {
 public:
-    /// `context`, `client`, `stop` and `clock` outlive this.
+    /// `context`, `client`, `stop` and `clock` must outlive the collector.
     ResultCollector(Context& context, Form form, client::Client& client, const StopSignal& stop,
                     const std::string& queue, const std::string& ticket, ResultOptions options,
                     const Clock& clock = system_scheduler(),
                     std::unique_ptr<OutputMonitor> output = monitor_standard_output());
 
-    void note_sent(std::span<const std::string> ids);  // of an unnamed ticket
+    void note_sent(std::span<const std::string> ids);  // counts the jobs sent to an unnamed ticket
     /// Prints results until all are in, a signal comes, or `has_other_work`.
     /// errors  partial: the batch was halted, so send no more; those of the broker.
     Status collect(const std::function<bool()>& has_other_work);
-    /// Prints the remaining results. If it cannot, it says how to go on.
+    /// Prints the remaining results, or else the command that resumes collecting them.
     /// errors  partial: some jobs did not succeed, or another reader took results; internal: no job
     ///         succeeded; those of the broker.
     Status finish();
-    /// Queues the jobs again that did not succeed, waiting while the queue is full, and finishes.
+    /// Requeues the jobs that did not succeed, waiting while the queue is full, and calls `finish`.
     Status retry();
     void say_how_to_resume();
 
@@ -92,8 +94,8 @@ private:
     bool follows_new_ticket();
     void skip_through(std::uint64_t job);
     Status note_halt();
-    /// A repeated input is still compared with the jobs that the ticket has, so that all are
-    /// printed.
+    /// Returns whether a halted ticket takes no more input. A repeated input is first compared with
+    /// all the jobs that the ticket has, so that all their results are printed.
     bool refuses_input() const { return is_halted_ && printable_ >= counts_.jobs; }
     void explain_stall();
     Status print_result(const client::JobResult& result);
@@ -115,37 +117,38 @@ private:
     TimeLimit deadline_;
     ReaderWait reader_;
     struct Unread {
-        std::uint64_t end, through;  // `written_bytes` and `through_` after a result
+        /// After one printed result: the bytes written so far, and the value of `through_`.
+        std::uint64_t end, through;
     };
     std::deque<Unread> unread_{};
-    broker::TicketCounts counts_{};  // of the latest page
+    broker::TicketCounts counts_{};  // the ticket's totals, from the latest page of results
     std::uint64_t sent_ = 0, last_id_ = 0;
-    std::uint64_t closed_jobs_ = 0;  // of `sent_`: in tickets that another reader has closed
+    std::uint64_t closed_jobs_ = 0;  // sent jobs whose ticket another reader has closed
     std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, cancelled_ = 0, without_program_ = 0;
-    std::optional<std::uint64_t> collected_earlier_{};  // before this command began
+    std::optional<std::uint64_t> collected_earlier_{};  // results collected before this command
     std::string first_without_program_;
-    std::uint64_t through_ = 0;             // All jobs up to this one are printed.
-    std::uint64_t printable_ = UINT64_MAX;  // Later jobs are not yet compared with the input.
-    std::set<std::uint64_t> window_{};      // --unordered: the first jobs that are not printed
-    std::uint64_t window_end_ = 0;          // the last job that entered it
-    std::uint64_t page_after_ = 0, page_end_ = 0;  // the part of it that a page asks for
-    std::uint64_t finished_before_ = 0;            // counts_.finished at its first page
-    std::uint64_t unacknowledged_ = 0;  // the last job that was read; 0: the broker knows
-    bool is_waiting_ = false;           // for any result
+    std::uint64_t through_ = 0;  // The results of all jobs up to this number are printed.
+    std::uint64_t printable_ = UINT64_MAX;  // the last job that was compared with the input
+    std::set<std::uint64_t> window_{};  // for --unordered: the lowest job numbers not yet printed
+    std::uint64_t window_end_ = 0;      // the highest job number that was added to `window_`
+    std::uint64_t page_after_ = 0, page_end_ = 0;  // the range of `window_` that a page requests
+    std::uint64_t finished_before_ = 0;  // counts_.finished when the scan of `window_` began
+    std::uint64_t unacknowledged_ = 0;  // last job read but not acknowledged to the broker; 0: none
+    bool is_waiting_ = false;           // Some results are still outstanding.
     bool is_halted_ = false, is_sender_ = false;
-    bool is_broker_older_ = false;  // than format 18, so it has not stored the limit of --halt
-    Steady next_look_{};            // while there is other work
+    bool is_broker_older_ = false;  // The broker predates format 18, so it does not store --halt.
+    Steady next_look_{};  // the earliest next poll for results while the caller has other work
     Steady stalled_since_ = clock_.steady();
-    std::optional<Error> failure_{};  // that ended the collecting
+    std::optional<Error> failure_{};  // the error that ended the collection of results
 };
 
-/// Sends the jobs of a named ticket by their position; the broker stores only those that it lacks.
-/// A job that is refused ends the sending, so that the corrected input begins with the stored one.
+/// Sends the jobs of a named ticket with their positions; the broker stores only those it lacks. A
+/// refused job ends the sending, so that the stored jobs are a prefix of the corrected input.
 class BatchSender {
 public:
     using Restart = std::optional<client::Ticket::PrintedBy>;
 
-    /// restarts  replace a ticket that was printed, but not before the input has proved readable.
+    /// With `restarts`, a ticket whose results were printed is replaced, once input has been read.
     explicit BatchSender(ResultCollector& results, Restart restarts = {})
         : results_(results), restarts_(restarts) {
         results.is_sender_ = true;
@@ -156,7 +159,7 @@ public:
     Status flush();
     /// Ends the input, unless `read` is an error, and prints the remaining results.
     Status finish(const Status& read);
-    std::uint64_t sent() const { return results_.sent_; }  // including the jobs that were there
+    std::uint64_t sent() const { return results_.sent_; }  // includes jobs already stored
 
 private:
     Status send(std::span<const OutgoingMessage> jobs);

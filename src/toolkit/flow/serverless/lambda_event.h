@@ -27,12 +27,12 @@ inline constexpr std::size_t lambda_response_bytes_max = std::size_t{6} << 20U;
 enum class Runtime : std::uint8_t { none, lambda, scf };
 
 struct LambdaRules {
-    std::uint32_t batch_size = 1;  // at most
+    std::uint32_t batch_size = 1;  // the most messages in one event
     std::string region{};
     Runtime runtime = Runtime::none;
-    std::string account_id{};  // empty: the default
+    std::string account_id{};  // the account in ARNs; empty: the default
     bool is_sns = false;       // the event is that of SNS, with one record
-    bool has_timing = false;   // a failed message waits as long as on Lambda
+    bool has_timing = false;   // A failed message waits as long for its retry as on AWS Lambda.
 };
 
 struct LambdaEvent {
@@ -40,7 +40,7 @@ struct LambdaEvent {
     std::vector<std::string> ids{};  // the messageId or msgId of each record
 };
 
-/// Lambda's records show the messages as ReceiveMessage of SQS would.
+/// Returns the event for `messages`. Lambda's records show them as ReceiveMessage of SQS would.
 LambdaEvent lambda_event_of(const std::string& queue, const LambdaRules& rules,
                             std::span<const client::Message> messages);
 
@@ -49,7 +49,7 @@ std::string_view lambda_response_in(std::string_view output);
 
 /// Returns those of `ids` that the response at the end of a program's `output` lists as failed.
 /// With Runtime::none, lines before the response are taken for its log.
-/// errors  invalid: the whole batch has failed; the message continues "the response ...".
+/// errors  invalid: the whole batch has failed; the message is worded to follow "the response".
 Result<std::set<std::string>> failed_items_in(std::string_view output,
                                               std::span<const std::string> ids, Runtime runtime);
 

@@ -33,7 +33,8 @@ struct FunctionSettings {
     std::optional<std::chrono::milliseconds> timeout{};  // of one invocation
 };
 
-/// Used by one thread. Requests wait until that calls `serve`.
+/// Serves Lambda's or SCF's runtime API to one process. One thread uses the object, and requests
+/// wait until that thread calls `serve`.
 class RuntimeApi {
 public:
     enum class Stage : std::uint8_t { idle, offered, running, answered, broken };
@@ -43,18 +44,18 @@ public:
     RuntimeApi& operator=(const RuntimeApi&) = delete;
     ~RuntimeApi() { loops_.stop(); }
 
-    /// Call it first. Returns what the process needs in its environment. errors  of the system.
+    /// Opens the port; call it first. Returns the process's environment. errors  the system's.
     Result<std::map<std::string, std::string>> listen();
     /// Returns a descriptor that is readable when requests have arrived.
     int arrivals() const { return arrivals_.get(); }
     void offer(std::string event);
-    /// Does not wait.
+    /// Handles the requests that have arrived, without blocking.
     void serve();
 
     Stage stage() const { return stage_; }
-    /// Whether SCF's process has reported that it is ready; Lambda's need not.
+    /// Returns whether the process is ready for events. SCF's must report that; Lambda's need not.
     bool is_ready() const { return !is_scf() || has_reported_; }
-    /// Returns the response to the last event. errors  internal: the function's, or it gave none.
+    /// Returns the response to the last event. errors  internal: the function failed or gave none.
     const Result<std::string>& answer() const { return answer_; }
 
 private:
@@ -72,7 +73,7 @@ private:
     Descriptor arrivals_;
     Mailbox<Arrival> inbox_;
     std::unique_ptr<net::Server> server_;
-    std::vector<net::Responder> waiting_;  // for an event
+    std::vector<net::Responder> waiting_;  // requests of the function that wait for the next event
 
     Stage stage_ = Stage::idle;
     bool has_reported_ = false;

@@ -12,17 +12,17 @@
 
 namespace cmq::cmd {
 
-/// Returns the phase of each of these messages that is not deleted, by sequence.
-/// errors  of the broker, explained.
+/// Returns the state, such as "inflight", of each undeleted message among `sequences`.
+/// errors  the broker's, with advice added.
 Result<std::map<std::uint64_t, std::string>> phases_of(client::Client& client,
                                                        const std::string& queue,
                                                        const std::set<std::uint64_t>& sequences);
 
-/// Returns once none of these messages is left in the queue, whoever deleted it. Other messages
-/// stay as they were.
-/// ids      by sequence
+/// Deletes the messages `ids` from the queue, and returns once all are gone, whoever deleted them.
+/// Other messages stay as they were.
+/// ids      message ids by sequence number
 /// timeout  how long to wait for a message that another consumer has received
-/// errors   exists: a message could not be deleted; of the broker, explained.
+/// errors   exists: a message could not be deleted; the broker's, with advice added.
 Status consume(client::Client& client, const Interrupt& interrupt, const std::string& queue,
                const std::map<std::uint64_t, std::string>& ids, std::chrono::milliseconds timeout);
 

@@ -1,7 +1,7 @@
 // flow/testing/expecting.h: checks expectations against a broker, for `cmq expect`.
 //
 // Each queue has one watch, from the start of the command, and its messages go to all expectations
-// of that queue as they are read. This class fills the record (record.h), and takes the steps that
+// of that queue as they are read. Expecting fills the record (record.h), and takes the steps that
 // step.h decides on.
 #pragma once
 
@@ -22,15 +22,15 @@
 
 namespace cmq::cmd {
 
-/// Every warning of `cmq expect` goes through here, so that --fail-on-warning sees it.
+/// Prints and collects every warning of `cmq expect`, so that --fail-on-warning sees them all.
 class Warnings {
 public:
     explicit Warnings(std::ostream& err) : err_(err) {}
 
-    void add(const std::string& text);  // prints it, unless it is known
+    void add(const std::string& text);  // prints a warning, unless it is a repeat
     /// Adds each line of a text that was written for the terminal.
     void add_lines(std::string_view lines);
-    /// Returns the failure that the warnings make; nothing: there are none.
+    /// Returns the warnings as a failed outcome, or nothing if there are none.
     std::optional<expect::Outcome> as_failure() const;
 
 private:
@@ -38,28 +38,29 @@ private:
     std::vector<std::string> all_;
 };
 
+/// Runs the checks of `cmq expect` against a broker.
 class Expecting {
 public:
-    /// consume: a message counts for one expectation only, and only when it can be deleted.
+    /// With `consume`, a message counts for only one expectation, and only when it can be deleted.
     enum class Mode : std::uint8_t { observe, consume };
 
-    /// Starts watching. An error is kept for the expectations that it concerns. All references but
-    /// `expectations` outlive this.
+    /// Starts watching the queues. An error is reported later, with the expectations it concerns.
+    /// All references but `expectations` must outlive this object.
     Expecting(client::Client& client, const Interrupt& interrupt, std::ostream& notices,
               Warnings& warnings, const std::vector<expect::Expectation>& expectations, Mode mode,
               testing::Settings settings);
 
     bool watches_any() const;
-    bool is_sampling() const;  // some queue that consumers may take messages from
-    /// Reads what has arrived. Call it often while no `check` runs.
+    bool is_sampling() const;  // Some queue is only polled, so consumed messages may be missed.
+    /// Reads the messages that have arrived in the watched queues. Call it often outside `check`.
     void poll();
     /// Waits for the verdict on the expectation with this index; call it for each in turn.
-    /// errors  of the broker, explained: there is no verdict.
+    /// errors  the broker's, with advice added: there is no verdict.
     Result<expect::Outcome> check(std::size_t index);
-    /// In strict mode, after `check`: returns the verdict on what no expectation covers; nothing:
-    /// `check` has returned an error instead.
+    /// In strict mode, after `check`: returns the verdict on drops, refusals and leftover messages
+    /// that no expectation covers. Returns nothing if `check` has returned an error.
     std::optional<expect::Outcome> check_rest();
-    /// After the last `check`: returns why expectations that were met may prove too little.
+    /// After the last `check`: returns warnings that a met expectation may prove too little.
     std::vector<std::string> doubts();
     /// Deletes the messages that met this expectation. errors  as cmd::consume.
     Status consume(std::size_t index);
@@ -69,29 +70,29 @@ public:
 private:
     using Time = testing::Time;
 
-    /// What an entry of the record has beside, by the same index.
+    /// The I/O state of one expectation, at the same index as its entry in `record_`.
     struct Case {
-        std::optional<LiveSubscription> live;          // of a topic
-        std::map<std::string, std::uint64_t> claimed;  // sequences by label, to be consumed
-        std::set<std::uint64_t> delayed;               // sequences that counted while delayed
+        std::optional<LiveSubscription> live;  // the temporary subscription, if a topic is checked
+        std::map<std::string, std::uint64_t> claimed;  // sequences to consume, by message_label
+        std::set<std::uint64_t> delayed;  // sequences of messages that matched while still delayed
     };
     /// A message that a case wants to consume, but that is in flight or delayed.
     struct Deferred {
         client::PeekedMessage message;
-        std::size_t index = 0;  // of the case
+        std::size_t index = 0;  // the position of the expectation in `cases_`
     };
     struct Source {
         QueueWatch watch;
-        std::vector<std::size_t> cases;  // rising
+        std::vector<std::size_t> cases;  // indexes of the queue's expectations, ascending
         Status health;
         std::vector<Deferred> deferred;
         std::uint64_t surplus = 0;  // the messages that were read only to be counted
-        bool is_cut = false;        // The counting has stopped early.
+        bool is_cut = false;        // The counting of surplus messages stopped early.
     };
 
     struct Scheduled {
         std::set<std::string> bodies{};
-        std::uint64_t checked = 0;  // the undeleted messages before this sequence have such a body
+        std::uint64_t checked = 0;  // Undeleted messages before this sequence have one of `bodies`.
     };
 
     Time now() const;
@@ -120,11 +121,13 @@ private:
     testing::Record record_;
     std::vector<Case> cases_;
     EnvelopeWatch envelopes_;
-    std::map<std::string, Source> sources_;                      // by queue
-    std::optional<std::map<std::string, Scheduled>> scheduled_;  // by queue; nothing: not read yet
-    std::map<std::uint32_t, std::pair<Time, bool>> running_;     // by consumer: when that was known
-    std::optional<Time> held_;                                   // the clock's last renewal
-    std::optional<Status> ended_;                                // the strict turn, once it began
+    std::map<std::string, Source> sources_;  // by queue
+    /// The bodies that schedules send, by target queue; nothing until the schedules are fetched.
+    std::optional<std::map<std::string, Scheduled>> scheduled_;
+    /// For each consumer id: when the consumer was checked, and whether it was running its job.
+    std::map<std::uint32_t, std::pair<Time, bool>> running_;
+    std::optional<Time> held_;     // when the hold on the broker's clock was last renewed
+    std::optional<Status> ended_;  // the outcome of the strict-mode check; set when it begins
 };
 
 }  // namespace cmq::cmd

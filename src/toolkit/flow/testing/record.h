@@ -32,81 +32,84 @@ struct Settings {
     std::vector<std::string> ignored{};
 };
 
-/// The broker at one moment between `asked` and `answered`, in real time since the command began.
-/// The watches are read after `activity`, so they have all that an idle broker has produced.
+/// The broker's state at one moment between `asked` and `answered`, in real time since the command
+/// began. The queues are read after `activity`, so all that an idle broker has produced is seen.
 struct Observation {
     Time asked{}, answered{};
     broker::Activity activity{};
     std::set<std::string> scheduled{};       // the queues that have a schedule
-    std::set<std::string> only_scheduled{};  // those of them that hold no other messages
+    std::set<std::string> only_scheduled{};  // `scheduled` queues with only scheduled messages
     std::set<std::uint32_t> running{};       // the consumers that are known to run their jobs
 };
 
+/// The state of one expectation during a test.
 struct Entry {
     Entry(const expect::Expectation& its, Time latest)
         : expectation(its), judge(its), queue(its.queue), deadline(latest) {}
-    /// Whether a message can still change its verdict, or its report.
+    /// Returns whether a further message can still change the verdict or the report.
     bool is_listening() const;
-    /// Whether its "ok" will say how many messages were found.
+    /// Returns whether messages are still counted for the report of a success.
     bool is_counting() const { return health && !is_decided; }
     bool has_failed() const { return judge.verdict_so_far() == expect::Judge::Verdict::failed; }
 
     expect::Expectation expectation;
     expect::Judge judge;
-    std::string queue;          // for a topic, the temporary subscription
-    Status health;              // why it cannot be judged
-    Time deadline;              // the sum of `advance` up to this entry; 0: it has none
-    Time needed{0};             // when the last message arrived that it needs, in the broker's time
-    std::optional<Time> began;  // its own turn
-    std::set<std::string> schedules;  // those after whose runs it got a message
+    std::string queue;                // the queue to watch; for a topic, its temporary subscription
+    Status health;                    // an error: the expectation cannot be judged
+    Time deadline;                    // broker time allowed: the sum of `advance` so far; 0: none
+    Time needed{0};                   // broker time at which its last required message arrived
+    std::optional<Time> began;        // when the check of this expectation began, in real time
+    std::set<std::string> schedules;  // schedules after whose runs the expectation got a message
     bool is_decided = false, listens_to_end = false;
 };
 
-/// The times are real.
+/// A lease that a consumer holds, as the test has observed it. The times are real, not simulated.
 struct Lease {
     Time began{};
-    Time renewed{};  // by a receive or an extension
-    Time touched{};  // also when its consumer ended or extended another lease of the queue
-    Time length{};   // from `renewed`
+    Time renewed{};  // when a receive or an extension last renewed the lease
+    Time touched{};  // the last renewal, or the consumer's last use of a lease of this queue
+    Time length{};   // the lease's duration, counted from `renewed`
     Time due_in{};
     std::uint64_t extensions = 0;
     std::uint32_t consumer = 0;
     bool is_running = false;
-    bool has_run_out = false;  // It would have ended, had the clock not been held.
+    bool has_run_out = false;  // The lease would have ended if the clock were not held.
 };
 
-/// The steps that lead to one verdict: on one entry, or in strict mode on all.
+/// The state of one check: the waits and clock steps that lead to the verdict on one expectation,
+/// or in strict mode on all of them.
 struct Turn {
     std::optional<std::size_t> entry{};
-    Time advance{}, advanced{};  // the broker's time
+    Time advance{}, advanced{};  // how far the broker's clock may move, and has moved
     Time within{}, quiet_period{}, shortest{}, busy_limit{};
     Time began{};
-    Time rested{};  // by a step; without strict mode, also by an idle broker
-    Time active{};
-    Time sound{};                      // nothing had failed yet
-    std::uint64_t progress = 0;        // a change means that the broker was not idle
-    bool has_stepped = true;           // in the last round; the start counts
-    bool has_waited_out = false;       // `within` has ended once
-    bool runs_schedules_only = false;  // since the last quiet period
+    Time rested{};  // time of the last clock step or, unless strict, the last idle moment
+    Time active{};  // when the broker was last seen busy
+    Time sound{};   // the last moment at which nothing had failed
+    std::uint64_t progress = 0;  // Activity::progress as last seen; a change shows work
+    bool has_stepped = true;  // The clock was moved in the last round, or the check has just begun.
+    bool has_waited_out = false;       // The wait limit `within` has expired at least once.
+    bool runs_schedules_only = false;  // Only schedules were due since the last quiet period.
     bool was_too_busy = false, has_ended_at_warning = false;
-    expect::Judge::Verdict verdict = expect::Judge::Verdict::open;  // on `entry`
+    expect::Judge::Verdict verdict = expect::Judge::Verdict::open;  // of the expectation
 };
 
+/// Everything that one run of `cmq expect` has observed and decided.
 struct Record {
     Record(const std::vector<expect::Expectation>& expectations, Settings its);
 
-    /// Offers a message of its queue to an entry. Returns whether it is one that the entry needs.
+    /// Offers a message to the expectation `index`. Returns whether the expectation needs it.
     bool add_arrival(std::size_t index, const client::PeekedMessage& message, Time now);
-    /// Returns whether a lease has ended since the last observation.
+    /// Records the broker's state. Returns whether a lease has ended since the last observation.
     bool add_observation(Observation observation);
-    /// Keeps only the first warning of a `kind` about `name`.
+    /// Records a warning, unless there is already one of this `kind` about `name`.
     void warn(const std::string& kind, const std::string& name, const std::string& text);
     void warn_of_unreceived();
 
-    bool is_ignored(const std::string& name) const;  // also all names of other namespaces
-    /// Whether messages may stay in the queue even if no entry names it.
+    bool is_ignored(const std::string& name) const;  // true also for other namespaces
+    /// Returns whether messages may be left in `queue` even if no expectation names it.
     bool is_exempt(const std::string& queue) const;
-    /// Returns the items that must be gone when a test ends.
+    /// Returns the items of the broker's activity that must be gone when a test ends.
     broker::Activity unfinished() const;
     /// Returns the ready messages that a consumer has yet to process.
     broker::Activity unreceived() const;
@@ -117,21 +120,24 @@ struct Record {
 
     Settings settings;
     std::vector<Entry> entries;
-    std::set<std::string> ignored, named, ending_empty;  // `named` is without ends_empty
-    Time advanced{0};                                    // the broker's time
+    /// Queue names: those that the user ignores, those of expectations without ends_empty, and
+    /// those of expectations with ends_empty.
+    std::set<std::string> ignored, named, ending_empty;
+    Time advanced{0};  // how far this run has moved the broker's clock
     Turn turn;
     Observation last;
     std::uint64_t arrivals = 0;
-    /// By queue and label: where an unexpected one came from; empty if an entry has needed it.
+    /// The source of each dead letter, by queue and message_label; empty if it was expected.
     std::map<std::string, std::map<std::string, std::string>> dead_letters;
-    std::map<std::pair<std::string, std::uint64_t>, Lease> leases;  // by queue and number
-    std::set<std::string> past_grace;   // the queues in which a step has passed an untouched lease
-    std::set<std::string> unscheduled;  // the queues that at some step held more than a schedule's
-    std::set<std::string> fired;        // the schedules that the last step has reached
-    std::set<std::string> ever_fired;   // the schedules that any step has reached
-    std::set<std::string> hints;        // those that a failure has shown
+    std::map<std::pair<std::string, std::uint64_t>, Lease> leases;  // by queue, lease number
+    std::set<std::string> past_grace;  // queues where the clock was moved past an idle lease
+    /// The queues that, at some clock step, held messages that no schedule had sent.
+    std::set<std::string> unscheduled;
+    std::set<std::string> fired;                  // the schedules that the last clock step made due
+    std::set<std::string> ever_fired;             // the schedules that any clock step made due
+    std::set<std::string> hints;                  // the hints that a failure has already shown
     std::map<std::string, std::string> warnings;  // by kind and name
-    bool has_abandoned = false;                   // a message, again and again
+    bool has_abandoned = false;                   // Consumers abandoned a message repeatedly.
 
 private:
     void add_incidents();
@@ -139,7 +145,7 @@ private:
 
     struct Counted {
         broker::Incident incident{};
-        std::uint64_t before = 0;  // its count at the first observation
+        std::uint64_t before = 0;  // the incident's count at the first observation
     };
     std::map<std::string, Counted> incidents_;
     bool has_observed_ = false;
@@ -147,7 +153,7 @@ private:
 
 /// Returns what a report calls the message: its id, and the source of a dead letter.
 std::string message_name(const client::PeekedMessage& message);
-/// Returns the name, a blank, and the number that tells apart the copies of one publish.
+/// Returns message_name, a blank, and the number that tells the copies of one publish apart.
 std::string message_label(const client::PeekedMessage& message);
 
 }  // namespace cmq::cmd::testing

@@ -1,14 +1,15 @@
 // flow/testing/step.h: decides what a test does next: wait, move the clock, or give its verdict.
 //
-// Both policies wait while the broker is busy, and fail if that never ends. Once it is idle:
+// Both modes wait while the broker is busy, and fail if it stays busy. Once the broker is idle:
 //
-// In turn: each entry has a turn with its own `advance`. The clock runs, and a step ends no lease.
+// Default mode checks each expectation (entry) in turn, with its own `advance`. The clock runs, and
+// a clock step never expires a lease.
 //
 //     something is due in the rest of `advance`                    step to it
 //     the entry is met, or `within` has passed                     end
 //
-// Strict: all entries share one turn. The clock is held, and a step may pass a lease that has not
-// been touched for the grace, unless `cmq receive` still runs its job.
+// Strict mode checks all entries at once. The clock is held, and a step may expire a lease that was
+// unused for the grace period, unless `cmq receive` still runs its job.
 //
 //     an input queue has ready messages                            wait, up to `within`
 //     something is due in the rest of `advance`                    step to it
@@ -27,19 +28,20 @@ namespace cmq::cmd::testing {
 struct Step {
     enum class Kind : std::uint8_t { wait, advance, end };
     Kind kind = Kind::end;
-    Time time{};  // to wait in real time, or to move the clock by
+    Time time{};  // how long to wait in real time, or how far to move the clock
     bool passes_leases = false;
 };
 
-/// Begins the turn of the entry with this index, or in strict mode that of all entries.
+/// Begins the check (Turn) of the expectation `index`, or in strict mode that of all expectations.
 void begin_turn(Record& record, std::size_t index, Time now);
 
-/// Adds the observation to the record, and also the step, which the caller must then take.
-/// Without strict mode and `advance`, the observation has no activity.
+/// Decides whether the test waits, moves the clock or ends; the caller must then do so. Records
+/// both the observation and the decision. Without strict mode and `advance`, the observation has no
+/// activity.
 Step step(Record& record, Observation observation);
 
-/// Without strict mode: closes the turn, even if an error has cut it short. Returns whether its
-/// entry has a verdict.
+/// Without strict mode: ends the current check, even if an error has cut it short. Returns whether
+/// its expectation has a verdict.
 bool decide_entry(Record& record);
 
 }  // namespace cmq::cmd::testing

@@ -1,7 +1,7 @@
 // flow/transfer/transfer.h: moves or copies the messages of one queue to another.
 //
-// Within a broker a move is one command there. To another broker the messages are received, sent
-// and deleted, in this order: after a crash some may be in both queues, but none is lost.
+// Within a broker a move is a single broker command. To another broker the messages are received,
+// sent and deleted, in this order: after a crash some may be in both queues, but none is lost.
 #pragma once
 
 #include <chrono>
@@ -20,41 +20,43 @@
 
 namespace cmq::cmd {
 
-/// `--rate`.
+/// The limit that `--rate` sets on moving or copying messages.
 struct Rate {
     std::optional<Frequency> limit{};
-    std::optional<Steady> deadline{};  // of the command; no wait goes beyond it
+    std::optional<Steady> deadline{};  // the command's deadline; no wait goes beyond it
 
     bool is_given() const { return limit.has_value(); }
+    /// Returns the batch size that suits the rate, from 1 to `most`.
     std::uint32_t at_once(std::uint32_t most) const;
-    /// Waits until the rate allows that `gone` messages went since `begun`. That may take an hour,
-    /// so it is called only if more are to follow.
+    /// Sleeps until `gone` messages since `begun` are within the rate. That may take an hour, so
+    /// call it only if more messages follow.
     void keep(const Environment& environment, Steady begun, std::uint64_t gone) const;
 };
 
-/// Fails if messages of a move have not arrived. `arrived` counts all of the command that have.
+/// Fails if some `moved` messages may still be on the way to another shard. `arrived` is the number
+/// that the whole command has delivered; if it is not 0, the error is `partial`.
 Status check_arrival(const client::Moved& moved, std::uint64_t arrived);
 
-/// Ready messages of a queue go on within the broker.
+/// Moves the ready messages of a queue to another queue of the same broker.
 struct Moving {
     client::Client& client;
     Environment environment;
     const Rate& rate;
-    std::string queue, to;  // `to` empty: each goes back to where it came from
-    std::uint64_t target;   // messages at the start; what comes later stays
+    std::string queue, to;  // If `to` is empty, each dead letter returns to its source queue.
+    std::uint64_t target;   // how many to move; later arrivals stay
     std::string again;      // the command that continues after an error
     client::Client::Oversize oversize = client::Client::Oversize::refuse;
-    client::Options options{};  // of `client`, for --retry-for
+    client::Options options{};  // the options of `client`, needed for --retry-for
 
     Status run(client::Moved& all) const;
 };
 
-/// Both ends, with the queues as they are at the start.
+/// The source and target of a transfer: their clients, and their queues as they were at the start.
 struct Ends {
     client::Options here, there;
     client::Client source, target;
     client::QueueDetails from, to;
-    std::string context_option;  // leads to the target: " --context prod"
+    std::string context_option;  // the option that selects the target broker: " --context prod"
     std::string queue;           // the source, as the user named it
     /// Opens the client that renews leases at the source.
     std::function<Result<client::Client>(client::Options)> connect = client::Client::open;
@@ -62,25 +64,25 @@ struct Ends {
     Outbox::Pace pace() const {
         return to.attributes.fifo ? Outbox::Pace::single : Outbox::Pace::ahead;
     }
-    /// Must not outlive the ends.
+    /// Returns the target queue as the destination of an Outbox. It must not outlive this object.
     Outbox::Target as_target(std::string attempt, const StopSignal& interrupt) const;
 };
 
 struct Transferred {
-    std::uint64_t count = 0;  // stored at the target
+    std::uint64_t count = 0;  // messages stored at the target
     Status ended;
 };
 /// Moves the messages that were ready at the start to another broker.
-/// timeout  that ends.here.deadline came from
+/// timeout  the value of --timeout, from which ends.here.deadline was computed
 Transferred transfer_messages(Ends& ends, const Environment& environment, const Rate& rate,
                               std::optional<std::chrono::milliseconds> timeout, std::ostream& err);
 
-/// Where a copy begins: "960.17" is a sequence number, and the number of the run that it continues.
-/// It sends the same batches with the same deduplication ids as that run, so that those without an
-/// answer are not stored twice. A new run copies everything once more.
+/// The position at which a copy resumes. "960.17" is a sequence number and the id of the run to
+/// continue. The copy sends the same batches with the same deduplication ids as that run, so that
+/// unanswered batches are not stored twice. A new run copies everything once more.
 ///
-/// "960.17.961-975" also skips messages that were stored behind the one that failed. Their
-/// deduplication ids would not do: the broker forgets them after five minutes.
+/// "960.17.961-975" also skips messages that were stored after the one that failed. Their
+/// deduplication ids would not suffice: the broker forgets them after five minutes.
 struct Place {
     struct Range {
         std::uint64_t first = 0, last = 0;
@@ -99,11 +101,11 @@ class Copying {
 public:
     struct Copied {
         std::uint64_t count = 0;
-        std::optional<Place> rest;  // where to go on; nothing: all were copied
+        std::optional<Place> rest;  // where to resume; nothing: all messages were copied
         Status read, sent;
     };
 
-    /// `ends` and `err` outlive this.
+    /// `ends` and `err` must outlive this object.
     Copying(Ends& ends, const Environment& environment, std::ostream& err);
     Copying(const Copying&) = delete;
     Copying& operator=(const Copying&) = delete;
@@ -120,8 +122,8 @@ private:
     struct Unstored {
         std::uint64_t id = 0, sequence = 0;
     };
-    std::map<std::string, Unstored> unstored_;  // by OutgoingMessage::origin
-    std::vector<Place::Range> stored_late_;     // after the copy had stopped
+    std::map<std::string, Unstored> unstored_;  // unconfirmed sends, by OutgoingMessage::origin
+    std::vector<Place::Range> stored_late_;     // sequences stored after the copy had stopped
     Outbox outbox_;
 };
 
