@@ -15,6 +15,7 @@
 #include <string_view>
 #include <utility>
 
+#include "log/orderings.h"
 #include "tests/support/needs.h"
 
 namespace {
@@ -118,6 +119,7 @@ void set_up_process() {
 
 int main(int argc, char** argv) {
     set_up_process();
+    cmq::log::checks_orderings = true;
     doctest::Context context(argc, argv);
     const int status = context.run();
     if (context.shouldExit()) return status;

@@ -8,6 +8,7 @@
 #include "broker/codec.h"
 #include "broker/queue/stripes.h"
 #include "engine/core/entry.h"
+#include "engine/core/orderings.h"
 #include "engine/core/positions.h"
 #include "engine/storage/track_files.h"
 
@@ -47,6 +48,16 @@ Continuation adding_traffic(const TrafficRecorder& traffic, const Clock& clock, 
             traffic.complete(std::get<broker::TrafficHistory>(*answer.outcome), clock.steady());
         done(std::move(answer));
     };
+}
+
+/// Asserts that a checkpoint at `index` has only entries that are applied and in this node's
+/// durable log, from which a restart goes on, and that it is not older than the last one (D5).
+void check_checkpoint(const GroupContext& group, const Consensus& consensus, raft::Index index) {
+    if (!checks_orderings(group.options)) return;
+    CMQ_CHECK(group.flushes.is_under_way());
+    CMQ_CHECK(index <= group.applied.index);
+    CMQ_CHECK(index <= consensus.raft().durable);
+    CMQ_CHECK(index >= group.flushes.durable().index);
 }
 
 /// How long a leader that stops waits for others to have what it proposed.
@@ -344,6 +355,8 @@ void Group::answer(Asked event) {
 }
 
 void Group::written(Written event) {
+    if (checks_orderings(context_.options))  // The durable end that peers hear never falls (D3b).
+        CMQ_CHECK(event.journal >= context_.journals.note_for({}).now);
     context_.disk.log_goes_on();
     context_.journals.durable(event.journal);
     bodies_.written(event.bodies);
@@ -361,6 +374,11 @@ void Group::stop() {
 }
 
 void Group::apply(const raft::Entry& entry) {
+    if (checks_orderings(context_.options)) {  // Committed entries are applied once, in order.
+        CMQ_CHECK(entry.index <= consensus_.raft().committed);
+        CMQ_CHECK(entry.index == raft::next(context_.applied.index));
+        CMQ_CHECK(entry.term >= context_.applied.term);
+    }
     auto& state = context_.state;
     context_.applied = Position{entry.index, entry.term, entry.chain};
     context_.cache.add_active(entry);
@@ -451,7 +469,10 @@ void Group::flush() {
                       tidy_after_flush(mark), mark, now);
     const bool is_planted = context_.options.planted == Planted::flush_ahead_of_log;
     const auto own_log = is_planted ? context_.applied.index : consensus_.raft().durable;
-    if (auto job = flushes.go_on(state, own_log, now)) context_.ports.flush(*std::move(job));
+    if (auto job = flushes.go_on(state, own_log, now)) {
+        check_checkpoint(context_, consensus_, job->position.index);
+        context_.ports.flush(*std::move(job));
+    }
     const bool is_written = !commands_.has_pending() && consensus_.writing() == 0;
     const bool is_settled = commands_.in_log() == 0 || now >= stop_until_;
     if (context_.stops && !flushes.is_under_way() && is_written && is_settled && state.dirty() > 0)
@@ -494,10 +515,13 @@ Tidy Group::tidy_after_flush(const WriteBehind::Mark& mark) const {
 }
 
 void Group::flushed(const Flushed& event) {
+    check_checkpoint(context_, consensus_, event.position.index);
     ++context_.figures.flushes;
     auto configuration = raft::configuration_at(consensus_.raft(), event.position.index);
-    context_.ports.background(
-        context_.flushes.written(context_.state, event, std::move(configuration)));
+    auto tidy = context_.flushes.written(context_.state, event, std::move(configuration));
+    if (checks_orderings(context_.options))  // Only a durable checkpoint says what is dead (D3c).
+        CMQ_CHECK(tidy.durable_applied == event.position.index);
+    context_.ports.background(std::move(tidy));
 }
 
 // A whole state from the leader (D2): its pieces become a file beside the checkpoint; then the

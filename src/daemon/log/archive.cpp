@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "log/kept.h"
+#include "log/orderings.h"
 #include "log/rows.h"
 #include "log/segment.h"
 
@@ -148,7 +149,7 @@ struct Archive::Parts {
     Status whole_or_none(Status settled);
     Status give_up(raft::Group group, raft::Index index, const Error& error);
     Status finish_settling();
-    Status drop(std::uint64_t number);
+    Status drop(std::uint64_t number, const Live& live);
     Status remove_files_of_segment(std::uint64_t number);
     Status forget_gone(const std::set<std::uint64_t>& listed);
 
@@ -443,7 +444,7 @@ Result<bool> Archive::Parts::drop_any(const Wanted& wanted) {
             if (!range.empty()) older_end = std::max(older_end, range.stripes.back().last);
         }
         if (replaces || !is_settled(file) || live_bytes(file, wanted.live) > 0) continue;
-        CMQ_TRY(drop(number));
+        CMQ_TRY(drop(number, wanted.live));
         return true;
     }
     return false;
@@ -480,7 +481,7 @@ Result<bool> Archive::Parts::tidy_file(std::uint64_t number, ArchiveFile& file,
     if (!is_settled(file)) return false;
     const auto alive = live_bytes(file, wanted.live);
     if (alive == 0) {
-        CMQ_TRY(drop(number));
+        CMQ_TRY(drop(number, wanted.live));
         return true;
     }
     const bool is_thinned = wanted.thinned && wanted.thinned->files.contains(number);
@@ -504,6 +505,7 @@ Result<bool> Archive::Parts::keep(std::uint64_t number, ArchiveFile& file, std::
     auto kept = CMQ_TRY(KeptSegment::of_sealed(files, directory, number, file.layout, file.ranges));
     if (alive * 100 < kept.file_bytes() * kept_percent_min) return false;
     if (!CMQ_TRY(kept.is_readable())) return false;
+    if (checks_orderings) CMQ_CHECK(is_settled(file));
     CMQ_TRY(kept.save(files, directory));
     file.kind = ArchiveFile::Kind::kept;
     file.bytes = kept.file_bytes();
@@ -525,6 +527,10 @@ Status Archive::Parts::whole_or_none(Status settled) {
 }
 
 Status Archive::Parts::begin_settling(std::uint64_t number, ArchiveFile& file) {
+    if (checks_orderings) {  // A copy leaves out dead entries, so no restart may need them (D5).
+        CMQ_CHECK(is_settled(file));
+        CMQ_CHECK(!settling);
+    }
     auto index = *CMQ_TRY(index_of(number, file));
     for (auto& [group, entries] : index) {
         const auto last = file.ranges[group].last;
@@ -624,7 +630,12 @@ Status Archive::Parts::finish_settling() {
     return remove_files_of_segment(number);
 }
 
-Status Archive::Parts::drop(std::uint64_t number) {
+Status Archive::Parts::drop(std::uint64_t number, const Live& live) {
+    if (checks_orderings) {  // Neither a restart, a follower nor a message needs the file (D2, D5).
+        CMQ_CHECK(is_settled(all.at(number)));
+        CMQ_CHECK(live_bytes(all.at(number), live) == 0);
+        CMQ_CHECK(!settling);
+    }
     CMQ_TRY(mark_gone(files, directory, number));
     const bool was_body = all.at(number).kind == ArchiveFile::Kind::body;
     all.erase(number);
@@ -636,6 +647,8 @@ Status Archive::Parts::drop(std::uint64_t number) {
 /// The connection must be closed. The WAL goes first: if a crash leaves only the `.seg`, the body
 /// file or the `gone` file beside it shows that it is a left-over.
 Status Archive::Parts::remove_files_of_segment(std::uint64_t number) {
+    if (checks_orderings && all.contains(number))  // Its live entries have moved to a body file.
+        CMQ_CHECK(all.at(number).kind == ArchiveFile::Kind::body);
     const auto wal = directory.wal(number);
     auto recycled = pool.recycle(wal);
     // On a full disk the WAL is removed instead: this is not retried, and nothing depends on it.

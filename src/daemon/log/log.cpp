@@ -7,6 +7,7 @@
 #include "base/result.h"
 #include "log/archive.h"
 #include "log/mark.h"
+#include "log/orderings.h"
 #include "log/pool.h"
 #include "log/recovery.h"
 #include "log/segment.h"
@@ -56,6 +57,16 @@ std::size_t entry_count(const Commit& commit) {
 std::uint64_t row_bytes(const Commit& commit) {
     const auto listed = entry_count(commit) + commit.hard.size() + commit.bases.size();
     return wal_bytes_of_row(payload_bytes(commit) + toc_bytes_per_entry * listed);
+}
+
+/// Asserts that the active segment ends with `commit`, before that is reported as durable.
+void check_written(const Active& active, const Commit& commit) {
+    if (commit.hard.empty() && commit.entries.empty()) return;
+    const auto& state = active.fold.states().at(first_group);
+    if (!commit.hard.empty()) CMQ_CHECK(state.hard == commit.hard.back());
+    if (commit.entries.empty()) return;
+    CMQ_CHECK(state.last.index == commit.entries.back().index);
+    CMQ_CHECK(state.last.chain == commit.entries.back().chain);
 }
 
 }  // namespace
@@ -200,6 +211,7 @@ Result<Appended> Log::append(const Commit& commit) {
         for (const auto& base : commit.bases)
             if (const auto from = active->fold.voided_by(base)) voided.push_back(*from);
     auto appended = parts_->append(commit);
+    if (appended && checks_orderings) check_written(*parts_->active, commit);
     if (appended) appended->voided = std::move(voided);
     if (appended) return appended;
     const auto code = appended.error().code;
@@ -219,6 +231,10 @@ Result<Appended> Log::Parts::append(const Commit& commit) {
     const auto before = frames;
     CMQ_TRY(fatal(write_commit(commit)));
     count_writes(before);
+    if (checks_orderings) {
+        CMQ_CHECK(frames > before);  // SQLite has committed and synced: the mark may follow (D3b).
+        CMQ_CHECK(active->wal_bytes <= needed);  // The commit stayed in the claimed space (D14).
+    }
     CMQ_TRY(fatal(mark->write(active->end)));
     ++cost.commits;
     appended.journal = active->end;
@@ -290,6 +306,10 @@ Result<SealedSegment> Log::Parts::begin_next(const Commit& commit, const Opening
                                              Rows rows) {
     if (active && !active->sealed) CMQ_TRY(write_sealing());
     const std::set<std::uint64_t> older(opening.older.begin(), opening.older.end());
+    if (active && checks_orderings) {  // A restart finds older segments only through the newest.
+        CMQ_CHECK(next_number > active->number);
+        CMQ_CHECK(older.contains(active->number));
+    }
     SealedSegment sealed;
     Fold fold;
     Journal end;
@@ -310,6 +330,8 @@ Result<SealedSegment> Log::Parts::begin_next(const Commit& commit, const Opening
     CMQ_TRY(write_commit(commit));
     CMQ_TRY(std::move(transaction).commit());
     count_writes(0);
+    // The commit is synced before the mark names it.
+    if (checks_orderings) CMQ_CHECK(frames > 0);
     ++cost.fsyncs;  // the header of a WAL is synced by itself
     CMQ_TRY(mark->write(active->end));
     CMQ_TRY(mark->sync());

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/result.h"
 #include "broker/shards/shard_view.h"
+#include "engine/core/orderings.h"
 
 namespace cmq::engine {
 namespace {
@@ -13,6 +14,17 @@ raft::Start with(raft::Start start, const GroupOptions& options) {
     start.options = options.raft;
     start.seed = options.seed;
     return start;
+}
+
+/// Asserts that what `message` promises is on this node's disk: a vote, or entries (D1).
+void check_promise(const raft::State& state, const raft::Message& message) {
+    const auto* vote = std::get_if<raft::VoteReply>(&message.body);
+    if (vote && vote->granted && !vote->pre) {
+        CMQ_CHECK(state.durable_hard.term == message.term);
+        CMQ_CHECK(state.durable_hard.vote == message.to);
+    }
+    const auto* reply = std::get_if<raft::AppendReply>(&message.body);
+    if (reply && reply->accepted) CMQ_CHECK(reply->match <= state.durable);
 }
 
 }  // namespace
@@ -45,6 +57,7 @@ void Consensus::tick() {
 void Consensus::hand_out(raft::Output output) {
     if (output.install) return outcomes_.install(std::move(output));
     for (const auto& message : output.send) {
+        if (checks_orderings(group_.options)) check_promise(raft_, message);
         if (const auto* append = std::get_if<raft::Append>(&message.body))
             group_.time.sent({message.term.value, append->round});
         group_.ports.send(message);

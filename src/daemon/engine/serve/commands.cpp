@@ -6,6 +6,7 @@
 #include "base/result.h"
 #include "broker/codec.h"
 #include "engine/core/entry.h"
+#include "engine/core/orderings.h"
 #include "engine/serve/shorten.h"
 
 namespace cmq::engine {
@@ -212,8 +213,16 @@ std::optional<Steady> Commands::next_wake() const {
 void Commands::release_secured() {
     const auto secured = raft::secured(consensus_.raft());
     const auto now = group_.now();
-    while (auto ready = proposals_.next_secured(secured, now))
+    while (auto ready = proposals_.next_secured(secured, now)) {
+        if (checks_orderings(group_.options)) {  // An answer waits for the in-sync replicas (D9).
+            const auto& state = consensus_.raft();
+            CMQ_CHECK(ready->index <= secured);
+            CMQ_CHECK(ready->index <= state.committed);
+            if (state.configuration().voters == std::vector{state.self})
+                CMQ_CHECK(ready->index <= state.durable);
+        }
         bodies_.answer(std::move(ready->outcome), std::move(ready->done));
+    }
 }
 
 void Commands::release_overdue() {

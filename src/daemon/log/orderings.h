@@ -1,0 +1,10 @@
+// log/orderings.h: the switch for the checks of what the storage relies on (D14e).
+#pragma once
+
+namespace cmq::log {
+
+/// Whether the log and the engine assert the order of their writes, syncs and answers. Only the
+/// test program sets this, before it starts a thread.
+inline bool checks_orderings = false;
+
+}  // namespace cmq::log
