@@ -21,13 +21,13 @@
 
 namespace cmq::log {
 
-/// Locates the rows in a sealed segment's WAL. Each transaction has one row; the first, up to two.
+/// Locates the rows in a log segment's SQLite WAL. Each transaction has one; the first, up to two.
 struct WalLayout {
     Journal last_row;
     std::vector<std::uint64_t> transaction_ends;  // byte offsets in the WAL, ascending
 };
 
-/// Reads entries straight from the WAL of a sealed log segment that is retained in place.
+/// Reads entries straight from the SQLite WAL of a full log segment that is left uncompacted.
 class KeptSegment {
 public:
     /// Opens a sealed segment that lacks its index file `N.kept`. errors  io, disk_full, not_found.
@@ -38,16 +38,16 @@ public:
     static Result<std::optional<KeptSegment>> open(store::Files& files, const Directory& directory,
                                                    std::uint64_t number);
 
-    /// Returns whether the first and the last row are where the layout says. errors  io.
+    /// Returns whether the segment's first and last rows are at the expected offsets. errors  io.
     Result<bool> is_readable();
     /// Writes the index file `N.kept`, which `open` reads. errors  io, disk_full.
     Status save(store::Files& files, const Directory& directory) const;
 
     /// Reads and verifies the log entry at `located`. errors  corrupt, with the file name; io.
     Result<raft::Entry> entry(raft::Group group, const Located& located);
-    /// Reads the segment's index from its last row. errors  as `entry`.
+    /// Reads the segment's index of log entries from its last row. errors  corrupt, io.
     Result<FileIndex> index();
-    /// Frees the row that was read last.
+    /// Frees the cached database row, which is the one that was read last.
     void drop_cache();
 
     const Ranges& ranges() const { return ranges_; }
@@ -67,7 +67,7 @@ private:
     std::uint64_t file_bytes_ = 0;
     WalLayout layout_;
     Ranges ranges_;
-    std::optional<std::uint64_t> loaded_row_;  // cached, as it often holds the next entry, too
+    std::optional<std::uint64_t> loaded_row_;  // the cached row; it often has the next entry, too
     std::string loaded_body_;
 };
 

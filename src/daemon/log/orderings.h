@@ -1,4 +1,4 @@
-// log/orderings.h: the switch for the checks of what the storage relies on (D14e).
+// log/orderings.h: the switch for assertions on the order of writes, syncs and replies (D14e).
 #pragma once
 
 namespace cmq::log {

@@ -24,11 +24,11 @@ public:
     /// Returns whether the node may send `message`. The node stays silent while an entry is held
     /// back, because a reply would make the leader resend that entry endlessly.
     bool may_send(const raft::Message& message);
-    /// Returns false for a snapshot once the backup is complete, because a snapshot would replace
-    /// the state long before the message bodies have arrived.
+    /// Returns whether to accept a peer's request. A complete backup refuses a snapshot, which
+    /// would replace its state long before the message bodies have arrived.
     bool may_take(std::string_view bulk_request);
 
-    /// Lets entries up to `index` change the directory, or the owners of names.
+    /// Lets the backup store log entries up to `index` that change nodes, shards or queue owners.
     void allow(std::uint64_t index) {
         allowed_ = index;
         is_waiting_ = false;
@@ -43,7 +43,7 @@ public:
     /// Adds the status of this backup to the node's health report.
     void describe(broker::NodeHealth& health, Stamp now) const;
 
-    /// Returns whether the node lacks a rotation's root key. The node sets this hook at start-up.
+    /// Returns whether the node lacks the root key of a secrets rotation. It is set at start-up.
     std::function<bool(const broker::RotationState&)> lacks_secrets;
 
 private:

@@ -19,7 +19,7 @@ struct ExaminationPorts {
     const Clock* clock = nullptr;
     cluster::Router* router = nullptr;
     net::Loops* loops = nullptr;
-    cluster::SharedDirectory directory{};  // null: the cluster has a single shard
+    cluster::SharedDirectory directory{};  // the node registry; null: there is only one shard
     std::function<void(const engine::Continuation&)> survey{};  // fetches the cluster's status
 };
 

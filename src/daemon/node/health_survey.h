@@ -3,8 +3,8 @@
 //
 //     question   cluster::health_mark
 //     answer     free bytes | reserve bytes | u8 disk low | ms of expiry; 0: no certificate
-//                since version 16: u8 clock stopped | u8 lacks files | pending faults | count |
-//                the fields of each RecentRefusal
+//                from format version 16: u8 clock stopped | u8 lacks files | pending faults |
+//                count | the fields of each RecentRefusal
 //
 // Numbers are encoded as in base/bytes.h. A later release may append to the answer. A node of an
 // earlier release fails the call, and is shown without its health.
@@ -19,7 +19,7 @@
 namespace cmq::node {
 
 /// Adds each node's health to `view`, by asking the nodes that are not down. Calls `done` once, on
-/// any thread, when all have answered or at `deadline`. `links` is null if there are no peers.
+/// any thread, when all have answered or at `deadline`. `links` (peer connections) may be null.
 void survey_health(broker::ClusterView view, const broker::NodeHealth& own, cluster::Links* links,
                    Steady deadline, engine::Continuation done);
 

@@ -39,10 +39,10 @@ public:
           sharding_(sharding),
           clock_(clock) {}
 
-    /// Carries out a call that concerns keys or namespaces. An imported key brings its secret in
-    /// `sealed_secret`, not encrypted yet. `done` keeps alive what the call points into.
+    /// Carries out a call about access keys or namespaces. An imported key's `sealed_secret` is
+    /// still plain text here. `done` must own the memory that `call` points into.
     void serve(cluster::Call call, engine::Continuation done) const;
-    /// Answers another node's question about keys. Returns false if `request` is something else.
+    /// Answers a peer's query about access keys. Returns false if `request` is something else.
     bool hear(std::string_view request, const cluster::Responder& reply) const;
 
 private:
@@ -55,7 +55,7 @@ private:
     /// Fills in a new key's id and encrypted secret. Returns the secret if this node generated it.
     std::string add_secret(cluster::Call& call) const;
     void complete(broker::Reply reply, const auth::Key& client, engine::Continuation done) const;
-    /// Asks all nodes, including this one, to reach `index` and report the last use of keys `ids`.
+    /// Asks every node to catch up to log `index`, and to report when keys `ids` were last used.
     void survey(LogIndex index, const std::vector<std::string>& ids,
                 std::function<void(Surveyed)> done) const;
     void answer(LogIndex index, std::vector<std::string> ids, cluster::Answered answered) const;

@@ -10,8 +10,8 @@
 namespace cmq::node {
 
 /// Issues this node's server certificate, if `options.issues_certificate` is set and the current
-/// one is missing, invalid at `now`, lacks a name or is from another CA. Secrets::renew_listener
-/// renews a valid certificate. errors  invalid: a name; io.
+/// one is missing, invalid at `now`, lacks a host name or is from another CA. Renewal is left to
+/// Secrets::renew_listener. errors  invalid: a malformed host name; io.
 Status keep_listener_certificate(store::Files& files, const Options& options,
                                  const HeldSecrets& secrets, Stamp now);
 

@@ -14,7 +14,7 @@ namespace cmq::node {
 /// Exports the usage and quotas of each namespace as metrics. Thread-safe.
 class NamespaceMetrics {
 public:
-    /// The most namespaces shown. Those with quotas come first, then those that store the most.
+    /// The most namespaces in the metrics. Those with quotas come first, then the largest ones.
     static constexpr std::size_t most = 1'000;
 
     explicit NamespaceMetrics(metrics::Registry& registry);

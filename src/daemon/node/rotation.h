@@ -4,10 +4,10 @@
 // them, switches to them, and retires the old ones. The client's node proposes each step once all
 // members report that they are ready. That node keeps no state, so any other node can continue.
 //
-// The leader also encrypts subscription secrets that predate format 14 (`tenant_format`).
+// The leader also encrypts subscription secrets from before format version 14 (`tenant_format`).
 //
-// With shards, a node acts on its copy of the cluster directory instead. Each shard's leader
-// re-encrypts its subscriptions' secrets. Keys are re-encrypted in the first shard only.
+// With shards, a node acts on its copy of the node registry instead. Each shard's leader
+// re-encrypts its subscriptions' secrets. Access keys are re-encrypted in the first shard only.
 //
 //     question   cluster::secrets_mark | id of a root key, or empty
 //     answer     u8 is_elsewhere | step | applied | count, {id} | the secrets asked for, or empty
@@ -40,11 +40,11 @@ public:
         Secrets& secrets;
         engine::Engine& engine;
         cluster::Router& router;
-        cluster::Links* links;  // null: there are no other nodes
+        cluster::Links* links;  // the connections to peers; null if there are no other nodes
         const Clock& clock;
         /// Puts changed secrets to use. A failed call is repeated until it succeeds.
         std::function<Status()> on_change;
-        std::function<cluster::SharedDirectory()> directory;  // returns null if there is no copy
+        std::function<cluster::SharedDirectory()> directory;  // the node registry; null if none
     };
     explicit Rotation(Ports ports) : ports_(std::move(ports)) {}
 
@@ -52,15 +52,15 @@ public:
     void stop();
     /// Starts or finishes a rotation at a client's request. Calls `done` once, on any thread.
     void ask(broker::RotateSecrets wish, engine::Continuation done);
-    /// Answers the question of another node. Returns false if `request` is something else.
+    /// Answers a peer's query about this node's secrets. Returns false for any other `request`.
     bool hear(std::string_view request, const cluster::Responder& reply);
     void reread();  // schedules a reload of the file `cluster.secrets`
 
 private:
     struct Member {
         bool is_elsewhere = false;
-        std::uint64_t step = 0;          // the rotation step whose secrets the member uses
-        std::uint64_t applied = 0;       // the rotation step in the member's replicated state
+        std::uint64_t step = 0;          // the rotation stage whose secrets the node uses
+        std::uint64_t applied = 0;       // the rotation stage in the node's replicated state
         std::vector<std::string> ids{};  // the ids of the member's root keys, newest last
         std::string secrets{};           // the member's secrets; empty unless they were requested
 
@@ -93,15 +93,15 @@ private:
     Result<broker::Rotated> report();
 
     const Ports ports_;
-    std::atomic<std::uint64_t> followed_ = 0;  // the rotation step whose secrets this node uses
+    std::atomic<std::uint64_t> followed_ = 0;  // the rotation stage whose secrets this node uses
 
     // Only the rotation thread uses the fields below.
     std::stop_token stop_;
     broker::SecretsView view_;
-    /// New secrets made here for a rotation that has yet to start.
+    /// New cluster secrets that this node has generated for a rotation that has yet to start.
     std::optional<Generation> offered_;
     bool is_changed_ = false;  // the secrets have changed, and are not in use yet
-    unsigned sweep_at_ = 0;    // the tick at which a leader next looks for secrets to re-encrypt
+    unsigned sweep_at_ = 0;    // the timer tick at which a leader next seeks secrets to re-encrypt
     unsigned sweeps_ = 0;      // re-encryption scans since the election or the last rotation step
     std::string failure_;      // the last error that was logged
 

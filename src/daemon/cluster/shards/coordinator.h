@@ -1,6 +1,6 @@
-// cluster/shards/coordinator.h: the part of the shard agent that runs on the first shard's leader.
-// It collects the status reports of all nodes, announces directory changes, and commits the layout
-// changes from steward.h. Reports are soft state: a new leader has them all again within a second.
+// cluster/shards/coordinator.h: the sharding work of the first shard's leader. It collects status
+// reports from all nodes, announces changes of the node registry, and commits the node assignments
+// from steward.h. Reports are not stored: a new leader has them all again within a second.
 #pragma once
 
 #include <deque>
@@ -17,7 +17,7 @@ class Coordinator {
 public:
     explicit Coordinator(Surroundings& surroundings) : around_(surroundings) {}
 
-    /// Does the work that is due. `directory` is null unless this node leads the first shard.
+    /// Does the work that is due. The node registry `directory` is null except on shard 1's leader.
     void advance(const SharedDirectory& directory);
     std::optional<Steady> next_wake() const;
     bool is_active() const { return directory_ != nullptr; }
@@ -28,20 +28,20 @@ public:
     const Reports& reports() const { return reports_; }
     std::map<ShardId, NodeId> leaders() const;  // only the leaders that have reported recently
     bool is_replicated() const;     // true if a majority of the first shard's replicas is in sync
-    bool has_heard_enough() const;  // true once a node that has not reported may count as down
+    bool has_heard_enough() const;  // true once all nodes have had time to report their status
 
 private:
     struct Wish {
         broker::PlanShard what{};
         engine::Continuation done{};
-        /// Set once the parent has named what would move.
+        /// The split's plan; set once the shard to split has said which queues would move.
         std::optional<broker::ShardPlan> preview{};
         unsigned attempts = 0;
         std::optional<broker::SplitCause> cause{};  // set only for an automatic split
     };
     struct SplitRetry {
         Steady at{};
-        std::string refusal{};  // the last refusal that was logged
+        std::string refusal{};  // why the automatic split was last refused, as logged
     };
 
     void stand_down();
@@ -69,9 +69,9 @@ private:
     std::deque<Wish> wishes_{};
     std::map<DueSplit, SplitRetry> retries_{};
     Steady leads_since_{};
-    std::uint64_t first_new_number_ = 0;  // nodes from this number on joined during this leadership
+    std::uint64_t first_new_number_ = 0;  // nodes numbered from here on joined under this leader
     Steady next_news_{}, next_decision_{}, next_split_{};
-    bool is_due_ = false;   // something has changed since `decide` last ran
+    bool is_due_ = false;   // the cluster has changed, so node assignments need a new review
     bool is_busy_ = false;  // a command or query of this coordinator is in progress
 };
 

@@ -2,7 +2,7 @@
 //
 //     ReadOutbox here ──► DeliverOutbox at the target's owner ──► ConfirmOutbox here
 //
-// The relay takes no leases. The target skips messages that it has, so any step may be repeated.
+// The target skips messages that it already has, so any request may be repeated without locking.
 #pragma once
 
 #include <memory>
@@ -17,8 +17,8 @@ public:
     explicit Courier(Surroundings& surroundings);
     ~Courier();
 
-    /// Delivers waiting outbox messages if this node leads its shard. `routed` is the version of
-    /// the cluster directory that the router has.
+    /// Sends the messages that wait for other shards, if this node is its shard's leader. `routed`
+    /// is the version of the cluster's node registry that this node's request router uses.
     void advance(LogIndex routed);
     std::optional<Steady> next_wake() const;
 

@@ -1,5 +1,5 @@
-// cluster/shards/overview.h: builds the status of a sharded cluster from the cluster directory and
-// the status reports of nodes and leaders.
+// cluster/shards/overview.h: builds the status of a sharded cluster from its node registry
+// (`directory`) and the status reports of nodes and leaders.
 #pragma once
 
 #include "api/cluster.h"
@@ -13,8 +13,8 @@ namespace cmq::cluster {
 broker::ClusterView overview_of(const broker::DirectoryCopy& directory, const Reports& reports,
                                 Steady now, const broker::ClusterView* first = nullptr);
 
-/// Builds a ClusterView by asking every node in `directory`, for when the first shard's leader is
-/// unavailable. The view has no disk statistics.
+/// Builds the cluster status by asking every node in the node registry `directory`, for when the
+/// first shard's leader is unavailable. The status has no disk statistics.
 void survey_cluster(Surroundings& surroundings, const SharedDirectory& directory,
                     engine::Continuation done);
 

@@ -1,7 +1,7 @@
 // cluster/shards/removal.h: what the first shard's leader does to remove another shard.
 //
-//     retired   RetireShard in its own log ──► its report ──► DropShard: its nodes are released
-//     lost      no leader of it reports ────────────────────► DropShard: its nodes are dropped
+//     empty     RetireShard in its own log ──► its report ──► DropShard: its nodes become spares
+//     lost      no leader of it reports ────────────────────► DropShard: its nodes are removed
 //
 // Each request advances the removal by one step, and may be repeated. It is refused with
 // removal_waits until the cluster can complete the removal by itself.
@@ -21,7 +21,7 @@ struct ShardRemoval {
     Surroundings& around;
     SharedDirectory directory;
     const Coordinator& coordinator;
-    Recovery* recovery = nullptr;  // null unless the first shard is recovering
+    Recovery* recovery = nullptr;  // null unless the first shard is recovering after a repair
     broker::RemoveShard wish{};
     engine::Continuation done{};
 
@@ -36,7 +36,7 @@ private:
     engine::Continuation conclusion() const;
 };
 
-/// Returns a shard that reports itself as retired, but that the directory still lists as live.
+/// Returns a shard that has stopped serving for good, but that the node registry lists as live.
 std::optional<ShardId> retired_shard(const broker::DirectoryCopy& directory, const Reports& reports,
                                      Steady now);
 

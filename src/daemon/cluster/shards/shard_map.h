@@ -1,6 +1,6 @@
 // cluster/shards/shard_map.h: a node's routing cache, which learns from the answers to requests.
 // Pure; the router guards it with a mutex. A stale entry only costs an extra hop, because each
-// shard checks that it owns the requested name.
+// shard checks that it owns the requested queue or topic.
 #pragma once
 
 #include <map>
@@ -15,34 +15,34 @@ namespace cmq::cluster {
 /// How many of a shard's nodes a node is connected to.
 enum class ShardReach : std::uint8_t {
     majority,
-    minority,  // the node reaches most nodes outside the shard, so the shard is at fault
+    minority,  // at most half, but the node reaches most other nodes, so the shard is at fault
     cut_off,   // the node reaches neither most of the shard nor most others; try another node
 };
 
-/// A node's routing cache: the shard that owns each name, and each shard's nodes and leader.
+/// A routing cache: the shard that owns each queue or topic, and each shard's nodes and leader.
 class ShardMap {
 public:
     void learn(SharedDirectory directory);
     void learn_owner(const broker::OwnedName& name, ShardId shard);
     void learn_leader(ShardId shard, NodeId leader);  // ignores a node not assigned to `shard`
 
-    bool has_several_shards() const;  // includes planned shards
+    bool has_several_shards() const;  // shards that are only planned count, too
     ShardId shard_of(const broker::OwnedName& name) const;
     std::vector<ShardId> shards_of(broker::Namespace space) const;
-    std::vector<ShardId> live_shards() const;  // in ascending order, like `shards_of`
+    std::vector<ShardId> live_shards() const;  // the shards in service, in ascending order
     bool is_removed(ShardId shard) const;
 
-    /// Returns the assignment of `node`. A node that the directory does not list counts as a spare.
+    /// Returns the shard and role of `node`. An unknown node counts as a spare, which has no shard.
     broker::NodePost post_of(NodeId node) const;
     bool has_node(ShardId shard, NodeId node) const;  // true if `node` could lead `shard`
     NodeId leader_of(ShardId shard) const;            // may be a guess; 0: no leader is known
-    /// Returns the shard's presumed leader or, if that is `tried`, its nodes in turn; 0 if none.
+    /// Returns the shard's presumed leader or, if that is `tried`, its next node; 0 if it has none.
     NodeId node_to_ask(ShardId shard, NodeId tried);
     ShardReach reach_of(ShardId shard, const std::set<NodeId>& connected) const;
 
 private:
     SharedDirectory directory_{};
-    broker::Owners owners_{};  // owners learned from answers, and not yet in the directory
+    broker::Owners owners_{};  // queue and topic owners that the node registry does not list yet
     std::map<ShardId, std::vector<NodeId>> nodes_{};  // each shard's nodes, in the order to try
     std::map<ShardId, NodeId> leaders_{};
 };

@@ -1,5 +1,5 @@
 // cluster/shards/steward.h: the placement controller, which assigns nodes to shards. Pure: it turns
-// the cluster directory and the status reports into one layout change. Each shard's leader then
+// the node registry and the status reports into one layout change. Each shard's leader then
 // adjusts its Raft membership to the layout, as far as is safe (engine/members/membership.h).
 #pragma once
 
@@ -15,7 +15,7 @@
 
 namespace cmq::cluster {
 
-/// The progress of a node that is catching up with its shard, or copying the parent of a split.
+/// The progress of a node that is catching up with its shard, or copying a shard to be split.
 struct CopyProgress {
     std::uint64_t term = 0;  // the Raft term of the leader that reported the progress
     Steady at{};
@@ -28,30 +28,31 @@ struct CopyProgress {
 struct HeardReport {
     broker::NodeReport report{};
     Steady at{};
-    Steady well_since{};                 // since when the node has reported without a gap
+    Steady well_since{};  // since when the node has sent status reports without a gap
     std::optional<Steady> busy_since{};  // since when its shard's load has exceeded split_at_load
-    std::optional<Steady> trimmed_since{};  // since when its split is reported as trimmed
+    std::optional<Steady> trimmed_since{};  // when its shard finished a split's cleanup
     CopyProgress progress{};
-    // The fields below carry over to the node's next incarnation.
-    /// A copy to this node stalled, so other spares are preferred until then.
+    // The fields below are kept when the node is wiped and rejoins under a new id.
+    /// Replication to this node stalled, so until this time new replicas prefer other nodes.
     Steady avoided_until{};
-    bool has_returned = false;  // the node was lost, and has been back for less than `rezone_after`
+    /// The node was down, and has only recently come back (`rezone_after`).
+    bool has_returned = false;
 };
 
-/// The latest status report of each node, since this node began to lead the first shard.
+/// The latest status report of each node, as collected by the first shard's current leader.
 using Reports = std::map<NodeId, HeardReport>;
 
 /// A status report that is older than this is not acted on.
 inline constexpr std::chrono::seconds report_lifetime{5};
 
-/// Updates the progress of the members that a shard's leader has just reported.
+/// Updates in `reports` how far each replica has caught up, from its shard leader's `report`.
 void note_progress(Reports& reports, const broker::ShardReport& report, Steady now);
 
-/// Returns the recent report of each shard that has a leader. They point into `reports`.
+/// Returns the recent status report of each shard that has a leader, as pointers into `reports`.
 std::map<ShardId, const broker::ShardReport*> leader_reports(const broker::DirectoryCopy& directory,
                                                              const Reports& reports, Steady now);
 
-/// Returns the spares that have reported recently, by id. They point into `directory`.
+/// Returns the nodes without a shard that have reported recently, by id; points into `directory`.
 std::vector<const broker::NodeEntry*> ready_spares(const broker::DirectoryCopy& directory,
                                                    const Reports& reports, Steady now);
 
@@ -59,18 +60,18 @@ std::vector<const broker::NodeEntry*> ready_spares(const broker::DirectoryCopy& 
 /// the shard has too few or too many replicas.
 bool is_healing(const broker::DirectoryCopy& directory, ShardId shard);
 
-/// Returns the next layout change, or nothing if none is due yet. In order of priority, it records
-/// what shards report (splits, epochs, removals, closed namespaces), replaces lost replicas,
-/// spreads replicas over zones, and removes surplus replicas.
+/// Returns the next change of shards and node assignments, if one is due. In order of priority, it
+/// records what shards report (splits, repairs, removals, emptied namespaces), replaces lost
+/// replicas, spreads replicas over zones, and removes surplus replicas.
 std::optional<broker::ChangeLayout> next_layout(const broker::DirectoryCopy& directory,
                                                 const Reports& reports, Steady now);
 
-/// Chooses the spares and the number of a new shard. The refusal says what is lacking.
+/// Chooses unassigned nodes and an id for a new shard. A refusal says what is lacking.
 tl::expected<broker::ChangeLayout, broker::Refusal> plan_shard(
     const broker::DirectoryCopy& directory, const Reports& reports, const broker::PlanShard& wish,
     Steady now);
 
-/// Cancels a planned shard. Its parent may still finish the split before it hears of that.
+/// Cancels a planned shard. The shard being split may still finish the split before it learns that.
 tl::expected<broker::ChangeLayout, broker::Refusal> cancel_shard(
     const broker::DirectoryCopy& directory, const Reports& reports, ShardId shard, Steady now);
 
@@ -84,8 +85,8 @@ struct DueSplit {
     friend auto operator<=>(const DueSplit&, const DueSplit&) = default;
 };
 
-/// Returns the shards that are due for an automatic split, the fullest first, provided that a spare
-/// node would remain after one split.
+/// Returns the shards that are due for an automatic split, the fullest first, provided that an
+/// unassigned node would remain after one split.
 std::vector<DueSplit> due_to_split(const broker::DirectoryCopy& directory, const Reports& reports,
                                    Steady now);
 

@@ -24,37 +24,39 @@ using SharedDirectory = std::shared_ptr<const broker::DirectoryCopy>;
 /// The prefix that identifies a ShardCall among the calls between nodes (cluster/rpc/notices.h).
 inline constexpr std::string_view shards_mark{"\0d", 2};
 
-struct DirectoryNews {};  // asks a node to report now; the answer is an empty ReportAnswer
+/// Tells a node that the node registry has changed, so that it reports its status at once. The
+/// answer is an empty ReportAnswer.
+struct DirectoryNews {};
 
 struct ReportAnswer {
     NodeId leader{};  // the first shard's leader, as far as the answering node knows
-    std::optional<broker::DirectoryChange> change{};  // set if the answerer's directory is newer
+    std::optional<broker::DirectoryChange> change{};  // set if the asker's node registry is stale
     std::map<ShardId, NodeId> leaders{};              // each shard's leader, as a hint for routing
     bool is_replicated = false;  // a majority of the first shard's replicas is in sync
 };
 
-/// A repaired shard's question to a node about name owners. Before it answers, the node records
-/// `epoch`, and then refuses a ForkOrder from an earlier epoch. With shard 0 it records nothing.
+/// Asks a node which shards own which queues and topics, after a repair of `shard` (0: none). The
+/// node first records `epoch`, the repair count, and then refuses to finish splits from before it.
 struct Census {
     ShardId shard{};
     ShardEpoch epoch{};
-    ShardId finished{};  // a child whose split finished, so its voters may start its log; 0: none
+    ShardId finished{};  // a new shard whose split has finished, so its log may start; 0: none
 };
 
 struct CensusAnswer {
     ShardId shard{};  // the shard whose log the answering node has; 0: none
     bool leads = false;
     broker::Owners owners{};
-    broker::DirectoryChange directory{};  // a full copy of the cluster directory, not a delta
+    broker::DirectoryChange directory{};  // a full copy of the node registry, not a delta
 };
 
 /// Asks to replace all nodes of a lost shard by `node` (cluster/shards/restoration.h). The answer
-/// is a CensusAnswer with only the directory.
+/// is a CensusAnswer that holds only the updated node registry.
 struct RestoreShard {
     ShardId shard{};
     broker::NodeEntry node{};          // the restoring node, which has no id yet
     Stamp expires{};                   // when the node's join token expires
-    broker::DirectoryChange newest{};  // the newest full directory; set by `admit_restored`
+    broker::DirectoryChange newest{};  // the newest node registry found by `admit_restored`
 };
 
 /// A request between nodes about shards. Only a leader answers DescribeShard. New types go last.
@@ -73,8 +75,8 @@ struct LocalShard {
     NodeId leader{};  // 0: unknown
     bool leads = false;
     bool is_log_empty = false;
-    SharedDirectory directory{};  // the cluster directory in the replica's state; null: none yet
-    std::vector<broker::OutboxView> outboxes{};  // outboxes that need work; only on a leader
+    SharedDirectory directory{};  // the node registry in the replica's state; null: none yet
+    std::vector<broker::OutboxView> outboxes{};  // leader only: busy buffers for other shards
     std::uint64_t disk_bytes = 0, used_bytes = 0;
 };
 
@@ -92,20 +94,20 @@ public:
 
     /// Submits a request to this node's own engine, without forwarding it to another node.
     virtual void submit(engine::Request request, engine::Continuation done) = 0;
-    /// Routes a command to the shard that owns its name. `owner` keeps the command's data alive.
+    /// Routes a command to the shard that owns its queue or topic. `owner` keeps its data alive.
     virtual void route(broker::Command command, std::shared_ptr<const void> owner,
                        engine::Continuation done) = 0;
     virtual void call(NodeId to, ShardCall request,
                       std::function<void(Result<ShardAnswer>)> done) = 0;
 
-    /// Writes `directory` to disk, then passes it to the router, the key table and peer admission.
+    /// Saves the node registry to disk, then applies it to routing, access keys and peer admission.
     virtual void keep(SharedDirectory directory) = 0;
     virtual void hint_leader(ShardId shard, NodeId leader) = 0;
     virtual void found_shard(engine::ForkOrder order) = 0;  // starts a new shard's log on this node
-    /// Turns this node, which its shard has released, into an empty spare with a new incarnation.
+    /// Wipes this node after its shard has let it go; it rejoins unassigned, with a new id.
     virtual void renew() = 0;
-    /// Makes a node that copies a parent shard ignore the parent's epochs before `repaired`, unless
-    /// the node has forked. `done` gets true once `local` is current, or false to try again later.
+    /// If this node is still copying the `repaired` shard for a split, makes it ignore leaders from
+    /// before the repair. `done` gets true once `local()` is current, or false to try again later.
     virtual void fence(engine::ShardLabel repaired, std::function<void(bool)> done) = 0;
 };
 

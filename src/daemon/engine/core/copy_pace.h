@@ -32,7 +32,7 @@ public:
     void add(NodeId to, Work work) { lines_[to].waiting.push_back(std::move(work)); }
     bool is_idle() const { return lines_.empty(); }
 
-    /// Runs the next waiting Work of each node that is within `rate`, in bytes per second.
+    /// Starts the next waiting transfer to each node that is within `rate`, in bytes per second.
     void advance(std::int64_t rate, Steady now) {
         std::vector<Work> due;
         for (auto& [to, line] : lines_) {
@@ -53,7 +53,7 @@ public:
         return wake;
     }
 
-    /// Cancels all waiting Work, by calling each with false.
+    /// Cancels all waiting transfers, by calling each one's callback with false.
     void end() {
         for (const auto& [to, line] : std::exchange(lines_, {}))
             for (const auto& work : line.waiting) work(false);
@@ -62,14 +62,14 @@ public:
 private:
     struct Line {
         Meter sent = std::make_shared<std::atomic<std::uint64_t>>(0);
-        std::uint64_t paid = 0;  // the value of `sent` when the last Work began
-        Steady began{};          // when the last Work began
+        std::uint64_t paid = 0;  // total bytes sent to the node when the last transfer began
+        Steady began{};          // when the last transfer to the node began
         std::deque<Work> waiting{};
     };
 
     static Steady free_at(const Line& line, std::int64_t rate) {
         constexpr std::chrono::microseconds pause_max{
-            20'000'000};  // far below bulk_patience (60 s)
+            20'000'000};  // far below the 60 s transfer timeout
         const auto owed = static_cast<std::int64_t>(*line.sent - line.paid);
         const std::chrono::microseconds pause{owed * 1'000'000 / std::max<std::int64_t>(rate, 1)};
         return line.began + std::min(pause, pause_max);

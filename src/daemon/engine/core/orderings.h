@@ -1,4 +1,4 @@
-// engine/core/orderings.h: when a group asserts the order of its writes and answers (D14e).
+// engine/core/orderings.h: decides if a Raft group asserts the order of writes and replies (D14e).
 #pragma once
 
 #include "engine/core/context.h"
@@ -6,8 +6,8 @@
 
 namespace cmq::engine {
 
-/// Returns whether the group asserts its orderings: only in tests, and not with a planted bug,
-/// whose test must live to see its effect.
+/// Returns whether the Raft group asserts the order of its writes and replies: only in tests, and
+/// not with a deliberately injected bug, whose test must not abort before it sees the effect.
 inline bool checks_orderings(const GroupOptions& options) {
     return log::checks_orderings && options.planted == Planted::none &&
            options.raft.planted == raft::Planted::none;

@@ -1,5 +1,5 @@
 // engine/core/positions.h: the log indexes that the parts of a Raft group have reached, and the
-// invariants that hold between two steps of the group. Pure.
+// invariants that hold whenever the group has handled an event. Pure.
 //
 //     checkpoint, acknowledged to clients   <=  applied  =  released  <=  committed  <=  last
 //     checkpoint, acknowledged to the leader  <=  durable  <=  last
@@ -20,11 +20,11 @@ struct LogPositions {
     raft::Index committed;         // the commit index, as far as this node knows
     raft::Index durable;           // the entries up to here are synced to this node's disk
     raft::Index last;              // the end of this node's log
-    raft::Index acked_to_clients;  // the high watermark (D9); 0 unless this node leads
-    raft::Index acked_to_leader;   // 0 unless this node follows
+    raft::Index acked_to_clients;  // clients are answered up to here (D9); 0 unless this node leads
+    raft::Index acked_to_leader;   // the last index confirmed to the leader; 0 unless a follower
 };
 
-/// Checks the order of the positions. errors  internal: names the first violation and its values.
+/// Checks the order of the log indexes. errors  internal: names the first violation and its values.
 Status check_invariants(const LogPositions& at);
 
 }  // namespace cmq::engine

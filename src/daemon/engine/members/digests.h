@@ -1,6 +1,6 @@
 // engine/members/digests.h: detects diverged replicas by comparing state hashes (broker/digest.h).
 //
-// Every node takes a digest after the first entry of each `digest_interval` of state time, so all
+// Every node takes a digest after the first entry of each `digest_interval` of log time, so all
 // nodes choose the same log indexes without coordination. A node also takes a digest when asked,
 // which covers an idle cluster. The leader collects the latest digests and compares those of one
 // index. Nothing is written to the log, and a difference is only reported.
@@ -23,12 +23,12 @@ using DigestsByNode = std::map<raft::NodeId, std::vector<broker::Digest>>;
 
 struct DigestComparison {
     broker::Digest reference;                      // the digest that all nodes should have
-    std::map<raft::NodeId, broker::Digest> nodes;  // each node's digest at the reference's index
+    std::map<raft::NodeId, broker::Digest> nodes;  // each node's digest at the compared log index
 };
 
-/// Compares the replicas' state digests at the leader's latest index that most nodes also have;
-/// nothing if no other node shares an index. The most frequent digest is the reference. A tie goes
-/// to nodes that are not `suspects`, and then to the leader, whose state clients have seen.
+/// Compares the replicas' state digests at the leader's latest log index that most nodes also have;
+/// returns nothing if no other node shares one. The most frequent digest counts as correct. A tie
+/// goes to nodes that are not `suspects`, and then to the leader, whose state clients have seen.
 std::optional<DigestComparison> compare_digests(const DigestsByNode& digests, raft::NodeId leader,
                                                 const std::set<raft::NodeId>& suspects);
 
@@ -37,10 +37,10 @@ public:
     Digests(GroupContext& group, const Consensus& consensus);
 
     void entry_applied();
-    /// Returns this node's latest digests, the last of them for its present state.
+    /// Returns this replica's recent state hashes; the last one is of its current state.
     std::vector<broker::Digest> latest();
 
-    /// Lets a leader begin a comparison if one is due.
+    /// Starts comparing the replicas' state hashes, if this node is the leader and that is due.
     void advance();
     void lose_lead();
     broker::DigestMatch match_of(raft::NodeId node) const;
@@ -54,7 +54,7 @@ private:
     GroupContext& group_;
     const Consensus& consensus_;
     std::vector<broker::Digest> own_;  // this node's recent digests, by ascending log index
-    std::int64_t period_;              // the state's clock, in units of `digest_interval`
+    std::int64_t period_;              // the replicated clock, in units of `digest_interval`
     Steady take_again_;
 
     // The fields below are used only while this node is the leader.

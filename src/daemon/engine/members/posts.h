@@ -1,4 +1,4 @@
-// engine/members/posts.h: derives a shard's intended members from its copy of the layout. Pure.
+// engine/members/posts.h: derives a shard's intended members from the node assignments. Pure.
 //
 // The first shard's leader assigns nodes to shards (cluster/shards/steward.h). Each shard's leader
 // adjusts its Raft membership to the assignments, by the rules of engine/members/membership.h.
@@ -13,21 +13,21 @@ namespace cmq::engine {
 
 broker::NodePost post_of(const broker::ShardLayout& layout, NodeId node);
 
-/// Returns the latest incarnation of `node` in `nodes`, or null if `node` is itself the latest.
+/// Returns the newest entry in `nodes` that replaces `node` under a new id; null if there is none.
 const broker::NodeEntry* successor_of(const std::vector<broker::NodeEntry>& nodes, NodeId node);
 
 /// Returns the nodes that must join or leave `shard` so that its `members` match the layout.
 Postings postings_of(const broker::ShardLayout& layout, const std::vector<broker::NodeEntry>& nodes,
                      ShardId shard, const std::vector<Member>& members);
 
-/// Returns whether `layout` reflects the shard's repair to `epoch`. If not, it lists lost members.
+/// Returns whether `layout` records the shard's repair number `epoch`; if not, it lists lost nodes.
 bool knows_epoch(const broker::ShardLayout& layout, ShardId shard, ShardEpoch epoch);
 
-/// Returns the request with which a node that left its shard asks for its next incarnation. The
+/// Returns the request with which a node that left its shard asks to rejoin under a new id. The
 /// request is deterministic, so it may be repeated. The node keeps its key and its addresses.
 AddNode renewal_request(const broker::NodeEntry& self, Stamp now);
 
-/// Returns the id of the new incarnation that `self` has asked for, once `nodes` list it; else 0.
+/// Returns the new id under which `self` has asked to rejoin, once `nodes` lists it; otherwise 0.
 NodeId renewed_id(const std::vector<broker::NodeEntry>& nodes, const broker::NodeEntry& self);
 
 }  // namespace cmq::engine

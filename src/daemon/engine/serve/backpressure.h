@@ -29,7 +29,7 @@
 
 namespace cmq::engine {
 
-/// Delays the acknowledgement of sends to a queue whose consumers are starved of commits.
+/// Delays the acknowledgement of sends to a queue whose consumers get too few of the log's commits.
 class Backpressure {
 public:
     /// `state` must outlive this object.
@@ -39,7 +39,7 @@ public:
     void received(const Waiter& waiter, std::size_t messages, Steady now);
     /// Notes that a send was stored, and returns how long its acknowledgement is deferred.
     Deferral sent(broker::Namespace space, const broker::Send& send);
-    /// Decides after each `interval` which queues get delayed sends. Call it before each commit.
+    /// Decides once per `interval` which queues to slow down. Call it before each log commit.
     void advance(Steady now);
 
     static constexpr std::chrono::milliseconds interval{50};

@@ -1,4 +1,4 @@
-// engine/serve/consumers.h: the clients that have received from this leader (M23).
+// engine/serve/consumers.h: the clients that have received messages from this leader (M23).
 //
 // This is soft state: it is neither logged nor replicated. An in-flight message stores only its
 // consumer's id (broker::Held::holder), and this table maps that id to the client's details.
@@ -12,13 +12,13 @@
 
 namespace cmq::engine {
 
-/// The leader's in-memory table of the clients that have received from each queue.
+/// The leader's in-memory table of the clients that have received messages from each queue.
 class ConsumerTable {
 public:
-    /// What a request does to the messages that its consumer holds.
+    /// Whether a request gives its consumer in-flight messages, ends them, or does neither.
     enum class Holding { unchanged, begins, ends };
 
-    /// Notes a receive, and returns its consumer's id; 0 if no client waits for it.
+    /// Records a receive request, and returns its consumer's id; 0 if no client awaits the answer.
     broker::ConsumerId note(const Waiter& waiter, Holding holding, Stamp now);
     /// Records a consumer's request other than a receive. Ignores an unknown consumer.
     void note(broker::QueueId queue, broker::ConsumerId id, Holding holding, Stamp now);

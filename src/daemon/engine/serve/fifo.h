@@ -27,7 +27,7 @@ public:
         }
         items_.push_back(std::move(item));
     }
-    /// Removes the first element but destroys it later, so first move out whatever it owns.
+    /// Removes the first element. Its destructor runs only later, so move its resources out first.
     void pop_front() {
         if (++popped_ < std::ssize(items_)) return;
         popped_ = 0;

@@ -1,4 +1,4 @@
-// engine/serve/traffic_recorder.h: the last hour of every queue's counts, in the leader's memory.
+// engine/serve/traffic_recorder.h: the last hour of each queue's counters, in the leader's memory.
 //
 // Each sample (Frame) holds only the counts that changed since the previous one, so idle queues
 // cost nothing. With too many changes, adjacent frames are merged, at a loss of resolution.
@@ -24,12 +24,12 @@ public:
         (std::size_t{8} << 20) / sizeof(broker::QueueTraffic);
 
     bool is_due(Steady now) const { return frames_.empty() || now >= frames_.back().at + interval; }
-    /// Returns when the next sample is due; nothing if `applied` has not moved since the last one.
+    /// Returns when the next sample is due; nothing if no log entry was applied since the last one.
     std::optional<Steady> next_wake(std::uint64_t applied) const;
-    /// Stores a sample. `present` has the current counts of all queues, sorted by id.
+    /// Stores a sample. `present` has the current message counters of all queues, sorted by id.
     void record(Steady now, std::uint64_t applied, std::vector<broker::QueueTraffic> present);
 
-    /// Adds the recorded samples to `history`, which the state machine filled with current counts.
+    /// Adds the recorded samples to `history`, which so far has only the queues' current counters.
     void complete(broker::TrafficHistory& history, Steady now) const;
     std::size_t changes() const;
 
@@ -37,7 +37,8 @@ private:
     using Counts = std::vector<broker::QueueTraffic>;  // sorted by queue id
     struct Frame {
         Steady at{};
-        Counts changes{};  // the counts that changed since the previous frame; empty in the first
+        /// The counters that changed since the previous sample; empty in the first.
+        Counts changes{};
     };
 
     void merge_shortest_frames();
@@ -45,7 +46,7 @@ private:
                                                   Steady now, std::chrono::minutes window) const;
 
     std::vector<Frame> frames_;
-    Counts latest_;  // the counts of all queues at the last frame
+    Counts latest_;  // the message counters of all queues at the last sample
     std::uint64_t applied_ = 0;
 };
 

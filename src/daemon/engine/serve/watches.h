@@ -1,5 +1,4 @@
-// engine/serve/watches.h: lets clients read every message of a queue, however fast its consumers
-// are.
+// engine/serve/watches.h: lets clients observe every message of a queue without consuming it.
 //
 // A watcher pages through the queue by sequence number (broker::Watch). A message that leaves the
 // queue before a watcher has read it is copied into a buffer, and the page is merged from both.
@@ -24,8 +23,8 @@
 
 namespace cmq::engine {
 
-inline constexpr std::chrono::seconds watch_timeout{60};  // an unread watch ends after this
-/// The most watches that a leader keeps. Beyond that, the least recently used watch is dropped.
+inline constexpr std::chrono::seconds watch_timeout{60};  // a watch that is not polled expires
+/// The most watches (clients observing a queue) on a leader; the least recently used is dropped.
 inline constexpr std::size_t watches_max = 10'000;
 inline constexpr std::size_t watch_buffer_bytes_max = std::size_t{64} << 20;    // per queue
 inline constexpr std::size_t watch_buffers_bytes_max = std::size_t{256} << 20;  // for all queues
@@ -35,9 +34,9 @@ public:
     Watches(GroupContext& group, Consensus& consensus, Commands& commands, Bodies& bodies)
         : group_(group), consensus_(consensus), commands_(commands), bodies_(bodies) {}
 
-    /// Answers a broker::Watch query, once a majority has confirmed that this node is the leader.
+    /// Returns a page of a watched queue to `done`, once a majority has confirmed this leader.
     void submit(Look look, Continuation done);
-    /// Buffers the watched messages that a log entry removed. Call it after applying each entry.
+    /// Saves the messages that a log entry removed from watched queues. Call it after each entry.
     void applied();
     void expire();
     std::optional<Steady> next_deadline() const;
@@ -50,20 +49,20 @@ private:
         broker::QueueId queue;
         std::uint64_t from = 0;  // the client has read all sequence numbers below this one
         std::uint64_t epoch = 0;
-        std::optional<std::uint64_t> rewound_to;  // a rewind's target, until the client has seen it
-        std::string_view gap_cause;               // reported if a message turns out to be missing
+        std::optional<std::uint64_t> rewound_to;  // a queue rewind that the client has yet to see
+        std::string_view gap_cause;  // the reason to give if the client misses a message
         Steady deadline;
         std::list<Number>::iterator place;  // this watcher's position in `by_deadline_`
     };
     struct Buffered {
         broker::Peeked::Item item;
-        Number newest_watch = 0;  // the newest watch at the removal; later watches began without it
+        Number newest_watch = 0;  // the last watch that had begun when this message was removed
         std::optional<broker::Body> body;  // unset while the body is being read from disk
         std::size_t bytes = 0;
     };
-    /// The removed messages of one queue, kept for all watchers of that queue.
+    /// The messages that have left one queue, buffered until every watching client has read them.
     struct Buffer {
-        std::set<std::pair<std::uint64_t, Number>> watchers;  // (Watcher::from, watch number)
+        std::set<std::pair<std::uint64_t, Number>> watchers;  // (next sequence to read, watch id)
         std::map<std::uint64_t, Buffered> messages;           // by sequence number
         std::size_t bytes = 0;
     };

@@ -1,4 +1,4 @@
-// engine/serve/workers.h: which workers of a queue are active, and how their jobs end (M23a).
+// engine/serve/workers.h: tracks the health of a queue's workers, the consumers with an id (M23a).
 //
 // This is soft state, timed by the local clock. Every replica derives it from the commands that it
 // applies, so a new leader knows which workers are busy. The leader adds the workers' health to
@@ -24,16 +24,17 @@ public:
         : state_(state), waiting_(waiting) {}
 
     bool empty() const { return queues_.empty(); }
-    /// Records that the worker behind a receive is alive, unless the queue has no workers.
+    /// Records that the consumer behind a receive is alive, if it or another there has a worker id.
     void note_poll(const Waiter& waiter, Steady now);
     void note_applied(const broker::Command& command, const broker::Reply& reply, Steady now);
 
     /// Adds to `receive` its worker's health, the other workers, and the messages that just failed.
     void complete(broker::QueueId queue, broker::Receive& receive, Steady now) const;
-    /// Returns the workers from which failed messages are withheld for longer than a moment.
+    /// Returns the workers that are denied ready messages, because those wait for a healthier
+    /// worker. A brief delay after a failure does not count.
     std::vector<broker::Withholding> withholdings(broker::QueueId queue, Steady now) const;
-    /// Returns the queue's active workers that are not failing. All consumers without an id count
-    /// as one untried worker with the id 0, which is never listed in Receive::peers.
+    /// Returns the queue's active workers that are not failing. All consumers without a worker id
+    /// count as one worker with the id 0 and no history, which is never listed in Receive::peers.
     std::vector<broker::HealthyWorker> healthy(broker::QueueId queue, Steady now,
                                                std::uint64_t in_flight = 0) const;
 
@@ -41,7 +42,8 @@ private:
     struct Known {
         Steady seen{}, progressed{};  // last contact; last start or end of a job
         bool has_succeeded = false;
-        std::set<broker::MessageId> failed{};  // the first few failures since its last success
+        /// The first few messages failed since the last success.
+        std::set<broker::MessageId> failed{};
         broker::Standing standing() const;
     };
     struct Lease {

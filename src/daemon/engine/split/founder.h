@@ -1,7 +1,7 @@
-// engine/split/founder.h: a node's part in starting a new shard. The node forks its copy of the
-// parent's log when it learns that the split is finished, and tells the other initial voters.
+// engine/split/founder.h: a node's part in starting a new shard. Once the split is finished, the
+// node continues ("forks") its copy of the parent's log as the new log, and tells the other voters.
 //
-//     incoming ──ForkOrder──► forked ──a leader, all in sync──► trimmed: the parent may trim, too
+//     copying  ──ForkOrder──► forked ──a leader, all in sync──► both shards delete unowned data
 //        │                      ▲
 //        └─► fenced ────────────┘ only by order of the repaired parent
 //
@@ -15,21 +15,21 @@
 
 namespace cmq::engine {
 
-/// Starts a new shard's log on one of its initial voters, by forking the parent shard's log.
+/// Starts a new shard's log on one of its initial voters, from a copy of the split shard's log.
 class Founder {
 public:
     Founder(GroupContext& group, Consensus& consensus) : group_(group), consensus_(consensus) {}
 
     void answer(raft::NodeId from, const ForkOrder& order, const BulkReply& reply);
-    /// Starts a shard that has no parent, if this node's log is empty. An order without voters
-    /// instead reports a finished split: it forks a log that ends with that split, unless the log
-    /// predates a repair of the parent.
+    /// Starts a new shard from nothing, if this node's log is empty. An `order` without voters
+    /// instead reports a finished split: the new shard then continues this node's log, if that ends
+    /// with the split and is not from before a repair of the split shard.
     void found(const ForkOrder& order);
 
-    /// Records that a shard was repaired, and fences this node if it copies an older epoch of that
-    /// shard. The repaired shard must get a final answer on whether this node has forked from it.
+    /// Records a shard's repair. If this node was copying that shard for a split, it stops obeying
+    /// leaders from before the repair, so that its answer on whether the new shard began is final.
     void hear_of_repair(ShardLabel repaired);
-    /// Returns whether this node's fork or fence, if it has one, is durable on disk.
+    /// Returns whether the node's decision to start or refuse a new shard, if any, is on disk.
     bool is_certain() const;
 
     void advance();
@@ -47,7 +47,7 @@ private:
 
     GroupContext& group_;
     Consensus& consensus_;
-    Steady tell_at_{};  // when to send the ForkOrder to the other initial voters again
+    Steady tell_at_{};  // when to ask the other initial voters again to start the new shard
 };
 
 }  // namespace cmq::engine

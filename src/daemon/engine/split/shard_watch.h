@@ -26,24 +26,24 @@ public:
           founder_(founder),
           view_of_(std::move(view_of)) {}
 
-    /// Requests the shard's current ShardNews, after recording any repair that `event` names.
+    /// Asks for this replica's current status, after recording any shard repair that `event` names.
     void look(LookAtShard event);
     /// Answers with broker::ShardState, once a majority has confirmed that this node is the leader.
     void describe(broker::DescribeShard request, Continuation done);
 
-    void turn_begins();  // starts timing the group's work; call it before handling each event
+    void turn_begins();  // starts measuring busy time; call it before handling each event
     /// Reports changes of the shard's status to the node. Call it after handling each event.
     void advance();
-    void end();  // call it when the broker state is replaced
+    void end();  // fails pending status requests; call it when the broker state is replaced
 
 private:
-    /// The values that ShardNews depends on; news is sent when any of them changes.
+    /// The values that a shard's status depends on; the node is notified when any of them changes.
     struct Marks {
         ShardLabel label{};
         raft::NodeId leader{};
         bool leads = false;
         bool is_log_empty = false;
-        LogIndex directory{};  // the cluster directory's version; 0: the state has no directory
+        LogIndex directory{};  // the node registry's version; 0: the state has no registry
         std::uint64_t outboxes = 0;
         friend bool operator==(const Marks&, const Marks&) = default;
     };
@@ -60,13 +60,13 @@ private:
     Founder& founder_;
     const ViewOf view_of_;
     std::optional<Marks> told_{};
-    std::shared_ptr<const broker::DirectoryCopy> directory_{};  // the latest copy that was built
+    std::shared_ptr<const broker::DirectoryCopy> directory_{};  // the last node registry reported
     std::vector<LookAtShard> looks_{};
-    bool is_timed_ = false;  // true if busy time is measured: on the leader of a scalable cluster
+    bool is_timed_ = false;  // busy time is measured; only on a leader, and if sharding is on
     std::optional<Steady> turn_began_{};
     Steady period_began_{};
     Steady::duration busy_{0};   // the time spent on events in the current period
-    unsigned busy_percent_ = 0;  // the busy share of the previous period
+    unsigned busy_percent_ = 0;  // the share of the previous period spent handling events
 };
 
 }  // namespace cmq::engine

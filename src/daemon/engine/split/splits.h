@@ -1,5 +1,5 @@
 // engine/split/splits.h: a leader's part in splitting its shard. It copies data to the new shard's
-// nodes, runs the Splitter's steps, and keeps requests for frozen names out of the log.
+// nodes, does what splitter.h decides, and refuses requests for the queues and topics being moved.
 #pragma once
 
 #include <optional>
@@ -9,8 +9,8 @@
 
 namespace cmq::engine {
 
-/// How long names stay refused after a cancelled split unfreezes them. A connection whose command
-/// was refused stops sending by then, so no later command overtakes it (cluster/route/lanes.h).
+/// How long requests for a queue or topic stay refused after its move to a new shard is cancelled.
+/// By then a refused connection has stopped sending, so no later command overtakes the refused one.
 inline constexpr std::chrono::milliseconds thaw_delay{100};
 
 /// Carries out the split of a shard on its leader.
@@ -21,7 +21,7 @@ public:
         entry_applied();  // The checkpoint may contain a split that is still in progress.
     }
 
-    /// Returns the refusal of a command or receive whose name a split freezes or has just unfrozen.
+    /// Returns a refusal if a split is moving the request's queue or topic, or was just cancelled.
     std::optional<broker::Refusal> objection_to(const Request& request) const;
 
     void entry_applied();
@@ -47,8 +47,8 @@ private:
     Commands& commands_;
     Splitter splitter_;
     Steady look_at_{};
-    bool is_frozen_ = false;   // a split is undecided as of the last applied entry
-    broker::Owners thawed_{};  // the name owners that the last cancelled split would have set
+    bool is_frozen_ = false;   // the applied log has a split that is not yet finished or cancelled
+    broker::Owners thawed_{};  // the queues and topics that the last cancelled split was to move
     Steady thawed_until_{};
 };
 

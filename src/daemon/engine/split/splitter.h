@@ -18,7 +18,7 @@
 
 namespace cmq::engine {
 
-/// How long a split may keep names frozen before the leader cancels the attempt.
+/// How long a split may block the queues and topics that it moves before the leader cancels it.
 inline constexpr std::chrono::seconds freeze_patience{2};
 
 struct IncomingNode {
@@ -32,7 +32,7 @@ struct IncomingNode {
 struct SplitSituation {
     Steady now{};
     ShardLabel own{};
-    const broker::ShardLayout* layout = nullptr;  // this shard's copy of the cluster's layout
+    const broker::ShardLayout* layout = nullptr;  // the cluster's shards and node assignments
     std::optional<broker::SplitRecord> split{};
     std::vector<IncomingNode> incoming{};  // the new shard's nodes in the Raft configuration
     raft::Index applied{};
@@ -56,16 +56,17 @@ public:
         raft::NodeId to{};
         ForkOrder order{};
     };
-    /// The step that makes exactly `nodes` the non-voting nodes that copy this shard for the split.
+    /// An action that sets `nodes` as the non-voting members that copy this shard for the split.
     struct Admit {
         std::vector<raft::NodeId> nodes{};
     };
-    /// An action for the leader to take. The caller chooses the names of a BeginSplit that has
-    /// none, and gives a DecideSplit the term and chain hash of the BeginSplit's entry.
+    /// The leader's next action in a split. The caller picks the queues and topics for a BeginSplit
+    /// without any, and gives a DecideSplit the term and hash of the BeginSplit's log entry.
     using Step =
         std::variant<broker::BeginSplit, broker::DecideSplit, Order, broker::TrimShard, Admit>;
 
-    /// Returns the next step, if any. Call it every few milliseconds, and at once after an Order.
+    /// Returns the split's next action, if any. Call it every few milliseconds, and at once after
+    /// it has returned a request to a node to start the new shard (Order).
     std::optional<Step> next(const SplitSituation& situation);
 
     void command_ended();  // call it when a proposed command has succeeded or failed

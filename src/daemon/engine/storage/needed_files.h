@@ -1,7 +1,7 @@
 // engine/storage/needed_files.h: checks that the files needed for a restart still exist.
 //
 // Writes to a deleted file still succeed, so the broker must look for the files (D14d).
-// Preallocated log files, traces, snapshots and the index files `N.kept` are not needed.
+// Preallocated log files, traces, snapshots and segment index files (`N.kept`) are not needed.
 #pragma once
 
 #include <filesystem>
@@ -28,8 +28,8 @@ public:
         bool is_storage = false;  // a file of the log or the checkpoint is missing
         bool is_directory = false;
     };
-    /// Returns which needed files are missing. Meanwhile the log may be written and compacted, but
-    /// the checkpoint must not be replaced.
+    /// Returns which files needed for a restart are missing. During the call the log may be written
+    /// and compacted, but the checkpoint must not be replaced.
     Missing look(const log::Log& log) const;
 
 private:
@@ -39,7 +39,7 @@ private:
     store::OpenDirectory directory_;
     std::filesystem::path data_, checkpoint_;
     Paths others_;
-    std::optional<ino_t> mark_;  // inode of the log's mark file; it differs in a copied or new log
+    std::optional<ino_t> mark_;  // inode of the log's sync-position file; detects a replaced log
 };
 
 }  // namespace cmq::engine

@@ -17,9 +17,9 @@ Result<std::string> parse_node_name(const std::string& text);
 /// Returns `text` with `name` in place of each {name}.
 std::string with_name(std::string text, std::string_view name);
 
-/// Whether a node with these settings, as they are in the file, issues its own server certificate.
+/// Returns whether a node with these settings from cmq.yaml issues its own server certificate.
 bool issues_certificate(const node::Options& options);
-/// Checks the settings that go with seeds. errors  invalid: names a missing or ineffective one.
+/// Checks the settings that seed nodes require. errors  invalid: one is missing or has no effect.
 Status check_seed_settings(const node::Options& options);
 
 /// Fills in what differs from node to node: the name, the addresses and the files of its own

@@ -12,7 +12,7 @@
 
 namespace cmq::node {
 
-/// Deletes the cluster secrets from a backup. `data` belongs to a node that joined and has stopped.
+/// Deletes the cluster secrets from the backup in `data`, a stopped backup node's data directory.
 Status remove_secrets(store::Files& files, const std::filesystem::path& data);
 Result<bool> lacks_secrets(store::Files& files, const std::filesystem::path& data);
 
@@ -21,10 +21,10 @@ Result<bool> lacks_secrets(store::Files& files, const std::filesystem::path& dat
 /// errors  invalid: they are not those of the backup; corrupt, not_found, io.
 Status restore_secrets(store::Files& files, const std::filesystem::path& data,
                        const std::filesystem::path& file);
-/// Gives a backup a new CA, root key and first client key. Old encrypted secrets stay unreadable.
+/// Gives a backup a new CA, root key and first access key. Old encrypted secrets stay unreadable.
 Status replace_secrets(store::Files& files, const std::filesystem::path& data);
-/// Copies to `data` the secrets that restore_secrets or replace_secrets has given to `first`,
-/// because all shards of a cluster need the same secrets.
+/// Copies the cluster secrets from the restored data directory `first` to the data directory
+/// `data`, because all shards of a cluster need the same secrets.
 Status share_secrets(store::Files& files, const std::filesystem::path& first,
                      const std::filesystem::path& data);
 

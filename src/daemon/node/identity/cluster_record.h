@@ -27,18 +27,18 @@ class ClusterRecord {
 public:
     explicit ClusterRecord(const std::filesystem::path& configuration);
 
-    /// Refuses a start that would found a cluster in `data` while other nodes may still run the
-    /// recorded one. errors  unavailable: `data` has no node, and the record notes a second node.
+    /// Refuses to create a new cluster in `data` while other nodes may still run the recorded one.
+    /// errors  unavailable: `data` holds no node, and the recorded cluster had several nodes.
     Status check_may_found(store::Files& files, const std::filesystem::path& data) const;
-    /// Records `cluster`, unless the file names an unrelated one, which `mismatch` then reports.
+    /// Records the id `cluster`, or reports a mismatch if the file names an unrelated cluster.
     void compare(store::Files& files, const std::filesystem::path& data,
                  const std::string& cluster);
-    /// Records that the cluster has a second node, backup nodes aside. Thread-safe.
+    /// Records that the cluster has more than one node, not counting backup nodes. Thread-safe.
     void note_second_node(store::Files& files);
-    /// Accepts the present cluster if the operator has deleted the record. Call it regularly.
+    /// Records the running cluster's id if the operator has deleted the file. Call it regularly.
     void refresh(store::Files& files);
 
-    /// Returns how the data directory differs from the record; empty if they match. Thread-safe.
+    /// Describes how the running cluster differs from the recorded one; empty if not. Thread-safe.
     std::string mismatch() const;
     const std::filesystem::path& file() const { return file_; }
 

@@ -16,18 +16,18 @@
 
 namespace cmq::node {
 
-/// Updates the shared settings and certificate names in the backup in `data` from `cluster`. No
-/// name is dropped while some node has not reported its names. errors  io, disk_full.
+/// Saves the cluster-wide settings and the host names in all nodes' certificates to the backup in
+/// `data`. No name is dropped while some node has not reported its names. errors  io, disk_full.
 Status save_names_and_settings(store::Files& files, const std::filesystem::path& data,
                                const broker::ClusterView& cluster);
 
-/// Returns the certificate names of the backup or node in `data`. The list is empty if the broker's
-/// release did not report the names.
+/// Returns the TLS certificate host names saved in the backup or node in `data`. The list is empty
+/// if the broker's release was too old to report them.
 Result<std::vector<std::string>> saved_names(store::Files& files,
                                              const std::filesystem::path& data);
 
-/// Returns the secret of the owner key if the first key of the node in `data` has been revoked,
-/// changed or narrowed since the node joined; otherwise nothing.
+/// Returns the secret of the cluster owner's fallback access key, if the initial access key of the
+/// node in `data` has since been revoked, changed or restricted; otherwise nothing.
 Result<std::optional<std::string>> owner_secret_if_needed(store::Files& files,
                                                           const std::filesystem::path& data,
                                                           const broker::TenantsView& tenants,

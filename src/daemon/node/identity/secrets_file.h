@@ -43,7 +43,7 @@ Result<Generations> read_secrets(store::Files& files, const std::filesystem::pat
 std::string token_secret_of(const Generation& generation);
 /// Returns a token that lets a node join until `expires`. `generation` must include its CA.
 Result<std::string> make_join_token(const Generation& generation, Stamp expires);
-/// Returns the secret of the access key `broker::owner_key_id`, derived from `generation`.
+/// Returns the secret of the cluster owner's access key, which is derived from the root key.
 std::string owner_secret_of(const Generation& generation);
 
 /// Records which generation of the cluster secrets is active, and which are retired.
@@ -51,12 +51,12 @@ struct SecretsInUse {
     bool is_elsewhere = false;  // the secrets are in the file that `cluster.secrets` names
     std::string active{};       // the id of the root key that encrypts; empty: the first key
     std::vector<std::string> retired{};  // the ids of the root keys that are no longer trusted
-    /// The key for fingerprints of secrets, encrypted; if empty, derived from the first root key.
+    /// The encrypted key for hashing stored secrets; if empty, the first root key yields it.
     std::string sealed_fingerprint_key{};
     /// The previous root key, encrypted under the active one. It gives no access, but the log and
     /// the last checkpoint may still hold secrets that it encrypted.
     std::string sealed_previous_key{};
-    /// Join tokens from before the upgrade to root keys are valid until this time.
+    /// Join tokens issued by a release without root keys stay valid until this time.
     Stamp old_tokens_until{};
 
     bool has_rotated() const { return !sealed_fingerprint_key.empty(); }
@@ -78,9 +78,10 @@ struct HeldSecrets {
     std::string trusted() const;
 };
 
-/// Reads the secrets of the node in `data`, which need not exist. `file` is `cluster.secrets`; if
-/// that is empty, a node that has not run with this release yet has no generation.
-/// errors  invalid: `file` is incomplete, or lacks the root key in use; corrupt: the files in
+/// Reads the secrets of the node in `data`, which need not exist. `file` is the setting
+/// `cluster.secrets`; without it, the result is empty until the node has run with this release.
+/// errors  invalid: `file` is incomplete, or lacks the root key in use; corrupt: a file in `data`
+/// is damaged; not_found, io.
 ///         `data` are; not_found, io.
 Result<HeldSecrets> read_held_secrets(store::Files& files, const std::filesystem::path& data,
                                       const std::filesystem::path& file);

@@ -17,7 +17,8 @@
 
 namespace cmq::node {
 
-/// Returns the `purpose` for RootKeys::seal of a key's token. The key's secret uses the plain id.
+/// Returns the label under which the session token of access key `id` is encrypted
+/// (RootKeys::seal). The key's secret uses the plain id as its label.
 std::string token_purpose(std::string_view id);
 
 /// Builds a node's table of access keys incrementally. Only one thread at a time may use it.
@@ -26,10 +27,10 @@ public:
     struct Sources {
         const broker::TenantsView& tenants;
         const std::vector<auth::Credential>& file;
-        bool is_imported;  // the replicated state has imported `file`, so the file adds no keys
+        bool is_imported;  // the key file's keys are already replicated, so the file adds none
         const auth::RootKeys& root_keys;
         Stamp now;
-        std::string owner_secret{};  // the secret of key broker::owner_key_id; empty: no such key
+        std::string owner_secret{};  // the secret of the cluster owner's access key; empty: none
     };
     struct Built {
         auth::Credentials table{};
@@ -37,8 +38,8 @@ public:
         std::vector<std::string> unreadable{};  // ids of keys whose secret does not decrypt
     };
 
-    /// Builds the next table. `previous` must be the result of the last call. Unchanged keys are
-    /// shared with it, so they stay current and cost no time. Only new secrets are decrypted.
+    /// Builds a new access key table. `previous` must be the last call's result. Unchanged keys are
+    /// shared with it, so they stay valid and cost no time. Only new secrets are decrypted.
     Built build(const Sources& sources, const auth::Credentials& previous);
 
 private:
@@ -49,7 +50,7 @@ private:
 
     using Ids = std::set<std::string>;
 
-    /// Updates the indexes. Returns the ids of the keys that may differ from the last table built.
+    /// Updates the parent and expiry indexes. Returns the ids of the keys that may have changed.
     Ids take_changes(const Sources& sources);
     /// Returns the decrypted secret of `key`, or null if the secret is unavailable.
     std::shared_ptr<const auth::Secret> secret_of(const broker::KeyDefinition& key,
@@ -61,7 +62,7 @@ private:
     Stamp built_at_{};
     std::map<std::string, Ids> children_;  // the ids of temporary keys, by their parent key's id
     std::map<Stamp, Ids> expiries_;
-    Ids provisional_;  // keys that are only in the file or not decrypted; every build rechecks them
+    Ids provisional_;  // keys only in the key file or not decrypted; every build rechecks them
 };
 
 }  // namespace cmq::node

@@ -3,7 +3,7 @@
 //
 //     the state ──on_tenants──┐                       ┌──► the APIs and the router
 //                             ├──► cluster::Keyring ──┤
-//     keys.yaml ──until it────┘                       └──► on_change: ends what revoked keys hold
+//     keys.yaml ──until it────┘                       └──► on_change: disconnects revoked keys
 //         │       is imported
 //         └──► DeclareKeys, at the start and at each reload ──► the state
 #pragma once
@@ -27,7 +27,7 @@
 
 namespace cmq::node {
 
-/// How long a change of keys may take to reach a node.
+/// How long a change of access keys may take to reach a node.
 inline constexpr std::chrono::seconds key_change_timeout{5};
 
 /// Keeps this node's table of access keys current. Thread-safe; must outlive engine and router.
@@ -37,19 +37,19 @@ public:
         raft::NodeId self{};
         std::vector<auth::Credential> file{};
         std::function<std::shared_ptr<const auth::RootKeys>()> root_keys{};
-        /// Called after the table has changed, on a thread of its own.
+        /// Called on a background thread after the table of access keys has changed.
         std::function<void()> on_change{};
-        std::function<std::string()> owner_secret{};  // returns the secret of the owner key
+        std::function<std::string()> owner_secret{};  // returns the cluster owner's key secret
     };
     Keys(Options options, const Clock& clock);
 
-    /// Puts the keys of `tenants` in force before it returns, unless it has newer ones: a state
-    /// that replays its log lags behind the node's copy of the directory.
+    /// Activates the access keys in `tenants` before returning, unless newer ones are active: while
+    /// the node replays its log, the replayed keys lag behind its saved node registry.
     void know(broker::TenantsView tenants);
-    /// Builds the table again, because the root keys have changed.
+    /// Rebuilds the table of access keys after the root keys, which encrypt them, have changed.
     void refresh();
-    /// Starts reporting this node's key file to the cluster. If this node alone leads the first
-    /// shard, the call waits until any edit of the file is in force.
+    /// Starts reporting this node's key file to the cluster. If this node is already the first
+    /// shard's leader, the call waits until any edit of the file has taken effect.
     void start(cluster::Router& router, engine::Engine& engine, bool is_in_first_shard);
     void stop();
     /// Reports a reloaded key file to the cluster, and waits a limited time for it to take effect.
@@ -64,25 +64,26 @@ public:
     /// errors  unavailable.
     Status ready() const;
 
-    /// The callback of a wait. It runs once, on any thread; with false after `key_change_timeout`.
+    /// A callback that runs once, on any thread: with true when a key change took effect, else
+    /// false after `key_change_timeout`.
     using Then = std::function<void(bool is_so)>;
-    /// Calls `then` once the key changes up to `index` are in force on this node, and revoked keys
-    /// no longer hold anything.
+    /// Calls `then` once the access key changes up to log index `index` have taken effect on this
+    /// node, and the connections and long polls of revoked keys have ended.
     void when_current(LogIndex index, Then then);
-    /// Calls `then` once any pending report of this node's key file has reached the state.
+    /// Calls `then` once any pending report of this node's key file is in the replicated state.
     void when_declared(Then then);
 
 private:
     struct Waiter {
         LogIndex index{};
-        std::uint64_t reading = 0;  // the reading of the key file that must be declared first
+        std::uint64_t reading = 0;  // the key file load that must first be reported to the leader
         Steady deadline{};
         Then then{};
     };
-    /// The progress of reporting the key file to the leader. Each reading has a number, from 1.
+    /// The progress of reporting the key file to the leader. Loads of the file are numbered from 1.
     struct Declaration {
-        std::uint64_t reading = 1;   // the number of the latest reading of the file
-        std::uint64_t answered = 0;  // the latest reading that a leader has accepted or refused
+        std::uint64_t reading = 1;   // the number of the latest load of the key file
+        std::uint64_t answered = 0;  // the latest key file load that a leader accepted or refused
         LogIndex index{};  // the log index at which the key table reflects the leader's answer
         bool is_due = true, is_under_way = false;
         Steady next_try{};
@@ -115,8 +116,8 @@ private:
     KeyTableBuilder builder_;
     std::optional<Stamp> next_expiry_;
     std::vector<std::string> unreadable_;
-    bool is_changed_ = false;  // `on_change` has not been called for the present table
-    LogIndex in_force_{};      // the log index of the last table that `on_change` was called for
+    bool is_changed_ = false;  // the key table has changed, and `on_change` has not yet been called
+    LogIndex in_force_{};      // key changes up to this log index have taken full effect
     Declaration declaration_;
     mutable bool was_ready_ = false;
     std::vector<Waiter> waiters_;
