@@ -1,7 +1,7 @@
-// wire/json_text.h: writes the JSON of results.
+// wire/json_text.h: writes the JSON of SQS and SNS responses.
 //
 // The output equals that of nlohmann-json's `dump`, which is slower: it handles strings byte by
-// byte, and most of a result is message bodies.
+// byte, and most of a response is message bodies.
 #pragma once
 
 #include <nlohmann/json.hpp>

@@ -21,12 +21,12 @@ inline constexpr std::int32_t authenticate = 1020, send = 1021, batch_send = 102
                               batch_receive = 1024, remove = 1025, batch_remove = 1026,
                               publish = 1027, batch_publish = 1028, heartbeat = 1040,
                               end_transactions = 1041;
-/// The broker's question about undecided transactions; the client answers with end_transactions.
+/// The broker's request for the outcome of open transactions; end_transactions answers it.
 inline constexpr std::int32_t check_back = 1042;
 inline constexpr std::int32_t action = 2000;  // cmq's extension; carries any HTTP API action
 }  // namespace command
 
-/// Field numbers of a packet.
+/// The Protocol Buffers field numbers of a packet.
 namespace field {
 inline constexpr std::uint32_t number = 1, command = 2, result = 3, error = 4, received = 26,
                                all_received = 27, not_deleted = 28, ids = 29, introduction = 199,
@@ -36,9 +36,9 @@ inline constexpr std::uint32_t number = 1, command = 2, result = 3, error = 4, r
 struct Packet {
     std::int64_t number = 0;
     std::int32_t command = 0;
-    std::optional<std::string_view> body{};  // the command's body; nothing: the packet has none
+    std::optional<std::string_view> body{};  // the command's payload, if the packet has one
 };
-/// Parses a packet. Returns nothing if it is malformed; without its number, no reply is possible.
+/// Parses a packet. Returns nothing if it is malformed; a reply would need its request number.
 std::optional<Packet> read(std::string_view bytes);
 std::string write(const Packet& packet);
 
@@ -52,8 +52,8 @@ std::string write(const Introduction& introduction, std::int64_t number);
 /// Returns the name of the HTTP API's action for the packet's command; empty if there is none.
 std::string_view action_name(const Packet& packet);
 
-/// Returns the last packet that a stopping broker sends: it has not executed any unanswered
-/// request. This extends the protocol; the public client takes the packet for a heartbeat.
+/// Returns the last packet that a stopping broker sends, which says that no unanswered request was
+/// executed. This extends the protocol; Tencent's client takes the packet for a heartbeat.
 std::string farewell();
 
 // An extension: a broker tells HTTP clients where it speaks this protocol, in an Alt-Svc field
@@ -65,15 +65,15 @@ struct Offer {
 };
 std::string write(const Offer& offer);
 std::optional<Offer> read_offer(std::string_view field);
-/// Returns the Introduction::client that cmq sends; with an empty `cluster` any broker accepts it.
+/// Returns the client name that cmq authenticates with. Any broker accepts an empty `cluster`.
 std::string client_name(std::string_view cluster);
 bool is_for_other_cluster(const Introduction& introduction, std::string_view own);
 
-// Requests of clients. A packet is `begin` followed by the result of an ask_ function.
+// A client's request packet is the result of `begin`, followed by that of an ask_ function.
 std::string begin(std::uint64_t number);
 std::string ask_heartbeat();
-std::string ask_action(std::string_view form);  // wraps the form of an HTTP API action
-/// Encodes a send. Here and in ask_remove, several bodies or handles make a batch command.
+std::string ask_action(std::string_view form);  // encodes an HTTP API call's form as a request
+/// Encodes a send request. Here and in ask_remove, several items make a batch command.
 std::string ask_send(std::string_view queue, std::span<const std::string> bodies);
 std::string ask_remove(std::string_view queue, std::span<const std::uint64_t> handles);
 std::string ask_receive(std::string_view queue, std::uint32_t count, std::chrono::seconds wait);
@@ -84,7 +84,7 @@ struct Reply {
     std::int32_t command = 0, result = 0;
     std::string_view error{}, json{};
 };
-/// Parses a reply. Returns nothing if it is malformed, or is the broker's request check_back.
+/// Parses a reply. Returns nothing if it is malformed, or is the broker's transaction check.
 std::optional<Reply> read_reply(std::string_view bytes);
 
 struct ReceivedMessage {

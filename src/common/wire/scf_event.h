@@ -23,11 +23,11 @@ struct ScfRecord {
 
 enum class ScfTags : std::uint8_t { list, text };
 
-/// Returns the JSON event for `records`. `source` is a topic, or a queue without `subscription`.
+/// Returns the JSON event for `records`. `source` is a topic; with no `subscription`, a queue.
 std::string scf_event_of(std::string_view source, std::string_view subscription,
                          std::span<const ScfRecord> records, ScfTags form);
 
-/// Writes the member msgBody. A body that is not UTF-8 is in Base64, and msgAttributes says so.
+/// Writes the JSON member msgBody. A non-UTF-8 body is in Base64, which msgAttributes then says.
 void add_json_body(JsonWriter& json, std::string_view body);
 
 }  // namespace cmq::protocol

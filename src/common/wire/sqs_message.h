@@ -15,10 +15,10 @@
 
 namespace cmq::amazon {
 
-/// The region and the account in ARNs. They select nothing: the key decides the namespace.
+/// The region and account shown in ARNs. They select nothing: the access key decides the tenant.
 struct Scope {
     std::string region{};
-    std::string account_id{};  // empty: none was chosen
+    std::string account_id{};  // empty: ARNs show the default account, 000000000000
 
     std::string_view account() const {
         return account_id.empty() ? std::string_view("000000000000") : account_id;
@@ -61,24 +61,24 @@ MessageAttributes attributes_in(const broker::Properties& properties);
 std::string md5_of(const MessageAttributes& attributes);
 
 /// Formats a message id as a UUID, since some SQS libraries parse it. The UUID has the id's decimal
-/// digits, after `salt` and `copy` (broker::Delivery), which make it unique.
+/// digits after `salt` and `copy`, which make it unique; `copy` numbers a publish's copies.
 std::string message_id_of(broker::MessageId id, std::uint32_t salt, std::uint16_t copy = 0);
 std::string sequence_number_of(broker::MessageId id);  // 20 digits, so text order is numeric order
 
 struct ParsedId {
     std::uint64_t value = 0;
-    std::optional<std::uint16_t> copy{};  // which copy of a published message; only in SQS ids
+    std::optional<std::uint16_t> copy{};  // tells a publish's copies apart; only SQS ids have it
 
     std::string digits() const { return std::to_string(value); }
 };
-/// Parses our decimal id, or a MessageId that SQS clients were given; nothing: it is neither.
+/// Parses a message id in cmq's decimal form or in SQS's UUID form. Returns nothing otherwise.
 std::optional<ParsedId> parse_message_id(std::string_view message_id);
 
-/// Returns an SQS receipt handle: `handle` and a checksum, which tells invalid from expired ones.
+/// Returns an SQS receipt handle: `handle` and a checksum, to tell invalid from expired handles.
 std::string receipt_of(std::string_view queue, std::uint64_t handle);
 
-/// Returns the name that Subscribe gives to the subscription of `queue`, so that subscribing again
-/// finds it.
+/// Returns the name that SNS Subscribe gives to a subscription that delivers to `queue`. The name
+/// depends only on `queue`, so a repeated Subscribe finds the subscription.
 std::string subscription_name_for(std::string_view queue);
 
 /// The system attributes and message attributes that a ReceiveMessage request asks for.

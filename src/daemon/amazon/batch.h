@@ -19,11 +19,11 @@ namespace cmq::amazon {
 /// The broker command for one message, which is a whole request or an entry of a batch.
 struct Work {
     broker::Action command;
-    std::function<Checked<Texts>(const broker::Outcome&)> result;  // called once
-    std::string_view order{};  // entries with equal values run in sequence; empty: any order
+    std::function<Checked<Texts>(const broker::Outcome&)> result;  // builds the answer; called once
+    std::string_view order{};  // batch entries with the same non-empty value run in order
     std::size_t bytes = 0;
 };
-/// Returns the step that submits the command of `work`, and answers the request with its result.
+/// Returns a continuation that submits the command of `work`, then sends the client its result.
 Step finish_with(const Talk& talk, Work&& work);
 /// Runs the batch of up to ten entries in parameter `list`, and reports each success and failure.
 Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,

@@ -15,7 +15,7 @@ namespace cmq::amazon {
 
 /// Returns whether a browser sent `request` for an origin that is not in Options::cors_origins.
 bool is_from_foreign_page(const Request& request, const Options& options);
-/// Returns whether the Host header is an IP address, in Options::names, or an unregistrable name.
+/// Returns whether the Host header is an IP address, a configured name, or a local-only name.
 bool names_own_host(const Request& request, const Options& options);
 
 /// Checks whether a request without a signature may be served.

@@ -22,19 +22,19 @@ namespace cmq::amazon {
 /// per-protocol texts of a structured SNS message that differ from its text for queues.
 inline constexpr std::string_view text_note = "AWS.Message.";
 
-/// The parts of an HTTP subscription's SubscribeURL and UnsubscribeURL, from its attribute `links`.
+/// The stored values from which an HTTP subscription's SubscribeURL and UnsubscribeURL are built.
 struct Links {
     std::string topic_arn{}, token{};
     std::string origin{};  // the broker's base URL, as the subscriber saw it
 
-    static Links parse(std::string_view text);  // all are empty if `text` is malformed
+    static Links parse(std::string_view text);  // all fields are empty if `text` is malformed
     std::string text() const;
 };
 
 /// The metadata of a published SNS notification, which goes into its JSON envelope.
 struct Publication {
     std::string_view id{}, topic_arn{}, origin{};
-    std::string_view subject{};  // empty: none
+    std::string_view subject{};  // empty if the publisher gave no Subject
     Stamp time{};
 };
 /// Returns the JSON document in which SNS delivers `message` to its subscribers.

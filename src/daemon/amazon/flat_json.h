@@ -14,7 +14,7 @@ namespace cmq::amazon {
 /// A read-only JSON document in one array. Moving it keeps pointers and views into it valid.
 class FlatJson {
 public:
-    /// Objects and arrays nested deeper than this limit appear empty. No action reads so deep.
+    /// Objects and arrays nested deeper than this limit appear empty. No API call nests so deep.
     static constexpr std::size_t depth_max = 16;
 
     /// One JSON value. Members of an object or array directly follow it; their names may repeat.
@@ -26,7 +26,7 @@ public:
         std::uint64_t number = 0;  // set only for unsigned integers; other scalars keep no value
 
         const Value* first() const { return this + 1; }
-        /// Returns the next sibling, which is also the end of this value's members.
+        /// Returns the next sibling's position, which is just past this value's descendants.
         const Value* next() const { return first() + descendants; }
     };
 

@@ -43,29 +43,27 @@ std::optional<std::string> first_difference(const Json& some, const Json& others
 /// Stores a dead-letter queue's ARN as a label in `changes`. The broker knows that queue only by
 /// name, so the label preserves the client's account and region. An empty `arn` removes the label.
 void keep_target_arn(Talk& talk, broker::AttributeChanges& changes, std::string_view arn);
-/// Restores the ARN from keep_target_arn in the RedrivePolicy of `all`, unless the target changed.
+/// Puts the client's dead-letter ARN into the RedrivePolicy in `all`, unless the target changed.
 void show_target_arn(const broker::Attributes& queue, Json& all);
 
 bool is_kept_for_subscription(std::string_view name);
-/// Parses a subscription's `kept` JSON, the SNS attributes that it only stores. All are strings.
+/// Parses `kept`, the JSON of a subscription's SNS attributes without effect. Values are strings.
 Json kept_in(std::string_view kept);
-/// Merges the stored-only SNS attributes among `attributes` into a subscription's `kept` JSON.
-/// errors  invalid, attribute_value.
+/// Returns `kept`, the JSON of a subscription's SNS attributes that are stored but have no effect,
+/// updated with those among `attributes`. errors  invalid, attribute_value.
 Checked<std::string_view> with_kept(Talk& talk, std::string_view kept,
                                     const Input::Pairs& attributes);
-/// Returns the `kept` JSON (the stored-only SNS attributes) for a Subscribe request; nothing if
-/// empty. It includes TopicArn and Endpoint if they name another account or region, and the
-/// endpoint that an inbox queue stands in for.
+/// Returns, as JSON, the attributes of a Subscribe request that are stored but have no effect;
+/// nothing if there are none. They include TopicArn and Endpoint if these name another account or
+/// region, and an endpoint (such as an e-mail address) that a queue stands in for.
 Checked<std::optional<std::string_view>> kept_by_subscribe(Talk& talk);
-/// Returns whether `attributes` would change a value in a subscription's stored `kept` JSON.
+/// Returns whether `attributes` would change a value in `kept`, a subscription's stored SNS JSON.
 bool contradicts(std::string_view kept, const Input::Pairs& attributes);
 
-// In the functions below, `all` holds a subscription's attributes for a response.
-
-/// Replaces TopicArn, Protocol and Endpoint in `all` by the values that the client subscribed with,
-/// which are stored in `kept`. SubscriptionArn is adjusted to match TopicArn.
+/// Sets TopicArn, Protocol and Endpoint in the response attributes `all` to the values that the
+/// client subscribed with, stored in the JSON `kept`. Adjusts SubscriptionArn to match TopicArn.
 void show_written_arns(std::string_view kept, Json& all);
-/// Adds SubscriptionPrincipal and the other attributes in the stored `kept` JSON to `all`.
+/// Adds SubscriptionPrincipal and the attributes stored in the JSON `kept` to the response `all`.
 void show_kept(std::string_view kept, Json& all);
 
 // AddPermission and RemovePermission of both SQS and SNS (permissions.cpp).

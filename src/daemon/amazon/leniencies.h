@@ -17,7 +17,7 @@ struct Leniency {
 
     std::string_view name;
     Handling handling = Handling::exempt;
-    std::string_view detail;  // the error if refused, when the warning comes, or why it is exempt
+    std::string_view detail;  // --strict-aws's error, when it warns, or why it does neither
 };
 
 inline constexpr auto leniencies = [] {

@@ -28,7 +28,7 @@ struct LinkToken {
 /// nothing for any other request. `query` is the decoded query string of `request`.
 std::optional<auth::Parameters> link_in(const Request& request, const auth::Parameters& query);
 
-/// Verifies the token in `link`, and returns the owner of its subscription. errors  invalid.
+/// Verifies the token in an SNS URL's parameters; returns the subscriber. errors  invalid.
 Checked<auth::Caller> verify_link(const auth::Parameters& link,
                                   const auth::Credentials& credentials);
 

@@ -11,16 +11,17 @@
 namespace cmq::amazon {
 
 bool is_emulator_path(std::string_view path);  // true for LocalStack's paths under /_aws
-/// Checks a path under /_aws. errors  address: it is no peek path, or the broker is in production.
+/// Checks a LocalStack path under /_aws.
+/// errors  address: it is not the path that lists messages, or the broker is in production.
 Checked<void> check_peek_path(std::string_view path, const Options& options);
 
-/// The action under which a peek (a listing of messages) appears in its response and in metrics.
+/// The API action name that a peek (a listing of messages) has in its response and in metrics.
 inline constexpr Action peek_action{"ReceiveMessage", nullptr, "PeekMessage"};
-/// Starts listing a queue's messages. Options come from `query`, even in the JSON protocol.
+/// Starts listing a queue's messages. Options come from the URL's `query`, even in a JSON request.
 /// errors  no_queue; over_limit: the messages are too many for one response.
 Next begin_peek(Talk& talk, const auth::Parameters& query);
 
-/// Replaces the XML body of `response` by the elements of the peek's `result` in JSON.
+/// Replaces the XML body of `response` by a JSON document with the messages listed in `result`.
 Response peek_in_json(Response response, const Json& result, std::string_view request_id);
 
 }  // namespace cmq::amazon

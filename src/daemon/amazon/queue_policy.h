@@ -11,7 +11,7 @@
 namespace cmq::amazon {
 
 /// With --strict-aws, warns of subscribed queues whose Policy does not let `topic` send, then runs
-/// `step`. A publish calls it, because set-up tools may subscribe a queue before setting a policy.
+/// `step`. The check is made at a publish, as set-up tools may subscribe before setting a policy.
 Step after_checking_policies(Talk& talk, std::string_view topic, Step step);
 
 }  // namespace cmq::amazon

@@ -16,13 +16,13 @@
 
 namespace cmq::amazon {
 
-/// Returns the final step of Subscribe, which answers with the SubscriptionArn.
+/// Returns the continuation that ends a Subscribe request by answering with the SubscriptionArn.
 Step finish_subscribed(const Talk& talk, std::string_view topic, std::string_view name);
 
-/// Refuses a Subscribe that is repeated with other attributes. Client libraries match the text.
+/// Refuses a Subscribe repeated with other attributes. Client libraries match the error's text.
 tl::unexpected<Failure> refuse_other_attributes();
 
-/// Decides the answer to Subscribe when SNS has already created or taken over the subscription.
+/// Decides the answer to a Subscribe request whose SNS subscription already exists.
 using CompareSubscription = std::function<Next(const broker::SubscriptionView&)>;
 
 /// Subscribes a queue to a topic with `command`, unless the queue is subscribed already. `given`
@@ -30,8 +30,8 @@ using CompareSubscription = std::function<Next(const broker::SubscriptionView&)>
 Step subscribe_queue(Talk& talk, const broker::Subscribe& command,
                      const broker::SetSubscription& given, CompareSubscription compare);
 
-bool has_inbox(std::string_view protocol_name);  // true if a queue stands in for the endpoint
-/// The length of the endpoint digest that, with the protocol, names an inbox queue's subscription.
+bool has_inbox(std::string_view protocol_name);  // e-mail, SMS, functions: a queue stands in
+/// Digits of the endpoint's hash in a subscription's name, if a queue stands in for the endpoint.
 inline constexpr std::size_t inbox_digest_digits = 24;
 bool is_inbox_subscription(const broker::SubscriptionView& view);
 /// Returns the name of the queue that stands in for an e-mail address, phone number or function,
@@ -42,8 +42,8 @@ Next after_creating_inbox(const Talk& talk, std::string_view inbox, const Step& 
 /// Creates the queue that `command` names unless it exists, and subscribes it.
 Next subscribe_inbox(Talk& talk, const broker::Subscribe& command, CompareSubscription compare);
 
-/// Carries out Unsubscribe; a missing subscription is no error. Envelopes name the subscription of
-/// a queue by subscription_name_for, so that name also finds a subscription made by another API.
+/// Carries out Unsubscribe; a missing subscription is no error. Also finds a subscription made by
+/// another API under the name that SNS notifications show for it (subscription_name_for).
 Step end_subscription(Talk& talk, broker::SubscriptionName named);
 
 }  // namespace cmq::amazon

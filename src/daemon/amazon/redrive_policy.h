@@ -11,7 +11,7 @@
 
 namespace cmq::amazon {
 
-/// Adds the RedrivePolicy `text` to `changes`, in the form for a subscription that delivers to a
+/// Adds the RedrivePolicy `text` to `changes`, as the settings of a subscription that delivers to a
 /// queue. An empty `text` removes the policy. errors  invalid.
 Checked<void> set_redrive_policy(Talk& talk, std::string_view topic, std::string_view text,
                                  broker::SubscriptionChanges& changes);
@@ -20,8 +20,8 @@ Checked<void> set_redrive_policy(Talk& talk, std::string_view topic, std::string
 Checked<void> check_redrive_order(std::string_view queue,
                                   const broker::SubscriptionChanges& changes);
 
-/// Converts the redrive queue in `changes` to the dead-letter settings of a subscription that does
-/// not deliver to a queue. `present` holds the subscription's current attributes.
+/// Moves the RedrivePolicy's queue in `changes` to the dead-letter settings, which subscriptions
+/// use if they do not deliver to a queue. `present` holds the subscription's current attributes.
 broker::SubscriptionChanges with_dead_letters(broker::SubscriptionChanges changes,
                                               const broker::SubscriptionAttributes& present);
 

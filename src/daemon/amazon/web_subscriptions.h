@@ -18,7 +18,7 @@ Next confirm_by_token(Talk& talk, std::string_view topic);
 /// endpoint can restore it.
 Next unsubscribe_by_link(Talk& talk, broker::SubscriptionName named);
 
-/// Returns the URL of a subscription, with the user name that was given in it.
+/// Returns a subscription's endpoint URL for display, with its user name and a masked password.
 std::string shown_endpoint(const broker::SubscriptionView& view);
 
 /// Finishes GetTopicAttributes: adds the numbers of confirmed, pending and deleted subscriptions.

@@ -8,7 +8,7 @@
 
 namespace cmq::auth {
 
-/// Returns broker::Reason::not_permitted, with the cause, unless `key` meets `demand`.
+/// Returns a not_permitted refusal, with the cause, unless `key` has the rights in `demand`.
 inline std::optional<broker::Refusal> check_rights(const Credentials::Known& key,
                                                    const broker::Demand& demand) {
     if (auto refusal = broker::check_rights(key.rights, demand)) return refusal;

@@ -15,21 +15,21 @@ namespace cmq::auth {
 
 inline constexpr std::size_t root_key_bytes = 32;
 
-/// Returns a key of 32 bytes that is used only for `purpose`, and tells nothing about `key`.
+/// Derives from `key` a 32-byte key for `purpose` alone. The result reveals nothing about `key`.
 std::string derive_key(std::string_view key, std::string_view purpose);
 
-/// Checks that OpenSSL provides the algorithms that RootKeys::seal needs. Call it before sealing:
+/// Checks that OpenSSL provides the algorithms for encrypting secrets. Call it before encrypting:
 /// keys and nonces have fixed sizes, so one trial encryption covers all secrets.
 Status check_can_seal();
 
 /// Returns the 8-byte id by which encrypted values refer to `root_key`. The id is not secret.
 std::string root_key_id(std::string_view root_key);
 
-/// The root keys of a cluster: one, or two during a rotation. Immutable; any thread.
+/// The keys that encrypt stored secrets: one, or two during a rotation. Immutable; thread-safe.
 class RootKeys {
 public:
     RootKeys() = default;  // has no keys, so it can neither encrypt nor decrypt
-    /// Takes 32-byte keys; the first encrypts, and yields `fingerprint_key` if that is empty.
+    /// Takes 32-byte keys. The first encrypts, and an empty `fingerprint_key` is derived from it.
     explicit RootKeys(const std::vector<std::string>& keys, std::string fingerprint_key = {});
 
     bool empty() const { return keys_.empty(); }

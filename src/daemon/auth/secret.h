@@ -20,21 +20,21 @@ std::string_view without_framing(std::string_view text);
 
 /// The secret and the token of an access key, shared by all versions of the key. Thread-safe.
 ///
-/// A byte order mark or line end around either is not part of it. Clients that read the same file
-/// and keep these bytes are accepted, too.
+/// A byte order mark or line end around either is stripped. A client that reads the same key file
+/// and does not strip these bytes is accepted, too.
 class Secret {
 public:
     /// An empty `token` means that requests need no token.
     Secret(std::string secret_key, std::string token);
 
-    /// Return the HMAC key for each signature scheme. Each is built at its first use, because it
-    /// takes a kilobyte and an access key rarely needs more than one.
+    /// Returns the HMAC key for one signature scheme. Each key is built at its first use, because
+    /// it takes a kilobyte and an access key rarely needs more than one.
     const HmacKey& sha1() const { return keyed(0, "", Digest::sha1); }
     const HmacKey& sha256() const { return keyed(1, "", Digest::sha256); }
     const HmacKey& tc3() const { return keyed(2, "TC3", Digest::sha256); }
     const HmacKey& aws4() const { return keyed(3, "AWS4", Digest::sha256); }
 
-    /// Returns the variant of the secret, trimmed or verbatim, that satisfies `signs`; or null.
+    /// Returns this secret, with or without its line ends, for which `signs` is true; else null.
     template <class Signs>
     const Secret* signer(Signs signs) const {
         if (signs(*this)) return this;
@@ -47,14 +47,14 @@ public:
     bool is(std::string_view secret_key, std::string_view token) const;
 
     void note_use(Stamp now) const;
-    std::optional<Stamp> last_used() const;  // on this node since its start; whole seconds
+    std::optional<Stamp> last_used() const;  // to the second; only uses since this node started
 
 private:
     Secret() = default;
     const HmacKey& keyed(std::size_t form, std::string_view prefix, Digest digest) const;
 
     std::string secret_key_, token_;
-    std::unique_ptr<Secret> verbatim_;  // the secret and token untrimmed; null if nothing was cut
+    std::unique_ptr<Secret> verbatim_;  // with byte order mark and line ends; null if it had none
     mutable std::array<std::once_flag, 4> made_;
     mutable std::array<std::unique_ptr<const HmacKey>, 4> keyed_;
     mutable std::atomic<std::int64_t> used_second_ = 0;

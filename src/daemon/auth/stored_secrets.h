@@ -31,7 +31,7 @@ bool may_have_secrets(const broker::Reply& reply);
 /// Decrypts the secrets in the answer to a query, and omits any that cannot be decrypted.
 void open_secrets(const RootKeys& keys, broker::Namespace space, broker::Reply& reply);
 
-/// Re-encrypts the value of `secret` under the first of `keys`. errors  as RootKeys::open.
+/// Re-encrypts `secret` under the first of `keys`. Fails if it cannot be decrypted.
 Result<std::string> resealed(const RootKeys& keys, const broker::StoredSecret& secret);
 
 }  // namespace cmq::auth

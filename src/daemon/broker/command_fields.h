@@ -32,18 +32,18 @@ namespace cmq::broker {
 
 // Parts of commands.
 
-/// Visits the values of the optionals that are set, which `flags` has recorded.
+/// Encodes or decodes the optionals that are set. An earlier `visit.flags` records which ones are.
 void flagged_fields(auto& visit, auto&... optionals) {
     ((optionals ? visit(*optionals) : void()), ...);
 }
 
-/// Visits the byte of flags for `numbers`, then the numbers that are set.
+/// Encodes or decodes a byte that says which of the optional `numbers` are set, then their values.
 void flagged_numbers(auto& visit, auto&... numbers) {
     visit.flags(numbers...);
     flagged_fields(visit, numbers...);
 }
 
-/// Lists the attributes of a queue or topic; without `has_later`, only those of version 1.
+/// Encodes or decodes queue or topic attributes; unless `has_later`, only format version 1's.
 void attribute_fields(auto& visit, MaybeConst<AttributeChanges> auto& v, bool has_later) {
     visit.flags(v.max_messages, v.polling_wait, v.visibility_timeout, v.max_message_bytes,
                 v.retention, v.rewind, v.trace);
@@ -71,12 +71,12 @@ void command_fields(auto& visit,
     visit.padded(label.second);
 }
 
-/// Lists the attributes of version 3. The later ones have tags.
+/// Encodes or decodes the attributes of format version 3. Later ones are tagged fields elsewhere.
 void command_fields(auto& visit, MaybeConst<SubscriptionChanges> auto& v) {
     flagged_numbers(visit, v.parallel, v.max_messages, v.max_bytes);
 }
 
-/// Lists all properties but the priority, which follows unless it is 0.
+/// Encodes or decodes a message's properties except the priority, which is appended if not 0.
 void command_fields(auto& visit, MaybeConst<Properties> auto& v) {
     visit(v.routing_key, v.tags, v.group, v.attributes);
 }
@@ -102,7 +102,7 @@ void command_fields(auto& visit, MaybeConst<SetQueueAttributes> auto& v) {
 void command_fields(auto& visit, MaybeConst<DeleteQueue> auto& v) { visit(v.queue); }
 void command_fields(auto& visit, MaybeConst<RewindQueue> auto& v) { visit(v.queue, v.to); }
 
-/// Omits `resets`, which the command's tag encodes.
+/// Omits the flag ClearQueue::resets, which is encoded in the command's type byte instead.
 void command_fields(auto& visit, MaybeConst<ClearQueue> auto& v) { visit(v.queue); }
 
 // Messages.
@@ -214,7 +214,7 @@ void command_fields(auto& visit, MaybeConst<DeliverOutbox> auto& v) {
 // Topics.
 
 void command_fields(auto& visit, MaybeConst<CreateTopic> auto& v) {
-    // The encoder writes this value, and the decoder replaces it.
+    // Encoding writes this computed flag; decoding overwrites it with the stored one.
     bool has_later = visit.version >= sqs_format || version_of(v.attributes) >= topic_format;
     visit(v.topic, v.filter, has_later);
     attribute_fields(visit, v.attributes, has_later);
@@ -300,7 +300,7 @@ void command_fields(auto& visit, MaybeConst<SkipNumbers> auto& v) {
     visit.since(ledger_format, v.audited_as);
 }
 
-// Commands that have gained fields beyond their `members`.
+// Commands that have gained fields since their list in tenant_fields.h was released.
 
 void command_fields(auto& visit, MaybeConst<CreateNamespace> auto& v) {
     visit.members(v);

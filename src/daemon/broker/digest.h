@@ -13,8 +13,9 @@ namespace cmq::broker {
 
 /// Hashes of the replicated state. Replicas have equal digests at the same log index.
 struct Digest {
-    LogIndex index;                // the last applied log entry that had commands
-    std::uint64_t catalogue = 0;   // of queue names, topics, subscriptions, schedules, nodes, keys
+    LogIndex index;  // the last applied log entry that had commands
+    /// A hash of the queue names, topics, subscriptions, schedules, nodes and access keys.
+    std::uint64_t catalogue = 0;
     std::uint64_t attributes = 0;  // hash of the attributes of all queues
     std::uint64_t counters = 0;    // hash of each queue's message counts, and of all id counters
     friend bool operator==(const Digest&, const Digest&) = default;

@@ -19,14 +19,14 @@
 
 namespace cmq::broker {
 
-/// How a message left its queue; from `expired` on, why the broker dropped it. Values are stored.
+/// How a message left its queue. From `expired` on, the broker dropped it. Values are persisted.
 enum class Ending : std::uint8_t {
-    deleted,  // includes messages that were pushed, cancelled or rolled back
+    deleted,  // acknowledged; also pushed successfully, cancelled or rolled back
     moved,
     purged,
     expired,  // older than the retention period
     backlog_limit,
-    final_answer,  // an endpoint rejected it for good, or a push or job ran out of attempts
+    final_answer,  // a final failure: an endpoint rejected the message, or its attempts ran out
     size,
     missing_target,
     undecided_transaction,
@@ -40,7 +40,7 @@ inline constexpr std::size_t ending_count =
 constexpr bool is_drop(Ending ending) { return ending >= Ending::expired; }
 std::string_view to_string(Ending ending);
 
-/// A count of messages dropped for one reason. It restarts after a `drop_window` without drops.
+/// A count of messages recently dropped for one reason. It restarts after an hour without drops.
 struct DropRun {
     Ending reason = Ending::expired;
     std::uint64_t messages = 0;
@@ -48,7 +48,7 @@ struct DropRun {
     friend bool operator==(const DropRun&, const DropRun&) = default;
 };
 
-/// The lifetime counts of the messages that entered a queue and that left it, by Ending.
+/// The lifetime counts of the messages that entered a queue, and of those that left it, by cause.
 struct Ledger {
     std::uint64_t entered = 0;
     std::uint64_t restored = 0;  // messages brought back by a rewind or a repair

@@ -12,20 +12,21 @@
 
 namespace cmq::broker {
 
-/// The rights that one command or query requires, and the name that they must cover.
+/// The rights that one command or query requires, and the queue or topic that they must cover.
 struct Demand {
     Needs needs = any_key;
-    /// A queue, topic or subscription; empty: a grant on any name suffices.
+    /// The queue, topic or subscription that the rights must cover; empty: any name suffices.
     std::string_view target{};
-    std::string_view revoked_key{};  // the key that the request only revokes; its parent may do so
+    /// Set if the request only revokes this access key, which the key's parent may also do.
+    std::string_view revoked_key{};
 };
 
 /// Returns the rights that a request requires. The result points into the request.
 Demand demand_of(const Command& command);
 Demand demand_of(const Query& query);
 
-/// Returns whether `rights` allow `verb` on a queue or topic, or on "topic.subscription". Grants
-/// name no subscriptions: those of the topic count.
+/// Returns whether `rights` allow `verb` on a queue or topic, or on "topic.subscription". A
+/// subscription has no grants of its own, so the grants on its topic apply.
 bool permits(const Rights& rights, Verb verb, std::string_view name);
 
 /// Returns Reason::not_permitted, naming the missing right, unless `rights` meet `demand`. The

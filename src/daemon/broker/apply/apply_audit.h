@@ -16,7 +16,7 @@ Outcome on(Core& core, const Context& context, const SetAuditRetention& command)
 Outcome on(Core& core, const Context& context, const RecordCall& command);
 
 /// Adds an audit record of the caller's `action` on the messages of `queue`, for commands where
-/// only the state tells whether a record is due. Does nothing before ledger_format.
+/// only the state tells whether a record is due. Does nothing before format version 16.
 void audit_messages(Core& core, const Context& context, const char* action, const Queue& queue,
                     std::string detail);
 
@@ -37,7 +37,7 @@ private:
     // The fields below hold facts for the audit record that the command's reply lacks.
     std::vector<KeyRow> keys_;  // all access keys, as they were before a DeclareKeys command
     NamespaceView deleted_;     // the namespace that a DeleteNamespace command deletes
-    std::string parent_key_;    // parent of the caller's key; a DeleteKey may delete both keys
+    std::string parent_key_;    // key that issued the caller's key; DeleteKey may delete both
     bool ends_backup_ = false;  // true if a DropNode command removes a backup node
 };
 

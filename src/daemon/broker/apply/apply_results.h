@@ -24,62 +24,63 @@
 
 namespace cmq::broker {
 
-/// Validates the jobs in `send`. Returns how many of them their named ticket already contains.
+/// Validates the jobs in `send`. Returns how many were already sent to their named batch (ticket).
 tl::expected<std::size_t, Refusal> check_jobs(Core& core, const Context& context,
                                               const Queue& queue, const Send& send);
-/// Returns whether `send` starts with a job that its named ticket already contains.
+/// Returns whether `send` starts with a job that was already sent to its named batch (ticket).
 bool repeats_jobs(Core& core, Namespace space, const Send& send);
-/// Adds pending results to the ticket of `jobs`, before they enter `queue`. Returns the Admission.
+/// Adds a pending result for each of `jobs` to their batch (ticket), before they enter `queue`.
+/// Returns the metadata to store with the messages, which links them to the batch.
 Admission add_jobs(Core& core, const Context& context, const Queue& queue, const Send& send,
                    const Arrival& jobs);
 
-/// Returns what a worker needs to report the result of job `held`; nothing if `queue` keeps none.
+/// Returns what a worker needs to report on job `held`; nothing if `queue` stores no results.
 std::optional<ReportWanted> report_wanted(Core& core, const Queue& queue, const Held& held);
-/// Validates a worker's report, if any, and returns the refusal. Call it first in the command.
+/// Returns a refusal if a worker's job report is invalid. Call it before changing any state.
 std::optional<Refusal> admit_report(Core& core, const std::optional<Report>& report);
 
 /// Records that an attempt at job `held` ended, as a failure unless `reason` is empty. Discards the
 /// report of any earlier attempt.
 void note_attempt(Core& core, const Queue& queue, const Held& held, std::string_view reason);
-/// Stores the worker's report on the latest attempt at job `held` in the job's ticket.
+/// Stores the worker's report on the latest attempt at job `held` as the job's result.
 void note_report(Core& core, const Context& context, const Queue& queue, const Held& held,
                  const Report& report);
-/// Records the final outcome of job `held` in its ticket. Call it before the job leaves `queue`.
+/// Records the final outcome of job `held` in its result. Call it before the job leaves `queue`.
 void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome);
 /// Returns whether delivery number `receives` is the last attempt that job `held` is allowed.
 bool is_last_attempt(Core& core, const Queue& queue, const Held& held, std::uint32_t receives);
-/// Ends a failed job to which its ticket allows no further attempt, and returns the outcome. The
-/// job becomes a dead letter if there is room for it; otherwise it is dropped.
+/// Ends a failed job if it has used up its attempts, and returns the outcome; otherwise returns
+/// nothing. The job is dead-lettered if there is room for it, or else dropped.
 std::optional<LeaseOutcome> fail_if_exhausted(Core& core, Queue& queue, Held& held);
 
-/// Records where job `held` is dead-lettered, for a retry. Call it just before the move to `to`.
+/// Records job `held`'s dead-letter queue `to`, for a later retry. Call it just before the move.
 void note_dead_letter(Core& core, const Queue& queue, const Held& held, const Queue& to);
-/// Records in its ticket that a job or dead letter moves to `to`; a retry then reports that queue
-/// and leaves the message there. Call it before moving any message.
+/// Records in a job's result that the job or its dead letter moves to `to`. A request to retry the
+/// job then reports that queue and leaves the message there. Call it before moving any message.
 void note_moved_letter(Core& core, const Queue& from, const Held& held, const Queue& to);
-/// Makes a redriven job pending again, and sets Arrival::admission, if its named ticket lists the
-/// job as unsuccessful. Call it before a moved message is appended to `queue`.
+/// Makes a redriven job pending again and links `arrival` to its named batch (ticket), if the batch
+/// lists the job as unsuccessful. Call it before a moved message is appended to `queue`.
 void rejoin_ticket(Core& core, Queue& queue, Arrival& arrival);
 
-/// Sets the number of failed jobs at which the ticket of `send` halts, if `send` gives one.
+/// Sets how many failed jobs halt the batch (ticket) of `send`, if `send` gives such a limit.
 void set_halt_limit(Core& core, const Queue& queue, const Send& send);
-/// Whether `held` must not be delivered, because its ticket has halted, or it was cancelled while
-/// it ran.
+/// Returns whether job `held` must not be delivered, because its batch (ticket) has halted after
+/// too many failures, or because the job was cancelled while it ran.
 bool is_halted_job(Core& core, const Queue& queue, const Held& held);
 void cancel_held_job(Core& core, Queue& queue, Held& held);
-/// Cancels up to `budget` more waiting jobs if `ticket` has halted. Returns the unused budget.
+/// Cancels up to `budget` waiting jobs if the batch `ticket` has halted. Returns the budget left.
 std::int64_t cancel_halted_jobs(Core& core, Queue& ticket, std::int64_t budget);
 
 /// Returns the ready messages that may be delivered while the namespace exceeds its byte quota: the
-/// oldest one, and each ticket's first unfinished job. Returns nothing if no such limit applies.
+/// oldest one, and the first unfinished job of each batch. Returns nothing if no limit applies.
 std::optional<std::vector<std::uint64_t>> deliverable_beyond_quota(Core& core, Queue& queue);
 
 std::vector<Queue*> tickets_of(Core& core, const Queue& queue);  // sorted by name
-/// Schedules an expiry check of the named tickets of `queue`. Call it when its retention shrinks.
+/// Schedules an expiry check of `queue`'s named job batches. Call it when the retention shrinks.
 void recheck_tickets(Core& core, const Queue& queue);
-/// Deletes a ticket whose jobs ended longer ago than its retention, or schedules the next check.
+/// Deletes the job batch `ticket` if it ended over a retention period ago; else schedules a check.
 void expire_ticket(Core& core, Queue& ticket, Stamp now);
-/// Deletes the tickets of `queue`. Call it before the queue is deleted or stops keeping results.
+/// Deletes all job results of `queue`. Call it before it is deleted or stops storing results.
 void end_tickets(Core& core, const Queue& queue);
 
 Outcome on(Core& core, const Context& context, const DeleteResults& command);

@@ -5,8 +5,8 @@
 
 namespace cmq::broker {
 
-/// Returns the subscriptions of `topic` that a publish would choose, with rising ids.
-/// errors  those of a publish whose message is invalid.
+/// Returns the subscriptions of `topic` that a publish would reach, sorted by id.
+/// errors  the same as for a publish, if the message in `question` is invalid.
 tl::expected<std::vector<QueueId>, Refusal> subscribers_of(Core& core, Topic& topic,
                                                            const MatchSubscriptions& question);
 

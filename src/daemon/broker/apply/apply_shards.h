@@ -1,7 +1,7 @@
 // broker/apply/apply_shards.h: the commands about shards (broker/shards.h), and the check that
 // keeps a shard from serving a name that it does not own.
 //
-// A queue or schedule is "foreign" if this shard stores it but does not serve it: it is frozen for
+// A queue or schedule is "foreign" if this shard stores it but does not serve it: it is blocked by
 // a split, has moved to another shard and is not deleted yet, or waits for a recovery to end.
 // Look-ups and lists skip a foreign queue or schedule, and its timers do not run.
 #pragma once
@@ -22,22 +22,22 @@ Outcome on(Core& core, const Context& context, const EndRecovery& command);
 Outcome on(Core& core, const Context& context, const PauseShard& command);
 Outcome on(Core& core, const Context& context, const RetireShard& command);
 
-/// Returns a `moved` or `moving` refusal unless this shard currently serves the request's name.
+/// Returns a `moved` or `moving` refusal unless this shard serves the request's queue or topic.
 std::optional<Refusal> objection_to(const Core& core, const Command& command);
 std::optional<Refusal> objection_to(const Core& core, const Query& query);
 
 /// Flags the queues and schedules that this shard stores but does not serve. Call it after a change
 /// of the names that this shard serves.
 void mark_foreign(Core& core);
-/// Does the job of mark_foreign after the state is loaded and its queues linked. Changes no row.
+/// Flags at start-up the queues and schedules stored but not served here. Changes no stored row.
 void mark_foreign_at_start(Core& core);
-/// Discards this shard's outdated copies of the queues of the removed `shard`, so that inheriting
+/// Discards this shard's outdated copies of the queues of the removed `shard`, so that taking over
 /// their names does not revive them. Call it right after the removal, and before mark_foreign.
 void forget_shard(Core& core, ShardId shard, Stamp now);
 /// Deletes what a restored or repaired shard still has in namespaces that were deleted since.
 void trim_deleted_namespaces(Core& core, Stamp now);
 
-// Commands that change the cluster directory (nodes, shards, owners). Defined in apply_layout.cpp.
+// Commands that change the cluster's registry of nodes, shards and owners (apply_layout.cpp).
 Outcome on(Core& core, const Context& context, const SetScale& command);
 Outcome on(Core& core, const Context& context, const ChangeLayout& command);
 Outcome on(Core& core, const Context& context, const AdoptDirectory& command);
@@ -46,18 +46,19 @@ Outcome on(Core& core, const Context& context, const NoteUsage& command);
 
 /// Chooses the shard for a new namespace. `wanted` is the shard that CreateNamespace asks for.
 tl::expected<ShardId, Refusal> choose_home(const Core& core, Namespace space, ShardId wanted);
-/// Marks a namespace for deletion. Returns false instead if this shard alone holds the namespace.
+/// Marks a namespace for deletion on all its shards. Returns false instead if it is only here.
 bool close_namespace(Core& core, Namespace space);
-/// Returns whether this shard stores, or may be about to hand over, anything of the namespace.
+/// Returns whether this shard stores data of the namespace, or may soon pass some to a new shard.
 bool is_in_use(const Core& core, Namespace space);
 /// Returns the assignment (shard and role) of a joining node.
 NodePost post_for(const Core& core, const AddNode& command);
 
-/// Detects whether a command changes the cluster directory. Construct it before applying one.
+/// Detects whether a command changes the cluster's registry of nodes, shards, namespaces and keys.
+/// Construct it before applying the command.
 class DirectoryEdit {
 public:
     explicit DirectoryEdit(Core& core) : core_(core), before_(look()) {}
-    void finish(LogIndex index) const;  // if the directory changed, sets its version from `index`
+    void finish(LogIndex index) const;  // versions the cluster registry by `index`, if it changed
 
 private:
     struct Marks {
@@ -68,7 +69,9 @@ private:
         AuditLimits audit_limits{};
         friend bool operator==(const Marks&, const Marks&) = default;
     };
-    Marks look() const;  // all 0 unless this is the first shard of a cluster that can scale
+    /// Returns the cluster registry's change counters; all 0 unless sharding is on and this shard
+    /// owns the registry.
+    Marks look() const;
 
     Core& core_;
     const Marks before_;

@@ -1,7 +1,7 @@
 // broker/apply/caller_rights.h: the checks of rights that depend on the state.
 //
 // The router checks the rights that follow from the request alone (broker/permission.h). Only the
-// state knows the current target of a subscription or other link, and the source of a dead letter.
+// state knows the current target of a subscription or schedule, and the source of a dead letter.
 #pragma once
 
 #include <optional>
@@ -12,8 +12,8 @@
 
 namespace cmq::broker {
 
-/// Returns the current rights of a caller's key; nothing if the key is revoked. Calls without a
-/// key, and keys that are only in a file so far, may do everything with queues and topics.
+/// Returns the current rights of an access key; nothing if it is revoked. Calls without a key, and
+/// keys from a key file that is not replicated yet, may do everything with queues and topics.
 std::optional<Rights> rights_of(const Core& core, std::string_view key, Stamp now);
 /// Returns the current rights of the key that issued a command. A revoked key has no rights.
 Rights rights_of(const Core& core, const Context& context);
@@ -22,8 +22,8 @@ Rights rights_of(const Core& core, const Context& context);
 /// on the topic, or the rights to create the subscription.
 std::optional<Refusal> check_may_alter(const Rights& rights, std::string_view topic,
                                        const Subscription& subscription);
-/// Applies check_may_alter to `command`. A new target, filter or secret also needs the rights to
-/// create the resulting subscription.
+/// Returns a refusal unless `rights` allow `command` to change `subscription`. A new target, filter
+/// or secret also needs the rights to create the resulting subscription.
 std::optional<Refusal> check_change(const Rights& rights, const SetSubscription& command,
                                     const Subscription& subscription);
 

@@ -12,12 +12,12 @@
 
 namespace cmq::broker {
 
-/// Answers a query about what a change would lose. `declared` has encoded SetQueueAttributes to
-/// assume as applied first. Those for queues that `rights` may not inspect are ignored, because the
-/// answer could reveal how many messages such a queue has.
+/// Answers a query about which data a change would lose. `declared` has encoded SetQueueAttributes
+/// commands to assume as applied first. Those for queues that `rights` may not inspect are ignored,
+/// because the answer could reveal how many messages such a queue has.
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange& question,
                        std::span<const std::string> declared = {}, const Rights& rights = {});
-/// Answers format 17's query about what a change would lose, for the kinds `counted_by_peek_loss`.
+/// Answers format version 17's query for a change's data loss: only expiry, overflow and history.
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekLoss& question);
 
 }  // namespace cmq::broker

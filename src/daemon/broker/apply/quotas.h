@@ -15,21 +15,21 @@
 namespace cmq::broker {
 
 Usage usage_of(const Core& core, Namespace space);  // counts only this shard
-/// Returns what counts against the quotas: with QuotaScope::cluster, also what other shards use.
+/// Returns the usage that counts against the quotas, including other shards' if cluster-wide.
 Usage charged_usage(const Core& core, Namespace space);
 
-/// Returns whether `space` may have one more queue, topic or subscription, depending on its Kind.
+/// Returns whether the quota allows another queue, topic or subscription; `space` encodes which.
 bool quota_allows_another(const Core& core, Namespace space);
 bool quota_allows_schedule(const Core& core, Namespace space);
-/// Returns whether the byte quota of the namespace allows `bytes` more. `space` may be of any Kind.
+/// Returns whether the byte quota allows `bytes` more. `space` may be an internal namespace.
 bool quota_allows_bytes(const Core& core, Namespace space, std::uint64_t bytes);
 bool quota_allows_delayed(const Core& core, Namespace space, std::uint64_t messages);
 
-/// Has the leader stop or resume a namespace's pushes if the quotas `next` change its suspension.
-/// Call it before `next` takes effect.
+/// Makes the leader stop or resume a namespace's pushes if the new quotas `next` suspend the
+/// namespace or end its suspension. Call it before `next` takes effect.
 void follow_suspension(Core& core, Namespace space, const Quotas& next);
 
-/// Returns whether `command` is a send or a publish for which its namespace has no room now.
+/// Returns whether `command` is a send or publish that its namespace's quotas have no room for now.
 /// It is defined in apply_sends.cpp.
 bool exceeds_quota(Core& core, const Command& command);
 

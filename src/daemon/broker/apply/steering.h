@@ -27,8 +27,9 @@ inline std::int64_t allowance(const Queue& queue, Stamp now) {
     return std::min(free_slots(queue), queue.throttle.permits(queue.attributes, now));
 }
 
-/// Returns whether a subscription with the backlog `waiting` may forward one more message to `way`,
-/// its target or outbox (or null). Messages in an outbox have not taken their rate permits yet.
+/// Returns whether the limits of a subscription with the backlog `waiting` let it forward one more
+/// message to `way`: its target queue, an outbox that relays to another shard, or null. Messages in
+/// an outbox count against the rate limit, as they have not taken their permits yet.
 inline bool may_forward(const Queue& waiting, const Queue* way, Stamp now) {
     const auto allowed = allowance(waiting, now);
     if (allowed == endless_permits) return true;
@@ -53,7 +54,7 @@ inline void take_permits(Core& core, Queue& queue, std::int64_t count) {
     if (queue.attributes.rate > 0 && count > 0) update_throttle(core, queue, count);
 }
 
-/// Applies the rate, burst and pause in `changes`. Call it while `queue` still has its old rate.
+/// Applies the rate limit, burst and pause in `changes`. Call it while `queue` has its old rate.
 void steer(Core& core, Queue& queue, const auto& changes) {
     if (!changes.rate && !changes.burst && !changes.pause) return;
     update_throttle(core, queue);

@@ -12,8 +12,8 @@
 
 namespace cmq::broker {
 
-/// Appends a message of `bytes` to the backlog of `subscription`, after dropping old messages to
-/// make room. A size in `message` overrides `bytes`.
+/// Appends a message of size `bytes` to the backlog of `subscription`, after dropping old messages
+/// to make room. If `message` carries its own size, that overrides `bytes`.
 void append_waiting(Core& core, Subscription& subscription, const Arrival& message,
                     std::size_t bytes);
 
@@ -21,7 +21,7 @@ void append_waiting(Core& core, Subscription& subscription, const Arrival& messa
 /// subscription. Without this check, the next publish would drop redriven messages.
 bool fits_backlog(const Core& core, const Queue& queue, std::uint64_t bytes);
 
-/// Expires the old messages of `queue` (advance_floors). A subscription counts them as dropped.
+/// Removes the messages of `queue` that are past retention. A subscription counts them as dropped.
 void expire_messages(Core& core, Queue& queue, Stamp now);
 
 }  // namespace cmq::broker

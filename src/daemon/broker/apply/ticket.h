@@ -7,15 +7,15 @@
 
 namespace cmq::broker {
 
-inline constexpr std::uint64_t jobs_per_command =
-    1'024;  // the most that one scan of a ticket visits
+/// The most jobs that one command visits when it scans a batch of jobs (ticket).
+inline constexpr std::uint64_t jobs_per_command = 1'024;
 
-/// Returns the part TICKET of the name "QUEUE#TICKET".
+/// Returns TICKET from "QUEUE#TICKET", the name of the hidden queue with a job batch's results.
 inline std::string_view own_name_of(const Queue& ticket) {
     return std::string_view(ticket.name).substr(ticket.name.find(ticket_separator) + 1);
 }
 
-/// Returns whether `ticket` is a named one, which stores each job's input beside its result.
+/// Returns whether the job batch `ticket` has a client-chosen name, and so also stores job inputs.
 inline bool keeps_inputs(const Queue& ticket) { return !is_ticket(own_name_of(ticket)); }
 
 inline std::uint64_t count_jobs(const Queue& ticket) {
@@ -27,38 +27,40 @@ inline bool has_succeeded(const JobResult& result) {
 }
 
 Queue* find_ticket(Core& core, const Queue& queue, std::string_view ticket);
-/// Returns whether the caller may use a named ticket: as its owner, the parent of the owner's key,
-/// or a manager.
+/// Returns whether the caller may use the named job batch `ticket`: as its owner, as the parent of
+/// the owner's access key, or with the right to manage `queue`.
 bool may_name_ticket(const Core& core, const Context& context, const Queue& queue,
                      const Queue& ticket);
-/// Returns the ticket if the caller may use it; null: there is none. Anyone may use an unnamed one.
+/// Returns the job batch `name` (null if missing), or a refusal if the caller may not use it.
+/// Anyone may use a batch whose name is random rather than chosen by a client.
 tl::expected<Queue*, Refusal> open_ticket(Core& core, const Context& context, const Queue& queue,
                                           std::string_view name);
 tl::expected<void, Refusal> check_new_ticket(Core& core, const Queue& queue, std::string_view name);
-/// Refuses a request that expects another number of jobs than the ticket has.
+/// Refuses a request that expects a job batch to have another size than its actual `jobs`.
 tl::unexpected<Refusal> refuse_position(std::uint64_t jobs);
 Queue& make_ticket(Core& core, const Context& context, const Queue& queue, std::string_view name);
-/// Postpones the expiry of `ticket`. Call it before a ticket changes.
+/// Postpones the expiry of the job batch `ticket`. Call it before the batch changes.
 void renew_ticket(Core& core, Queue& ticket);
-/// Sets the failure limit and count of `ticket`, and starts or stops cancelling jobs for a halt.
+/// Sets the failure limit and count of the job batch `ticket`. Starts cancelling its jobs if
+/// `failed` reaches `limit`, and stops if it no longer does.
 void update_halt(Core& core, Queue& ticket, std::uint64_t limit, std::uint64_t failed);
 void end_ticket(Core& core, Queue& ticket, Ending ending);
-/// Returns whether jobs of `ticket` remain in `queue`. Errs towards true, as nothing counts the
-/// jobs that a rising floor (low watermark) removes.
+/// Returns whether jobs of the batch `ticket` remain in `queue`. May wrongly return true, because
+/// jobs that are removed in bulk, as by expiry, are not counted.
 bool may_have_jobs(Core& core, Queue* queue, const Queue& ticket);
-/// Returns the quota of bytes that limits the results of `queue`, if there is one.
+/// Returns the byte quota that limits the stored job results of `queue`, if there is one.
 std::optional<std::int64_t> result_quota(const Core& core, const Queue& queue);
 
-/// The input or the result of one job, in its ticket.
+/// The input or the result of one job, in the hidden queue (ticket) that stores its batch.
 struct TicketEntry {
     Queue& ticket;
-    std::uint64_t place;  // a sequence of `ticket`
+    std::uint64_t place;  // the entry's sequence number in the hidden queue `ticket`
     Block& block;
 
     JobResult& result() const { return block.results.at(place - block.base()); }
     Selected job() const { return {Sequence{result().sequence}, block.stored(place).id}; }
-    /// Returns whether the ticket's halt applies to this job. A job that was redriven after the
-    /// halt began is spared, as somebody has asked for that job.
+    /// Returns whether this job is stopped because its batch halted after too many failures. A job
+    /// that was redriven after the halt began is spared, as somebody has asked for that job.
     bool is_halted() const {
         const auto& control = ticket.jobs.control;
         const bool is_spared = result().is_redriven && result().sequence > control.last_at_halt;
@@ -66,11 +68,12 @@ struct TicketEntry {
     }
 };
 
-/// Returns the entry with the result of `job`, which counts from 0.
+/// Returns the entry with the result of job number `job` (from 0) in the batch `ticket`.
 std::optional<TicketEntry> result_entry(Core& core, Queue& ticket, std::uint64_t job);
 std::optional<TicketEntry> input_entry(Core& core, const TicketEntry& result);
 bool is_unfinished(Core& core, Queue& queue, const TicketEntry& entry);
-/// Makes a job pending again, as the next message of `queue`. Returns the Admission for that.
+/// Makes a job pending again, as the next message of `queue`. Returns `admission`, the metadata to
+/// store with that message, linked to the job's batch.
 Admission reopen_job(Core& core, const Queue& queue, const TicketEntry& entry, BodyAt input,
                      Admission admission);
 

@@ -16,15 +16,15 @@ namespace cmq::broker {
 
 /// Which ready messages a receive may take.
 struct MessageChoice {
-    std::optional<std::vector<std::uint64_t>> only{};  // allowed sequences; unset: all but withheld
+    std::optional<std::vector<std::uint64_t>> only{};  // if set, allows only these sequence numbers
     std::vector<Held*> withheld{};
 };
 
-/// Chooses the ready messages that `receive` may take: none that suits another worker better, and
-/// none that `deliverable_beyond_quota` excludes. Changes nothing.
+/// Chooses the ready messages that `receive` may take: none that another worker is better suited to
+/// retry, and none that an exceeded byte quota blocks. Changes nothing.
 MessageChoice choose_messages(Core& core, Queue& queue, const Receive& receive);
 
-/// Records in Held::workers that `worker` has just received the message.
+/// Records that `worker` has just received the message `held`.
 void note_worker(Held& held, WorkerId worker);
 
 }  // namespace cmq::broker

@@ -14,29 +14,29 @@
 
 namespace cmq::broker {
 
-/// The facts about a new link from a queue to a dead-letter queue that exists.
+/// The facts needed to validate making an existing queue the dead-letter queue of a source queue.
 struct DeadLetterLink {
     std::string_view target{};
     bool closes_cycle = false;
-    bool is_unrestricted = false;  // exempt from CMQ's limits on dead-letter chains and sources
+    bool is_unrestricted = false;  // exempt from CMQ's limits on dead-letter chains and fan-in
     bool target_has_dead_letter_queue = false;
     bool source_takes_dead_letters = false;
-    std::size_t other_sources = 0;  // the target's other sources that count against its limit
+    std::size_t other_sources = 0;  // other queues that count against the target's fan-in limit
 };
 
-/// Returns the refusal of a new link to a dead-letter queue; nothing if the link is allowed.
+/// Returns a refusal if the dead-letter setting that `link` describes is not allowed.
 std::optional<Refusal> check_dead_letter_link(const DeadLetterLink& link);
 
 /// Returns a refusal unless a queue with the attributes `target` accepts a schedule's `body`.
 std::optional<Refusal> check_schedule_link(std::string_view body, const Attributes& target);
 
-/// Returns whether a queue or subscription prevents the deletion of its dead-letter queue. Sources
-/// made through SQS or SNS do not; they keep the deleted queue's name.
+/// Returns whether `source`, a queue or subscription, prevents the deletion of its dead-letter
+/// queue. One made through SQS or SNS does not; it keeps the deleted queue's name.
 bool needs_dead_letter_queue(const Attributes& source, bool has_sns_rules);
 
 Refusal dead_letter_queue_missing(std::string_view target);
 
-/// Refuses to delete the dead-letter queue of `source`, which is named only if `rights` may see it.
+/// Refuses to delete the dead-letter queue of `source`. Names `source` only if `rights` cover it.
 Refusal dead_letter_queue_in_use(std::string_view source, const Rights& rights);
 
 }  // namespace cmq::broker

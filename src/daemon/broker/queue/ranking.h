@@ -24,8 +24,8 @@ namespace cmq::broker {
 
 class Group;
 
-/// The bits of a chain's key that hold the priority; the other bits are a digest of the message
-/// group. So the chains of one group sort next to each other.
+/// The bits that hold the priority in the key of a chain (the messages of one group and priority).
+/// The other bits are a hash of the group, so the chains of one group sort next to each other.
 inline constexpr std::uint64_t priority_bits = 0xf;
 
 /// Orders the chains (the messages of one group and priority) of a queue for delivery.
@@ -33,40 +33,42 @@ class Ranking {
 public:
     explicit Ranking(bool is_fair) : is_fair_(is_fair) {}
 
-    /// The sequence numbers of a chain's two candidates for delivery; at least one is set.
+    /// The two candidates for delivery, by sequence number, among the messages of one group and
+    /// priority. At least one is set.
     struct Offer {
-        std::optional<std::uint64_t> fresh{};     // the first message with no record of its own
-        std::optional<std::uint64_t> returned{};  // the first message that became ready again
+        std::optional<std::uint64_t> fresh{};     // first one never delayed or received
+        std::optional<std::uint64_t> returned{};  // first one ready again after a delay or lease
         std::uint64_t oldest() const;
     };
-    /// Returns the candidates of the best-ranked chain that has a message at or above sequence
-    /// `floor`. A candidate may lie below `floor` until the expired messages are swept.
+    /// Returns the messages to deliver next, from the best-ranked group that has a message at or
+    /// above sequence number `floor`. A result may lie below `floor` until expired ones are swept.
     std::optional<Offer> best(std::uint64_t floor);
 
     /// Ranks a new or changed `group`, which must stay alive until `remove`.
     void place(const Group& group);
-    /// Updates the ranking when the counts that message `held` adds go from `before` to `after`.
+    /// Updates the ranking when a message changes state; the tallies count it before and after.
     void recount(const Group& group, const Held& held, const Tally& before, const Tally& after);
     void remove(const Group& group);  // also removes the group's counts
 
 private:
-    /// A chain's sort key: inverted priority, messages in flight, turn, oldest message, chain key.
+    /// The sort key of a chain (the messages of one group and priority): inverted priority,
+    /// messages in flight, round-robin position, oldest message, the chain's key.
     using Rank =
         std::tuple<std::uint32_t, std::uint32_t, std::uint64_t, std::uint64_t, std::uint64_t>;
     struct Chain {
         const Group* group = nullptr;
         std::uint64_t in_flight = 0;
-        std::optional<std::set<Rank>::iterator> rank{};  // unset: the chain has no ready message
+        std::optional<std::set<Rank>::iterator> rank{};  // sort key; unset: no message is ready
     };
 
     std::optional<Offer> offer_of(const Chain& chain) const;
     void unrank(Chain& chain);
-    void rank_group(std::uint64_t key);  // re-ranks chain `key`; if fair, all chains of its group
+    void rank_group(std::uint64_t key);  // re-ranks list `key`; in a fair queue, its whole group
 
     const bool is_fair_;
     std::map<std::uint64_t, Chain> chains_;
     std::set<Rank> ranks_;
-    /// The messages that became ready again after a delay or a receive, by the key of their chain.
+    /// The messages that are ready again after a delay or a receive, by group-and-priority key.
     std::set<std::pair<std::uint64_t, LinePosition>> returned_;
 };
 

@@ -20,7 +20,7 @@ inline constexpr std::int64_t endless_permits = INT64_MAX;
 /// The state of a queue's pause and of its token bucket. One permit allows one delivery.
 struct Throttle {
     Stamp paused_until{};   // Stamp::max(): paused until a command resumes the queue
-    std::int64_t used = 0;  // how far the bucket was from full at `used_at`, in `permit_parts`
+    std::int64_t used = 0;  // tokens missing from the bucket at `used_at`, in 1/3,600,000ths
     Stamp used_at{};
     /// When deliveries can resume; max if nothing blocks them, or only a command can unblock them.
     Stamp opens = Stamp::max();
@@ -60,7 +60,7 @@ struct Throttle {
         if (opens <= now) opens = Stamp::max();
     }
 
-    /// Returns the remaining seconds of the pause, or `forever`, as in Attributes::pause.
+    /// Returns the remaining seconds of the queue's pause, or `forever` if the pause has no end.
     std::int64_t pause_left(Stamp now) const {
         if (paused_until == Stamp::max()) return forever;
         return std::chrono::ceil<std::chrono::seconds>(std::max(paused_until, now) - now).count();
@@ -81,7 +81,7 @@ struct Throttle {
     friend bool operator==(const Throttle&, const Throttle&) = default;
 
 private:
-    /// Fractions per permit: the milliseconds in an hour, so a millisecond refills `rate` parts.
+    /// Parts per token: the milliseconds in an hour, so an hourly rate N refills N parts per ms.
     static constexpr std::int64_t permit_parts = 3'600'000;
     /// The shortest wait for a refill. Each wait costs a log entry, so high rates work in batches.
     static constexpr std::chrono::milliseconds wait_min{10};
