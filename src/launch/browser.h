@@ -13,8 +13,8 @@
 
 namespace cmq::cmd {
 
-/// Returns the commands to try: those in $BROWSER, which colons separate, or else xdg-open if there
-/// is a display. In a command, blanks separate words, and %s stands for the address.
+/// Returns the commands that may open a browser: those in the colon-separated $BROWSER, or else
+/// xdg-open if there is a display. In a command, spaces separate words, and %s stands for the URL.
 std::vector<std::string> browser_commands(const config::Surroundings& surroundings);
 
 /// Writes a redirect to `address` into `file`, and opens that with the first of `commands` that

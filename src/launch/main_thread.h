@@ -9,18 +9,18 @@
 
 namespace cmq::cmd {
 
-/// Wakes the main thread for a reset. SIGURG is ignored by default, so using it changes nothing.
+/// Wakes the main thread to reset a development broker. SIGURG is otherwise ignored, so it is free.
 inline constexpr int reset_signal = SIGURG;
 
-/// Keeps files private, disables core dumps, which would hold secrets, and blocks the signals that
-/// the main thread waits for.
+/// Makes new files private (umask 077), disables core dumps, which would hold secrets, and blocks
+/// the signals that the main thread waits for.
 void prepare_process();
 
 /// Sleeps for 50 ms. Returns false if SIGINT or SIGTERM is pending; the signal stays pending.
 bool pause_unless_stopped();
 
-/// Reloads, renews and resets the open node until a signal to stop comes, and then stops the node.
-/// Calls `reset` when clients ask for a reset.
+/// Reloads settings on SIGHUP and renews certificates until SIGINT or SIGTERM, then stops the node.
+/// Calls `reset` when a client asks to reset a development broker.
 Status serve_until_stopped(store::Files& files, const ServeOptions& asked, LocalBroker& local,
                            const ServiceManager& service, const std::function<Status()>& reset);
 

@@ -9,7 +9,7 @@
 
 namespace cmq::cmd {
 
-/// Called repeatedly while a pipe has no reader. It sleeps briefly, and returns false to give up.
+/// Called while a write waits for a pipe to get a reader. Sleeps briefly; returns false to give up.
 using GoesOn = std::function<bool()>;
 
 /// Writes `file` atomically, so that a program that waits for it sees the whole text. An existing

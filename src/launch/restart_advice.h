@@ -7,10 +7,10 @@
 
 namespace cmq::cmd {
 
-/// Returns " --data DIR" for `cmq serve --dev` and `cmq stop`; empty for the default directory.
+/// Returns " --data DIR" to append to a suggested cmq command; empty for the default directory.
 std::string data_option(const std::filesystem::path& data);
-/// Returns the command that restarts the local broker at `url` with its messages, or nothing if
-/// that broker runs or neither `ca_file` nor a saved context leads to its data directory.
+/// Returns the command that restarts the local broker at `url` with its data. Returns nothing if it
+/// is running, or if neither `ca_file` nor a saved connection profile reveals its data directory.
 std::optional<std::string> how_to_restart(const std::string& url,
                                           const std::filesystem::path& ca_file);
 

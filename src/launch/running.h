@@ -11,16 +11,16 @@
 
 namespace cmq::cmd {
 
-/// Writes running.json; clear_running removes it. Neither can fail, because a broker must also
-/// start and stop on a full disk.
+/// Writes running.json, by which other commands find this broker; clear_running removes it. Both
+/// ignore errors, because a broker must also start and stop on a full disk.
 void record_running(const Served& served);
 void clear_running(const std::filesystem::path& data);
 
 /// Returns the broker that runs in the directory `data`, if any, without contacting it. errors  io.
 Result<std::optional<Served>> running_now(store::Files& files, const std::filesystem::path& data);
 
-/// Returns the broker of `data` once it answers, or nothing if no broker of this machine holds the
-/// directory. Waits for a broker that is starting or stopping.
+/// Returns the broker that runs in the directory `data` once it answers, or nothing if no local
+/// broker has locked that directory. Waits for a broker that is starting or stopping.
 /// errors  busy: the broker has neither answered nor ended within a minute; io.
 Result<std::optional<Served>> find_running(store::Files& files, const std::filesystem::path& data);
 

@@ -17,14 +17,14 @@ struct Seed {
     std::filesystem::path directory{};  // the base directory of relative paths
 
     bool is_empty() const { return queues.empty() && file.empty(); }
-    /// Adds the queues of `later`, and takes its file if it has one.
+    /// Adds the queues of `later`. If `later` has a `cmq apply` file, it replaces the present one.
     void add(const Seed& later);
 };
 
-/// Returns a seed whose paths are relative to the working directory.
+/// Returns a Seed (a broker's initial resources) with paths relative to the working directory.
 Seed seed_here(Words queues, std::filesystem::path file, Pairs variables);
 
-/// Adds `seed` to the recorded seed of the broker that runs in `data`, until it stops. errors  io.
+/// Adds `seed` to what the broker in `data` recreates at each reset, until it stops. errors  io.
 Status record_seed(const std::filesystem::path& data, const Seed& seed);
 Result<std::optional<Seed>> recorded_seed(const std::filesystem::path& data);
 inline std::filesystem::path seed_record(const std::filesystem::path& data) {

@@ -30,13 +30,13 @@ struct ServeOptions {
     std::vector<std::string> names;
     struct {
         std::string join, token, peer, zone, name;
-    } cluster;  // how this node finds the others, and where it is
+    } cluster;  // how this node finds its cluster, and its own address, zone and name
     struct {
         std::optional<std::uint16_t> port;
         std::vector<std::string> cors;
         std::string account_id;
         bool strict = false;
-    } emulator;  // with --dev
+    } emulator;  // options of the SQS and SNS emulation; only with --dev
     std::string copies;
     struct {
         std::string election_timeout, speedup;
@@ -53,16 +53,16 @@ struct ServeOptions {
     bool verbose = false;
     struct {
         bool remote_queue_metrics = false, no_console = false;
-    } pages;  // the HTTP pages that need no key
+    } pages;  // options of the HTTP pages that need no access key
 };
 
-/// The broker that this process runs. The steps below fill it in.
+/// The broker that this process runs. `prepare_node` and `open_node` fill it in.
 struct LocalBroker {
     node::Options options;
-    node::Setup setup;                 // with --dev
-    std::string given_key;             // by CMQ_SECRET_KEY
-    bool keeps_ports = false;          // for the next start
-    config::ServerText text;           // of the configuration, as it was at the start
+    node::Setup setup;                 // the generated certificate and credentials; only with --dev
+    std::string given_key;             // the secret key from $CMQ_SECRET_KEY, if any
+    bool keeps_ports = false;          // the chosen ports are saved for the next start
+    config::ServerText text;           // the configuration at startup, to detect later changes
     std::unique_ptr<node::Node> node;  // null until `open_node`
     Served served;
 };
@@ -70,11 +70,11 @@ struct LocalBroker {
 /// Chooses the node's options. With --dev it also creates the data directory, joins a cluster and
 /// issues a certificate. errors  invalid; busy: another broker uses the directory; io.
 Result<LocalBroker> prepare_node(store::Files& files, const ServeOptions& asked);
-/// Checks the names of --queue and --save-context, and that --port-file can be written.
+/// Validates the names given to --queue and --save-context, and that --port-file is writable.
 Status check_can_start(store::Files& files, const ServeOptions& asked, const LocalBroker& local);
-/// Waits until a node with seed nodes has found its cluster. Returns false after a signal to stop.
+/// Waits until a node that has seed nodes has found its cluster; false after SIGINT or SIGTERM.
 Result<bool> await_cluster(LocalBroker& local, const ServiceManager& service);
-/// Opens the node, stores its ports, creates the queues of --queue, and sets `local.served`.
+/// Opens the node, saves its ports, creates the queues named by --queue, and sets `local.served`.
 Status open_node(store::Files& files, const ServeOptions& asked, LocalBroker& local);
 
 /// Creates the data directory of a development broker, and returns its absolute path.
@@ -82,18 +82,18 @@ Result<std::filesystem::path> prepare_dev_directory(store::Files& files, const S
 /// Issues or renews the server certificate of the development broker in `data`.
 Result<node::Setup> issue_dev_certificate(store::Files& files, const ServeOptions& asked,
                                           const std::filesystem::path& data);
-/// Returns the names that `cmq certificate reissue` gave to a development broker, which must put
-/// them into each certificate that it issues.
+/// Returns the host names that `cmq certificate reissue` gave to a development broker, which must
+/// put them into each certificate that it issues.
 Result<std::vector<std::string>> reissued_names(store::Files& files,
                                                 const std::filesystem::path& data);
 inline std::filesystem::path reissued_names_file(const std::filesystem::path& data) {
     return data / "identity" / "names";
 }
-/// Returns how clients reach the broker if it listens on these ports.
+/// Returns the endpoints and credentials for clients, if the broker listens on these ports.
 Result<Access> access_for_clients(const ServeOptions& asked, const LocalBroker& local,
                                   std::optional<std::uint16_t> https,
                                   std::optional<std::uint16_t> http);
-/// Returns the options for addresses and keys that disagree with the running broker.
+/// Returns the command-line options in `asked` that differ from the running broker's settings.
 std::vector<const char*> options_not_in_force(const ServeOptions& asked, const Served& served);
 
 }  // namespace cmq::cmd

@@ -20,7 +20,7 @@ struct AddressOptions {
     bool no_advertise = false;
 };
 
-/// The address and ports that the command has determined for the node.
+/// The detected IP address and the chosen ports of a node that is being set up.
 struct AddressFacts {
     std::string own{};  // the address from which this machine reaches the cluster; empty: none
     std::uint16_t https_port = 0, peer_port = 0;
@@ -28,24 +28,24 @@ struct AddressFacts {
 
 struct AddressPlan {
     std::string listen{};
-    /// Both are empty if the node listens on all addresses, and nothing names one of them.
+    /// The advertised addresses; empty if the node listens on a wildcard and no host is known.
     std::string endpoint{}, peer_address{};
-    std::vector<std::string> names{};  // for the certificate, besides those of the machine itself
+    std::vector<std::string> names{};  // extra host names for the certificate, beside the machine's
     friend bool operator==(const AddressPlan&, const AddressPlan&) = default;
 };
 
 /// Returns the listen address that `plan_addresses` will choose, so callers can find free ports.
 std::string listener_for(const std::optional<std::string>& listen, const std::string& own);
 
-/// Chooses a node's listen address, advertised addresses and certificate names. An address that no
-/// option gives is that of the listener. A wildcard is replaced by the first of: `facts.own`, the
-/// host of the other advertised address, a name. errors  invalid.
+/// Chooses a node's listen address, advertised addresses and certificate names. Advertised
+/// addresses default to the listen address; if that is a wildcard, to the first of: `facts.own`,
+/// the host of the other advertised address, one of `options.names`. errors  invalid.
 Result<AddressPlan> plan_addresses(const AddressOptions& options, const AddressFacts& facts);
 
-/// The address options of `cmq backup`, which apply to the first backup node.
+/// The address options of `cmq backup`, for the first of the nodes that it runs (one per shard).
 struct BackupAddress {
     std::optional<std::string> listen{};
-    std::uint16_t port = 0;  // 0: that of `peer_address`, or else any
+    std::uint16_t port = 0;  // 0: the port of `peer_address`, or else any free port
     std::string peer_address{};
 };
 struct BackupPlan {
@@ -53,15 +53,15 @@ struct BackupPlan {
     std::uint16_t port = 0;
     friend bool operator==(const BackupPlan&, const BackupPlan&) = default;
 };
-/// Chooses the addresses of the backup node whose ports are `offset` above those of `options`.
+/// Chooses the addresses of a node run by `cmq backup`, with ports `offset` above those given.
 /// `facts.peer_port` is used if `options` give no port. errors  invalid.
 Result<BackupPlan> plan_backup_node(const BackupAddress& options, std::size_t offset,
                                     const AddressFacts& facts);
 
 bool is_loopback_host(const std::string& host);
 
-/// Returns `plan` with the host `to` wherever it has the host `from`. Other nodes cannot follow a
-/// node to loopback, so such a move changes nothing.
+/// Returns `plan` with the host `from` replaced by `to`. A change from a non-loopback host to a
+/// loopback host is ignored, because other nodes could no longer reach this node.
 AddressPlan with_host(AddressPlan plan, const std::string& from, const std::string& to);
 
 }  // namespace cmq::cmd

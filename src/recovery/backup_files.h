@@ -11,19 +11,18 @@
 
 namespace cmq::cmd {
 
-inline constexpr auto unfinished = "unfinished";  // the subdirectory for an incomplete copy
-/// The root of an ext4 volume has this directory, which only root may read.
+inline constexpr auto unfinished = "unfinished";  // the subdirectory for an incomplete backup
+/// A directory at the top of every ext4 volume, which only the superuser may read.
 inline constexpr auto lost_and_found = "lost+found";
 inline constexpr std::uint64_t MiB = 1u << 20;
 
 /// Returns the total size of the files under `directory`. Files may come and go during the scan.
 std::uint64_t bytes_in(const std::filesystem::path& directory);
-/// Removes `directory` with all its contents.
 Status discard(const std::filesystem::path& directory);
 /// Returns the first problem in `report`; empty if there is none.
 std::string problem_in(const node::VerifyReport& report);
-/// Returns the newest dated backup in `directory` of each cluster other than that of `backup`,
-/// the newest first. Backups that cannot be read are skipped.
+/// Returns the newest timestamped backup in `directory` for each cluster other than the one that
+/// `backup` was made of, newest first. Backups that cannot be read are skipped.
 std::vector<std::filesystem::path> backups_of_other_clusters(store::Files& files,
                                                              const std::filesystem::path& directory,
                                                              const std::filesystem::path& backup);

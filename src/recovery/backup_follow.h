@@ -1,7 +1,7 @@
-// recovery/backup_follow.h: `cmq backup --follow` keeps the nodes of a backup running (D13h).
+// recovery/backup_follow.h: `cmq backup --follow` runs a node per shard to keep a backup current.
 //
-//     DIR/shards.manifest      lists the whole copies, so DIR is a backup like any other
-//     DIR/shard-N              a whole copy, whose node takes only entries of the log
+//     DIR/shards.manifest      lists the complete copies, so DIR is a backup like any other
+//     DIR/shard-N              a complete copy, whose node accepts only log entries (D13h)
 //     DIR/unfinished/shard-N   a new copy, until it replaces DIR/shard-N
 //     DIR/following            the time up to which all copies are current
 #pragma once
@@ -18,9 +18,9 @@ inline constexpr auto following_name = "following";
 struct FollowOptions {
     std::filesystem::path directory{}, metrics_file{};
     BackupAddress address{};
-    std::function<Result<client::Options>()> client_options{};  // read again for each connection
+    std::function<Result<client::Options>()> client_options{};  // called for each new connection
     Notify notify{};
-    /// Gets the time up to which the copy is current, and its lag, about once a second.
+    /// Called about once a second with the time up to which the backup is current, and its lag.
     std::function<void(Stamp, std::chrono::milliseconds)> report{};
     /// Joins a new node to the shard, with its data at the given path, and leaves the node stopped.
     std::function<Status(client::Client&, const client::ClusterDetails&,
@@ -30,20 +30,20 @@ struct FollowOptions {
     std::function<Status(client::Client&, const std::filesystem::path&)> leave{};
 };
 
-/// Keeps the backup current until `stop` or a permanent error. The caller has locked the directory.
+/// Updates a backup from a cluster until `stop` or a permanent error. The caller locks the backup.
 Status follow_cluster(const FollowOptions& options, const StopSignal& stop);
-/// Calls follow_cluster, with a `join` and a `leave` that work as those of a dated backup do.
+/// Calls follow_cluster, adding and removing the backup's nodes as a one-time backup does.
 Status follow_backup(const BackupOptions& options, const BackupContext& with,
                      FollowOptions following);
 /// Returns seconds with one decimal, such as "1.5".
 std::string in_tenths(std::chrono::milliseconds time);
 
-/// Returns the time up to which `directory` is current; nothing if --follow did not write it.
-/// errors  busy: the follower is running; not_found: it has no whole copy yet.
+/// Returns the time up to which the backup in `directory` is current; nothing unless `cmq backup
+/// --follow` wrote it. errors  busy: that command still runs; not_found: no copy is complete yet.
 Result<std::optional<Stamp>> followed_until(store::Files& files,
                                             const std::filesystem::path& directory);
 
-/// Writes the metric of a dated backup in `directory`, unless `file` is empty.
+/// Writes the time of the backup in `directory` to `file` as a Prometheus gauge, if `file` is set.
 Status write_backup_metrics(const std::filesystem::path& file,
                             const std::filesystem::path& directory, Stamp moment);
 Status check_metrics_file(const std::filesystem::path& file);

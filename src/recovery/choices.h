@@ -7,11 +7,11 @@
 
 namespace cmq::cmd {
 
-/// Returns where a node can join: the HTTPS URLs among `endpoints` and those of the running nodes.
+/// Returns the HTTPS URLs for joining `cluster`: those in `endpoints` and those of running nodes.
 std::string endpoints_for_join(const std::string& endpoints, const client::ClusterDetails& cluster);
-/// Returns the live shards that have no leader, or are recovering.
+/// Returns the shards that should be serving, but have no leader or are recovering.
 std::vector<ShardId> stopped_shards(const client::ClusterDetails& cluster);
-/// Returns the shards that a backup omits because they are down.
+/// Returns the shards that a backup omits: all but `only_shard` if given, else those that are down.
 /// errors  unavailable: a shard that the backup needs is down.
 Result<std::vector<ShardId>> shards_left_out(const client::ClusterDetails& cluster,
                                              std::optional<std::uint16_t> only_shard,
@@ -21,11 +21,11 @@ Result<std::vector<ShardId>> shards_left_out(const client::ClusterDetails& clust
 /// errors  invalid: the backup lacks too much to become a cluster.
 Status check_is_whole(const std::filesystem::path& backup, const Manifest& manifest,
                       bool is_partial);
-/// Returns where the node for each of several shards will live and listen. errors  invalid.
+/// Returns a data directory and port for restoring each shard backup in `sources`. errors  invalid.
 Result<std::vector<Joining>> nodes_for_shards(const Joining& joining,
                                               const std::vector<std::filesystem::path>& sources);
-/// Returns whether the backup whose log ends at `end` is of a shard in `lineage` (a shard and its
-/// ancestors), and still has the queues that splits passed down that line.
+/// Returns whether the backup whose log ends at `end` can restore a shard's queues: it must be of
+/// that shard or an ancestor (listed in `lineage`), from before a split moved those queues away.
 bool has_queues_of(const engine::EndOfLog& end, const std::vector<ShardId>& lineage);
 
 }  // namespace cmq::cmd

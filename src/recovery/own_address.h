@@ -17,13 +17,13 @@ namespace cmq::cmd {
 std::string address_towards_peers(const std::vector<std::string>& peer_addresses);
 bool is_own_address(const std::string& host);
 
-/// Records the address that a new cmq.yaml was made from, and whether it was detected or given.
+/// Saves the `host` used for a new cmq.yaml, and whether it was auto-detected or given by the user.
 Status record_address(store::Files& files, const std::filesystem::path& data,
                       const std::string& host, bool is_detected);
 
-/// If the node's detected address is gone, changes the addresses in `options` that were made from
-/// it, and the node's certificate. Any other node that listens elsewhere only gets a warning.
-/// `configured` is `listen` in cmq.yaml.
+/// If the node's auto-detected IP address is no longer this machine's, puts the new address into
+/// `options` and the node's certificate. Otherwise only warns if the node listens on an address
+/// other than its recorded one. `configured` is `listen` in cmq.yaml.
 Status follow_address(store::Files& files, node::Options& options, const std::string& configured);
 
 }  // namespace cmq::cmd

@@ -13,23 +13,24 @@ struct RestoreOptions {
     bool new_secrets = false;
     bool is_partial = false;
     std::optional<std::uint16_t> only_shard;
-    std::function<std::unique_ptr<Progress>()> new_progress;  // called for each data directory
+    /// Creates a progress display; called for each data directory that is restored.
+    std::function<std::unique_ptr<Progress>()> new_progress;
     Notify notify;
 };
 
 struct Restored {
     engine::StateReport contents;
     std::vector<Configured> configured;  // one for each new node
-    Joining first;                       // where the first new node lives and listens
+    Joining first;                       // the data directory and addresses of the first new node
     std::vector<ShardId> missing;        // the shards that a partial backup lacks
-    ShardId saved{};                     // by restore_shard: the shard that was backed up
+    ShardId saved{};                     // the shard that was backed up; set only by restore_shard
 };
 
 /// Makes a new cluster from `backup`, with one node for each shard.
 Result<Restored> restore_cluster(store::Files& files, const RestoreOptions& options,
                                  const std::filesystem::path& backup);
-/// Makes the node `there` from the data directory `source`, as the only node of its shard in a
-/// running cluster.
+/// Restores one shard of a running cluster from the backed-up data directory `source`. `there`
+/// describes the new node, which becomes the shard's only replica.
 Result<Restored> restore_shard(store::Files& files, const RestoreOptions& options,
                                const std::filesystem::path& source, const Joining& there);
 

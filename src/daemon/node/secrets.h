@@ -31,12 +31,12 @@ public:
     Secrets(store::Files& files, const Options& options, const Clock& clock)
         : files_(files), options_(options), clock_(clock) {}
 
-    /// Reads the secrets. A node that has no root key yet gets a random one if it founds a cluster;
-    /// otherwise it is derived from the key of the CA, which all members have.
+    /// Loads the cluster secrets. A node without a root key gets a random one if it creates the
+    /// cluster, and otherwise derives the key from the CA's private key, which all members have.
     /// errors  as read_held_secrets.
     Status open(const cluster::Identity& identity);
 
-    /// Returns the root keys, never none. They include the last retired key, for decryption.
+    /// Returns the root keys (at least one), including the last retired key, for decrypting data.
     std::shared_ptr<const auth::RootKeys> root_keys() const;
     std::shared_ptr<const HeldSecrets> held() const;
     Issuing issuing() const;
@@ -44,27 +44,28 @@ public:
     Result<net::Identity> authority() const { return node::authority(files_, issuing()); }
     /// Returns when the CA's certificate expires; nothing if this node has no CA.
     std::optional<Stamp> authority_expires() const;
-    /// Renews `tls.certificate` with the same key and names, if the cluster's CA issued it and
-    /// `needs_renewal` is true. Thread-safe. errors  io, forbidden.
+    /// Renews the server certificate `tls.certificate` with the same key and names, if the
+    /// cluster's CA issued it and `needs_renewal` is true. Thread-safe. errors  io, forbidden.
     Status renew_listener() const;
 
-    /// Returns the generations of secrets that give access, the newest first. Once a rotation has
-    /// started, that is only the new generation, or none if this node lacks it.
+    /// Returns the versions of the cluster secrets that give access, newest first. Once a rotation
+    /// has started, only the new version does; the list is empty if this node lacks that version.
     Generations in_force() const;
     /// Returns the secrets that a valid join token may be signed with; the first signs new tokens.
-    /// `cluster_secret`, from the replicated state, signed the tokens before `tenant_format`.
+    /// `cluster_secret`, from the replicated state, signed tokens before format version 14.
     std::vector<std::string> token_secrets(broker::FormatVersion format,
                                            const std::string& cluster_secret) const;
     HeldSecrets for_new_member() const;  // returns the secrets to send to a joining node
-    std::string owner_secret() const;    // the owner key's secret; empty without the new root key
+    /// Returns the built-in admin access key's secret; empty if the newest root key is missing.
+    std::string owner_secret() const;
 
-    // The next three functions return whether the secrets changed.
-    Result<bool> reread();  // reloads the file `cluster.secrets`
-    /// Stores the new secrets of a rotation, replacing any left by an abandoned rotation.
+    Result<bool> reread();  // reloads the file `cluster.secrets`; true if the secrets changed
+    /// Stores a rotation's new secrets over any of an abandoned rotation; true if they changed.
     Result<bool> accept(const Generation& next);
+    /// Activates or retires secrets as `rotation` advances. Returns whether the secrets changed.
     Result<bool> follow(const broker::RotationState& rotation);
-    /// Once `format` has root keys, records which one is in use, so that its loss is noticed, and
-    /// lets the old kind of join token expire.
+    /// From format version 14 on, records on disk which root key is in use, so that its loss is
+    /// noticed, and sets an expiry time for the join tokens of earlier format versions.
     Status note_format(broker::FormatVersion format);
 
 private:

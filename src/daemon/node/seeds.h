@@ -29,7 +29,7 @@ inline constexpr auto join_protocol = "cmq-join/1";
 /// Returns the path of a marker file that exists until this node knows that its cluster has formed.
 std::filesystem::path forming_file(const std::filesystem::path& data);
 
-/// Greets the seeds, and answers the greetings of other nodes.
+/// Exchanges greetings, which state identity and membership, with the seeds and other nodes.
 class Greeter {
 public:
     /// The callbacks of a Greeter. They run on event loops.
@@ -41,7 +41,7 @@ public:
     };
     Greeter(net::Loops& loops, const Clock& clock, Handlers handlers);
 
-    /// Begins to greet `seeds`, which are valid peer addresses. Call it at most once.
+    /// Starts periodic handshakes with the seed nodes at `seeds` (valid addresses). Call it once.
     void call(const std::vector<std::string>& seeds, const std::shared_ptr<net::PeerTls>& tls);
     /// Serves a connection of `seed_protocol`. Destroy the connection's server before this object.
     net::FrameSink answer(const net::FrameStream& stream) const;
@@ -56,8 +56,8 @@ private:
     net::Alarm alarm_;
 };
 
-/// A cluster member's service to empty nodes: it contacts the seed nodes, so that they do not
-/// create a second cluster, and admits nodes that ask to join. Thread-safe.
+/// Helps nodes without data to find this node's cluster: contacts the seed nodes, so that they do
+/// not create a second cluster, and admits nodes that ask to join. Thread-safe.
 class SeedService {
 public:
     struct Options {
@@ -66,7 +66,8 @@ public:
         std::string peer_address{};  // the address to advertise; empty: the listener's address
         bool is_new = false;  // this node has just joined or created the cluster through its seeds
         bool is_formed = true;
-        std::function<void()> on_formed{};  // called when the cluster forms, unless `is_formed`
+        /// Called once most seed nodes hold replicas, unless `is_formed` was true from the start.
+        std::function<void()> on_formed{};
     };
     using Admitted = std::function<void(Result<cluster::JoinAnswer>)>;
     struct Hooks {
@@ -76,13 +77,13 @@ public:
 
     SeedService(net::Loops& loops, const Clock& clock, std::string cluster_id, Options options);
 
-    /// Starts greeting the seed nodes. `listens_at` is the address of this node's peer listener.
+    /// Starts contacting the seed nodes. `listens_at` is the address of this node's peer listener.
     void call(const std::shared_ptr<net::PeerTls>& tls, const std::string& listens_at);
-    /// Starts admitting nodes. Until this call, greetings say that this node has no replica.
+    /// Starts admitting joining nodes. Until then, this node tells others that it has no replica.
     void serve(Hooks hooks);
     /// Serves a connection of `seed_protocol` or `join_protocol`.
     net::FrameSink answer(const net::FrameStream& stream);
-    /// Fails as unavailable while the cluster has not formed, or this new node has no replica yet.
+    /// Fails as unavailable until most seed nodes have held replicas, and a new node has its own.
     Status ready() const;
 
 private:
@@ -100,7 +101,7 @@ private:
     Greeter greeter_;  // declared last, because its callbacks use the other members
 };
 
-/// One request to join a cluster, from an empty node to a member. Thread-safe.
+/// One request to join a cluster, from a node without data to a member. Thread-safe.
 class JoinAttempt {
 public:
     JoinAttempt(net::Loops& loops, const net::PeerAddress& member,

@@ -9,7 +9,7 @@
 
 namespace cmq::node {
 
-/// Replaces any path when nodes compare settings, as a file may have another name on each machine.
+/// Stands for any path when nodes compare their settings, as paths may differ between machines.
 inline constexpr auto some_file = "FILE";
 
 /// Returns the settings that all nodes must share, by key, in cmq.yaml syntax; empty if unset.

@@ -1,4 +1,4 @@
-// protocol/field_writer.h: writes the listed fields of an answer (api/fields.h) as JSON.
+// protocol/field_writer.h: writes an API response as JSON, from its field list in api/fields.h.
 #pragma once
 
 #include "base/text.h"
@@ -7,7 +7,7 @@
 
 namespace cmq::protocol {
 
-/// A field visitor that writes each field as JSON. `shown` holds broker::Shown flags.
+/// A visitor that writes a struct's fields as JSON. `shown` holds formatting flags (broker::Shown).
 class JsonFields : public broker::JsonFieldVisitor<JsonFields> {
     using Shown = broker::Shown;
 
@@ -24,7 +24,7 @@ public:
         if (part) write(*part);
     }
 
-    /// Each overload writes JSON members that are derived from the argument.
+    /// Each overload writes JSON members that are computed from the argument, not stored in it.
     void computed(const broker::Attributes& given);
     void computed(const broker::TopicView& topic);
     void computed(broker::SubscriptionAttributes in_force, const broker::QueueView& queue);

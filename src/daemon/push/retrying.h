@@ -13,7 +13,7 @@
 
 namespace cmq::push {
 
-/// Returns whether the status of `response` rules out another attempt, as `target` is configured.
+/// Returns whether `target` is configured not to retry a push after the HTTP status of `response`.
 bool has_final_status(const broker::PushTarget& target,
                       const Result<net::HttpClient::Response>& response);
 
@@ -28,7 +28,7 @@ std::optional<std::chrono::milliseconds> pause_after(
     const broker::PushTarget& target, const broker::Delivery& message,
     const Result<net::HttpClient::Response>& response, Stamp now);
 
-/// Describes a failed push as "HTTP 422", "timeout" or "connection error: ..."; otherwise empty.
+/// Describes a failed push as "HTTP 422", "timeout" or "connection error: ..."; empty for others.
 std::string reason_of(const Result<net::HttpClient::Response>& response);
 
 }  // namespace cmq::push

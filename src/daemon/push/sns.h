@@ -8,11 +8,11 @@
 namespace cmq::push {
 
 /// Builds the HTTP request that pushes a message as an SNS notification.
-/// errors  invalid: the address of the target; corrupt: the properties of the message.
+/// errors  invalid: the target's URL is malformed; corrupt: the message's properties are damaged.
 Result<Letter> notification_letter(const broker::PushTarget& target, const Parcel& parcel,
                                    Stamp now);
 /// Builds the HTTP request that asks the endpoint of a pending or unsubscribed SNS subscription to
-/// confirm. errors  invalid: the address of the target.
+/// confirm the subscription. errors  invalid: the target's URL is malformed.
 Result<Letter> confirmation_letter(const broker::PushTarget& target, Stamp now);
 
 }  // namespace cmq::push

@@ -9,15 +9,15 @@
 
 namespace cmq::push {
 
-/// Returns the HMAC key in a subscription's secret.
+/// Extracts from a subscription's `secret` the HMAC key with which its pushes are signed.
 std::string signing_key(broker::Protocol protocol, const std::string& secret);
 
 /// Adds the headers webhook-id, webhook-timestamp and webhook-signature, if the target has a
-/// secret. The body must be complete. All attempts for one message and subscription share the id.
+/// secret. The HTTP body must be final. Retries of a message to one subscription keep the same id.
 void sign_webhook(Letter& letter, const broker::PushTarget& target, const broker::Delivery& message,
                   Stamp now);
 
-/// Adds the subscription's own headers and credentials; each replaces a default of the same name.
+/// Adds a subscription's custom HTTP headers and credentials, replacing defaults of the same name.
 /// errors  invalid: the stored headers are malformed.
 Status add_secret_headers(Letter& letter, const broker::PushTarget& target);
 

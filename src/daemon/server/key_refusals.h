@@ -16,20 +16,20 @@ namespace cmq::server {
 struct RefusedRequest {
     enum class Access : std::uint8_t {
         unproven,    // The signature is wrong, so anyone may have sent the request.
-        locked_out,  // The signature is right, but the key can do nothing.
+        locked_out,  // The signature is right, but the key may not make any request.
         admitted,
     };
 
     auth::Key key{};  // null if the broker does not know the key
     Access access = Access::admitted;
-    std::string_view action{}, remote{};  // `action` is empty if it is not known
+    std::string_view action{}, remote{};  // the API action (empty if unknown); the client's address
     Code kind = Code::invalid;
     std::string code{}, text{};    // the error's code and message
-    bool is_from_toolkit = false;  // The client is cmq or its console.
+    bool is_from_toolkit = false;  // The client is the cmq command or the web console.
 };
 
-/// Classifies `error` for RefusedRequest::kind. Returns Code::empty for an error that clients wait
-/// out or work around.
+/// Returns the category under which a refused request is counted. Code::empty stands for an error
+/// that clients handle by waiting or by a fallback, which is not worth counting.
 Code kind_of_refusal(const protocol::WireError& error);
 
 /// Counts refused requests by access key, for the node's health report. Thread-safe.
@@ -39,7 +39,7 @@ public:
     void report_to(broker::NodeHealth& health, Steady now);
 
 private:
-    // Requests with valid and invalid signatures are kept apart, so forgeries cannot evict others.
+    // Refusals of validly signed requests have their own log, so forged requests cannot evict them.
     cluster::RefusalLog proven_, unproven_;
 };
 

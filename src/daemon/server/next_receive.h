@@ -19,7 +19,8 @@ namespace cmq::server {
 /// Joins the answers to a delete and its piggybacked receive into one response. Thread-safe.
 class AnswerPair {
 public:
-    /// The callbacks that Exchange::send got for the receive; empty if it has no response.
+    /// The piggybacked receive's response, as callbacks that build it and report whether it was
+    /// written to the client. Both are empty if the receive has no response.
     struct Received {
         Callback<net::Response()> make{};
         Callback<void(bool)> written{};
@@ -38,7 +39,8 @@ private:
     std::atomic<int> missing_ = 2;
 };
 
-/// Returns the exchange for the receive piggybacked on `deletion`, which must have an AnswerPair.
+/// Returns the request context for the receive that is piggybacked on the delete request
+/// `deletion`, which must have an AnswerPair.
 std::shared_ptr<Exchange> next_receive(std::shared_ptr<Exchange> deletion);
 
 }  // namespace cmq::server

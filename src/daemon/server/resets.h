@@ -18,8 +18,8 @@ class Resets {
 public:
     static constexpr const char* path = "/_cmq/reset";
 
-    /// Queues a reset request and returns true, or refuses it and returns false. The request has no
-    /// key, so it is refused wherever an unsigned SQS request would be. Thread-safe.
+    /// Queues a request to reset the broker, or refuses it and returns false. The request has no
+    /// access key, so it is refused wherever an unsigned SQS request would be. Thread-safe.
     bool add(const net::Request& request, net::Responder answer, const amazon::Options& options);
     /// Runs `reset` once for all requests that wait, and answers them.
     void serve(const std::function<Status()>& reset);

@@ -1,22 +1,22 @@
-// server/rewrites.h: the commands that a node changes before it routes them.
+// server/rewrites.h: changes that a node makes to some client commands before it routes them.
 #pragma once
 
 #include "server/service.h"
 
 namespace cmq::server {
 
-/// Removes from `action` the optional parts that need a newer format than the cluster has.
+/// Removes the optional parts of `action` that the cluster's format version does not support yet.
 void fit_to_format(broker::Action& action, const cluster::Router& router);
 
-/// Returns the command of `call` if it sets a subscription URL that ends in `redacted`, else null.
+/// Returns the command in `call` if it sets a subscription's URL to one ending in ***; else null.
 broker::SetSubscription* redacted_change_in(cluster::Call& call);
-/// Submits a call that `redacted_change_in` matches, without its URL, if that URL is the redacted
-/// form of the subscription's present one; otherwise refuses the call. No redacted URL reaches the
-/// log, where older nodes would take it literally.
+/// Submits a change to a subscription whose URL is redacted (ends in ***). If the URL matches the
+/// subscription's present one, it is dropped from the change; otherwise the call is refused. So no
+/// redacted URL reaches the Raft log, where older nodes would take it literally.
 void submit_redacted_change(const std::shared_ptr<Exchange>& exchange, cluster::Call call);
 
-broker::EditMessage* edit_in(cluster::Call& call);  // null if `call` is not an edit
-/// Peeks at the message that `call` edits, completes the command from it, and submits that.
+broker::EditMessage* edit_in(cluster::Call& call);  // null unless `call` edits a message
+/// Reads the message that `call` edits, copies its properties into the edit, and submits the edit.
 void submit_edit(const std::shared_ptr<Exchange>& exchange, cluster::Call call);
 
 }  // namespace cmq::server

@@ -17,12 +17,12 @@ struct Access {
     std::filesystem::path secret_key_file;
     std::string http_endpoint{};  // the endpoint without TLS
     std::string secret_key{};     // set only if the secret may be printed
-    std::string account_id{};     // for SQS and SNS, if one was chosen
+    std::string account_id{};     // the AWS account id for SQS and SNS, if one was chosen
 };
 
-/// Returns the environment variables by which clients find the broker, without unknown values. If
-/// `secret_key` is set, the variables of the AWS SDKs are included, except a key or a region that
-/// this process already has, as other services may need it.
+/// Returns the environment variables by which clients find the broker, omitting unknown values. If
+/// `secret_key` is set, the AWS SDK variables are included. An AWS key or region that is already in
+/// this process's environment is not overridden, as other services may need it.
 std::vector<std::pair<std::string, std::string>> variables_of(const Access& access);
 
 /// Prints a shell `export` line for each of variables_of(access). No other variable is unset.

@@ -1,20 +1,20 @@
-// cli/foreign_words.h: what other tools call our commands and options. Of several rows for one
-// word, the first that fits is taken.
+// cli/foreign_words.h: what other tools call cmq's commands and options, for "did you mean" hints.
+// If a word has several rows, the first that applies is used.
 #pragma once
 
 #include <string_view>
 
 namespace cmq::cmd {
 
-/// Maps words of other tools to one of ours.
+/// Maps other tools' names for a command or option to cmq's name, for "did you mean" hints.
 struct ForeignWord {
-    std::string_view theirs;  // alternatives, separated by |
-    std::string_view ours;    // empty: we have none, and the note says what to do
+    std::string_view theirs;  // other tools' words, separated by |
+    std::string_view ours;    // cmq's word; empty if there is none, and `note` says what to do
     std::string_view note{};
-    std::string_view verb{};  // limits an option's row to the commands that end with this word
+    std::string_view verb{};  // if set, the hint applies only to commands ending in this word
 };
 
-/// Other tools' nouns, in the singular. "message" stands for our commands that have no noun.
+/// Maps other tools' nouns (singular) to cmq's. "message" stands for commands such as `cmq send`.
 inline constexpr ForeignWord foreign_nouns[]{
     {"q|stream|str|mq", "queue"},
     {"exchange|subject|channel", "topic"},
@@ -29,8 +29,8 @@ inline constexpr ForeignWord foreign_nouns[]{
     {"cert", "certificate"},
 };
 
-/// Other tools' whole commands, and then their verbs. A row never leads to a command that destroys
-/// more than the other tool's does.
+/// Maps other tools' commands, and then their verbs, to cmq's. A row never suggests a command that
+/// destroys more data than the other tool's command does.
 inline constexpr ForeignWord foreign_commands[]{
     {"start|up|run|dev|server|broker|daemon|server run|server start|broker start", "serve",
      "--dev needs no configuration"},
@@ -99,8 +99,8 @@ inline constexpr ForeignWord foreign_commands[]{
      "a dead-letter queue is an ordinary queue; see --dead-letter in: cmq queue set --help"},
 };
 
-/// Other tools' options, without dashes; only a single letter keeps its case. A row fits a command
-/// that has the option or the ARGUMENT in `ours`.
+/// Maps other tools' options (without dashes; lower case except single letters) to cmq's. A row
+/// applies only to a command that has the option or positional ARGUMENT named in `ours`.
 inline constexpr ForeignWord foreign_options[]{
     {"f|o|file|out|output|to", "", "it writes to standard output: cmq export QUEUE > FILE",
      "export"},

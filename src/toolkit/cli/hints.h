@@ -14,24 +14,24 @@
 
 namespace cmq::cmd {
 
-/// What an error says about an unknown word. Either member may be empty.
+/// A "did you mean" suggestion for an unknown command or option. Either member may be empty.
 struct Hint {
-    std::string name{};  // of a command, a group of commands, an --option or an ARGUMENT
+    std::string name{};  // the suggested command, command group, --option or ARGUMENT
     std::string note{};
 
-    /// Returns the text that follows the error's cause; empty if there is nothing to say.
+    /// Returns the suggestion as text to append to an error message; empty if there is none.
     std::string text() const;
 };
 
-/// Returns the command that `words` begin with in another tool's terms, or else the one whose name
-/// is nearest. `words` must not be empty.
+/// Suggests a cmq command for the unknown command `words` (not empty): the equivalent of another
+/// tool's command, or else the command with the most similar name.
 Hint hint_for_command(const Commands& commands, Words words);
 
-/// Returns the one of `arguments` that other tools call `name`, or that cmq itself calls so.
-/// path  of the command; empty: none was given.
+/// Suggests which of `arguments` the unknown option `name` means, going by other tools' names and
+/// other spellings. `path` is the command, such as "queue set"; empty if none was given.
 Hint hint_for_option(const std::string& path, const Arguments& arguments, const std::string& name);
 
-/// Returns "queue delete" for the command "delete" with the words `queue NAME`; otherwise "".
+/// Detects a verb typed before its noun: returns "queue delete" for `delete queue NAME`; else "".
 std::string swapped_command(const Commands& commands, const std::string& path, const Words& words);
 
 }  // namespace cmq::cmd

@@ -22,11 +22,11 @@ struct OptionBinding {
     std::vector<std::string>* values = nullptr;  // gets a value per occurrence; "" for a flag
 };
 
-/// Appends the values that `words` give to each option.
+/// Parses a command line, appending each option's values to its OptionBinding::values.
 ///
-/// words    those before `--`.
+/// words    the command-line arguments before `--`.
 /// returns  the other words in order: positional arguments and unknown options. Parsing stops at a
-///          flag with a value or an option without one, which is then the last word returned.
+///          flag that has a value or an option that lacks one; that word is the last one returned.
 /// errors   internal: CLI11 rejects the options, for example two with the same name.
 Result<std::vector<std::string>> parse_options(const std::vector<OptionBinding>& options,
                                                const std::vector<std::string>& words);

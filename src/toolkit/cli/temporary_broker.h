@@ -1,4 +1,5 @@
-// cli/temporary_broker.h: tells commands run by `cmq with` whether its broker has ended for good.
+// cli/temporary_broker.h: `cmq with` runs a command against a temporary broker; this file lets that
+// command find out whether the broker has ended for good.
 //
 // `cmq with` lists its endpoints in a file in $CMQ_WITH, and locks that file. The lock ends with
 // the process, even if it is killed.
@@ -13,13 +14,13 @@
 
 namespace cmq::cmd {
 
-/// Writes and locks the file that lists the comma-separated `endpoints` of `cmq with`. The broker
-/// counts as running while the returned descriptor is open.
+/// Writes and locks a file that lists the comma-separated `endpoints` of the temporary broker of
+/// `cmq with`. The broker counts as running while the returned descriptor is open.
 Result<Descriptor> mark_temporary_broker(const std::filesystem::path& directory,
                                          const std::string& endpoints);
 
-/// Returns a function for client::Options::check_broker that fails once `cmq with` has ended. The
-/// function is empty if `endpoints` do not lead to the broker of `cmq with`.
+/// Returns a check (for client::Options::check_broker) that fails once the temporary broker of
+/// `cmq with` has ended. The function is empty if `endpoints` do not belong to that broker.
 std::function<Status()> temporary_broker_check(const std::string& endpoints);
 
 }  // namespace cmq::cmd

@@ -10,7 +10,7 @@
 
 namespace cmq::cmd {
 
-/// Whether `to`, written as for --to, is a web server or a function.
+/// Returns whether the subscription target `to` (as for --to) is a URL or a serverless function.
 bool is_webhook_target(std::string_view to);
 
 /// Returns how `options` change a subscription's headers and credentials, with the values hidden.
@@ -22,10 +22,10 @@ std::vector<Difference> secret_differences(const client::SubscriptionDetails& pr
 Words hidden_settings(const client::SubscriptionDetails& present,
                       const client::SubscribeOptions& options);
 
-/// Warns of a signing secret that was probably copied together with the text around it.
+/// Warns if a webhook signing secret seems to have been pasted together with surrounding text.
 void warn_of_secret(std::string_view secret, const SubscribeOptions& given, std::ostream& err);
 
-/// Refuses the webhook settings that the broker would refuse, and names their keys in a seed file.
+/// Rejects webhook settings that the broker would refuse, naming the key in the `cmq apply` file.
 Status check_webhook(const client::SubscriptionDetails& present,
                      const client::SubscribeOptions& options);
 

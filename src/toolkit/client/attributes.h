@@ -1,4 +1,4 @@
-// client/attributes.h: changes of attributes (api/attributes.h) as parameters of the API.
+// client/attributes.h: encodes changes of attributes (api/attributes.h) as API request parameters.
 #pragma once
 
 #include <string>
@@ -32,8 +32,8 @@ void add_texts_and_booleans(auth::Parameters& parameters, const auto& table, con
 }
 
 /// Checks that the broker has applied `changes`, since an older broker ignores attributes that it
-/// does not know. Fetches the object with the call `read`, and looks for each tagged attribute that
-/// was set to a non-default value. If that call fails, the check passes.
+/// does not know. Fetches the object with the call `read`, and looks for each attribute newer than
+/// format version 11 that was set to a non-default value. If that call fails, the check passes.
 /// errors  invalid: names the ignored attributes, and the broker's release.
 template <class Table>
 Status check_attributes_known(Session& session, const Table& table,
@@ -56,8 +56,8 @@ Status check_attributes_known(Session& session, const Table& table,
     return require(feature::tagged_attributes, ignored.empty(), {ignored}, &session);
 }
 
-/// Returns `changes` without `sqs_sizes`. Seed files turn that attribute on for whatever they
-/// create, and must also work with a broker that lacks it.
+/// Returns `changes` without `sqs_sizes` (use SQS's size limit). Files for `cmq apply` turn that
+/// attribute on for whatever they create, but must also work with an older broker that lacks it.
 inline broker::AttributeChanges required_at_creation(broker::AttributeChanges changes) {
     changes.sqs_sizes.reset();
     return changes;

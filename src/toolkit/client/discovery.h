@@ -13,7 +13,7 @@
 
 namespace cmq::client {
 
-/// The most nodes that a client remembers; it bounds the search while the network is down.
+/// The most nodes that a client remembers; limits how many it tries while the network is down.
 inline constexpr std::size_t discovered_nodes_max = 16;
 
 struct AdvertisedNodes {
@@ -35,8 +35,8 @@ public:
     Discovery(std::string endpoints, AdvertisedNodes known, Save save)
         : endpoints_(std::move(endpoints)), save_(std::move(save)), known_(std::move(known)) {}
 
-    /// Returns whether the discovered nodes apply to `endpoints`. A caller that changes
-    /// Options::endpoints wants those nodes and no others.
+    /// Returns whether `endpoints` is the list from which the nodes were discovered. A caller that
+    /// passes a different list wants only those endpoints, and no discovered nodes.
     bool is_for(const std::string& endpoints) const { return endpoints == endpoints_; }
     AdvertisedNodes known() const;
     /// Updates the known nodes over a working `connection`, at most once in ten seconds.

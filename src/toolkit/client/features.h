@@ -18,17 +18,17 @@
 
 namespace cmq::client {
 
-/// The test for a broker that lacks a feature, and the error if there is no fallback.
+/// A feature that an older broker may lack: how to detect that, and the error to report.
 template <class Evidence>
 struct Feature {
     bool (*is_lacking)(const Evidence&);
     Code code = Code::internal;
-    std::string_view refusal{};  // `require` fills in each {} and {release}
+    std::string_view refusal{};  // the error message; `require` fills in each {} and {release}
 };
 
 namespace feature {
 
-/// Returns whether the node that got the request runs a release without that action.
+/// Returns whether `error` says that the broker's release does not know the requested API action.
 inline bool no_action(const Error& error) { return api::is(error, api::Row::unknown_action); }
 /// Returns whether the cluster still has a node of a release that cannot carry out the request.
 inline bool no_format(const Error& error) { return api::is(error, broker::Reason::format_too_old); }
@@ -37,14 +37,14 @@ inline bool is_invalid(const Error& error) { return error.code == Code::invalid;
 inline bool is_not_found(const Error& error) { return error.code == Code::not_found; }
 inline bool no_drops(const QueueDetails& queue) { return !queue.drops; }
 inline bool no_retry_count(const QueueDetails& queue) { return !queue.retrying; }
-/// Returns `!is_shown`: the test for features whose caller inspects the answer itself.
+/// Returns `!is_shown`, where the caller has itself checked whether a response shows the feature.
 inline bool is_absent(const bool& is_shown) { return !is_shown; }
 template <broker::FormatVersion since>
 bool is_before(const std::uint64_t& format) {
     return format < since.value;
 }
 
-// Callers do without the following features, or word the error themselves.
+// If the broker lacks one of the following features, callers fall back or write their own error.
 inline constexpr Feature<Error> consuming_deletes{no_action_or_format};
 inline constexpr Feature<Error> declared_queues{no_format};
 inline constexpr Feature<Error> diagnoses{is_invalid};
@@ -61,7 +61,7 @@ inline constexpr Feature<Error> sqs_sizes{no_format};
 inline constexpr Feature<Error> tenants{no_action_or_format};
 inline constexpr Feature<Error> watches{no_action_or_format};
 
-// Callers pass the following features to `require`.
+// The following features have no fallback: `require` reports the given error if one is missing.
 inline constexpr Feature<Error> consumers{no_action, Code::invalid,
                                           "this broker is too old to list consumers; upgrade it"};
 inline constexpr Feature<Error> edits{no_action, Code::invalid,
@@ -128,9 +128,9 @@ bool lacks(const Feature<Error>& wanted, const Result<T>& answer) {
     return !answer && wanted.is_lacking(answer.error());
 }
 
-/// Fails with the feature's refusal if the broker lacks it. Any other error in `evidence` is left
-/// to the caller. Give one of `words` for each {} of the refusal, and `session` for {release},
-/// which costs a request only when the feature is lacking.
+/// Fails with the error message of `wanted` if `evidence` shows that the broker lacks that feature;
+/// other errors in `evidence` are left to the caller. `words` fill each {} of the message.
+/// `session` fills {release}, which costs a request only when the feature is lacking.
 template <class Evidence>
 Status require(const Feature<Evidence>& wanted, const auto& evidence,
                std::initializer_list<std::string_view> words = {}, Session* session = nullptr) {

@@ -25,14 +25,14 @@ public:
     /// Starts probing the other connections after `head_start`, unless `all[first]` is connected.
     /// Until `finish`, the caller must use only `all[first]`.
     Race(std::span<Connection> all, std::size_t first, std::chrono::milliseconds head_start);
-    /// Ends the race; call it once, after the request. If the request was abandoned, returns the
-    /// index of the connection that answered its probe first.
+    /// Stops probing; call it once, after the request. If the request's slow connection was
+    /// abandoned, returns the index of the connection that answered its probe first.
     std::optional<std::size_t> finish();
 
 private:
     std::span<Connection> all_;
     std::promise<void> finished_;
-    /// For each probed connection: its index in `all_`, and whether its probe has won the race.
+    /// For each probed connection: its index in `all_`, and whether it was the first to answer.
     std::vector<std::pair<std::size_t, std::future<bool>>> rivals_;
 };
 

@@ -28,8 +28,8 @@ enum class Next : std::uint8_t {
 struct Situation {
     bool may_repeat = true;    // It does no harm if the request is executed twice.
     bool was_reached = true;   // The broker has answered before, so its address is right.
-    bool awaits_nodes = true;  // The caller also retries outages that no leader election can end.
-    bool insists = false;      // The user gave --retry-for.
+    bool awaits_nodes = true;  // Also retry outages that last until failed nodes return.
+    bool insists = false;      // The user gave --retry-for, so more kinds of error are retried.
 };
 
 /// Decides whether a command goes on, skips the message, retries or stops after a request.
@@ -42,7 +42,7 @@ inline bool may_pass(const Error& error) {
     return next_after(error, {.insists = true}) == Next::retry;
 }
 bool lacks_room(const Error& error);       // A queue, a quota or a disk is full.
-bool is_rate_limited(const Error& error);  // Too many requests came.
+bool is_rate_limited(const Error& error);  // A request rate limit was exceeded.
 
 /// Returns the pause before the next attempt; pauses double from 50 to 400 ms.
 std::chrono::milliseconds retry_pause(std::chrono::nanoseconds waited);
@@ -56,14 +56,15 @@ public:
     void resumed();
     enum class Limit : std::uint8_t { none, retries, timeout };
     void give_up(Limit limit = Limit::retries) { reached_ = limit; }
-    Limit reached() const { return reached_; }  // which limit ended the last wait
+    Limit reached() const { return reached_; }  // the limit that made the command stop retrying
 
     const std::function<void(const std::string&)> say;
 
 private:
     std::mutex mutex_;
     std::set<std::string> outage_;  // the reasons reported since the broker last served a request
-    std::set<std::string> limits_;  // the reported quota and rate errors; kept, as they recur often
+    /// The quota and rate-limit errors already reported; never cleared, because they recur often.
+    std::set<std::string> limits_;
     std::atomic<Limit> reached_ = Limit::none;
 };
 

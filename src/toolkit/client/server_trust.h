@@ -13,7 +13,7 @@ namespace cmq::client {
 
 class ServerTrust {
 public:
-    /// ca_file      PEM; empty: the system's. It is read at the first handshake.
+    /// ca_file      the trusted CAs in PEM, read at the first handshake; empty: the system's CAs.
     /// fingerprint  SHA-256 of the only trusted CA, as 64 hex digits in lower case. If it is given,
     ///              `ca_file` and `host` are ignored.
     ServerTrust(std::string host, std::filesystem::path ca_file, std::string fingerprint);
@@ -23,7 +23,7 @@ public:
     /// Makes the handshakes of `context` fail for untrusted servers. This object must outlive
     /// `context`.
     void guard(SSL_CTX* context);
-    /// Makes the next handshake read the CA file again, which a rotation may have replaced.
+    /// Makes the next handshake read the CA file again, which a CA rotation may have replaced.
     void reload();
 
     /// Returns why the last server was refused; empty if it was not.

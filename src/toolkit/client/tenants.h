@@ -23,7 +23,7 @@ struct NewKey {
     std::string name{};  // An older broker ignores the name; Tenants::key_named detects that.
 };
 
-/// Returns whether `error` refuses to change or delete the last operator key without `force`.
+/// Returns whether `error` says that changing or deleting the last admin access key needs `force`.
 bool is_last_operator(const Error& error);
 
 /// The client's calls for namespaces, keys and the audit log. A namespace is given by its name or
@@ -35,7 +35,7 @@ public:
 
     Result<broker::NamespaceView> create_namespace(const broker::CreateNamespace& command);
     Result<broker::NamespaceView> set_namespace(const broker::SetNamespace& command);
-    /// errors  exists: it is not empty.
+    /// Deletes the namespace `space`. errors  exists: the namespace is not empty.
     Status delete_namespace(const std::string& space);
     /// Returns the namespace `space`, by default the caller's.
     Result<broker::NamespaceView> name_space(const std::optional<std::string>& space = {});
@@ -46,22 +46,22 @@ public:
     Result<broker::KeyChanged> import_key(const NewKey& key, const std::string& id,
                                           const std::string& secret);
     Result<broker::KeyChanged> set_key(const broker::SetKey& command);
-    /// Replaces the key `id` and returns its successor. An older broker, which does not report
-    /// KeyDefinition::origin, ignores `new_id` and `secret`.
+    /// Replaces the access key `id`, and returns the new key. An older broker ignores `new_id` and
+    /// `secret`; it can be recognised by a result without KeyDefinition::origin.
     Result<broker::KeyChanged> rotate_key(const std::string& id, std::chrono::seconds grace,
                                           const std::string& new_id = {},
                                           const std::string& secret = {});
-    /// Deletes the key `id`. With `force`, even the last operator key may be deleted.
+    /// Deletes access key `id`. With `force`, even the last operator (admin) key may be deleted.
     Result<broker::KeyChanged> delete_key(const std::string& id, bool force);
     /// Returns the key `id`, by default the caller's.
     Result<broker::KeyView> key(const std::optional<std::string>& id = {});
     /// Looks a key up by name. Returns nothing if there is no such key, or no such namespace.
     Result<std::optional<broker::KeyView>> key_named(const std::string& name,
                                                      const std::optional<std::string>& space);
-    /// Returns the fate of a key id, or with `space` of a key name; see KeyView::was_removed.
+    /// Reports whether an access key was removed. `text` is its id or, with `space`, its name.
     Result<broker::KeyView> key_history(const std::string& text,
                                         const std::optional<std::string>& space = {});
-    /// Returns all keys of `space`, or without `space`, all keys that the caller may see.
+    /// Returns the access keys of namespace `space`; by default, all that the caller may see.
     Result<broker::KeyList> keys(const std::optional<std::string>& space = {});
 
     Result<broker::AuditPage> audit(const broker::ListAudit& query);  // fetches one page

@@ -13,17 +13,17 @@ namespace cmq::expect {
 
 inline constexpr std::size_t flow_table_rows_max = 30;
 
-/// Returns why the broker drops a message, in words. `reason` is the label of the metric.
+/// Turns `reason`, a label of the dropped-messages metric, into a phrase for the user.
 std::string drop_in_words(std::string reason);
 
-/// Returns a heading and a table of the message counts between two readings of the broker's totals,
-/// without a final line end; empty if there are no rows. If nothing was sent between the readings,
-/// the messages in question came earlier, so the table shows the totals of `after`.
+/// Returns a titled table of how the broker's message counters grew from `before` to `after`,
+/// without a final newline; empty if there are no rows. If nothing was sent in between, the
+/// messages of interest were sent earlier, so the table shows the totals of `after`.
 /// named  queues and topics that have a row even if nothing happened to them.
 std::string flow_table(const broker::FlowList& before, const broker::FlowList& after,
                        const std::set<std::string>& named);
 
-/// Returns the warnings of `cmq expect --strict` about messages lost between two readings.
+/// Returns the `cmq expect --strict` warnings about messages lost between two counter snapshots.
 std::vector<std::string> flow_warnings(const broker::FlowList& before,
                                        const broker::FlowList& after,
                                        const std::vector<std::string>& ignored);

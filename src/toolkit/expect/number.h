@@ -11,7 +11,7 @@ namespace cmq::expect {
 
 struct Number {
     double rounded = 0;
-    std::string digits{};  // unsigned digits, kept only for an integer that `rounded` may distort
+    std::string digits{};  // an integer's exact digits (no sign), if `rounded` may be inexact
 };
 
 /// Converts `value`, which must be the number at `pointer` in the JSON `text`, to a Number.

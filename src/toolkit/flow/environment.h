@@ -25,7 +25,7 @@ public:
 
     virtual std::unique_ptr<Thread> start(std::function<void()> work) = 0;
     virtual void pause(std::chrono::milliseconds time) = 0;
-    /// Waits for `notify`, at most until `end`; Steady::max(): no limit. May return early.
+    /// Waits for `notify`, at most until `end` (Steady::max() for no limit). May wake spuriously.
     virtual void wait(std::condition_variable& changed, std::unique_lock<std::mutex>& lock,
                       Steady end) = 0;
     virtual void notify(std::condition_variable& changed) = 0;

@@ -1,9 +1,10 @@
-// node/shards/directory_file.h: stores a node's copy of the cluster directory on disk. The copy
-// lets the node check keys and route requests while the first shard is down, even after a restart.
+// node/shards/directory_file.h: stores a node's copy of the cluster directory (the registry of
+// nodes, namespaces and keys) on disk. The copy lets the node check keys and route requests while
+// the first shard, which owns the registry, is down, even after a restart.
 //
 //     u32 checksum | u8 format | cluster | broker::DirectoryCopy | broker::DirectoryChange ...
 //
-// Since format 18, the numbers of the deleted namespaces follow the copy.
+// Since format version 18, the numbers of the deleted namespaces follow the copy.
 //
 // The checksum is the CRC32C of the next three fields, plus that of each change (since version 16).
 // Updating it commits a change. So an interrupted append is ignored, whereas the loss of a
@@ -26,14 +27,14 @@ namespace cmq::node {
 
 std::filesystem::path directory_file(const std::filesystem::path& data);
 
-/// Writes the whole cluster directory `copy` to its file in `data`. errors  io, disk_full.
+/// Writes `copy` of the cluster's registry to its file in directory `data`. errors  io, disk_full.
 Status write_directory(store::Files& files, const std::filesystem::path& data,
                        std::string_view cluster_id, const broker::DirectoryCopy& copy);
 
-/// Keeps the cluster directory's file current: appends changes, and rewrites it at twice the size.
+/// Saves the cluster's registry: appends changes to a file, and rewrites it when its size doubles.
 class DirectoryWriter {
 public:
-    /// Saves `copy`. errors  io, disk_full; the next call then rewrites the whole file.
+    /// Saves the cluster's registry. errors  io, disk_full; the next call then rewrites the file.
     Status write(store::Files& files, const std::filesystem::path& data,
                  std::string_view cluster_id, const broker::DirectoryCopy& copy);
 
@@ -46,13 +47,13 @@ private:
     std::uint64_t size_ = 0, rewrite_at_ = 0;
 };
 
-/// Reads this node's copy of the cluster directory. Returns null if the file is missing or belongs
+/// Reads this node's copy of the cluster's registry. Returns null if the file is missing or belongs
 /// to another cluster, as it may after a restore from a backup. errors  corrupt, io.
 Result<cluster::SharedDirectory> read_directory(store::Files& files,
                                                 const std::filesystem::path& data,
                                                 std::string_view cluster_id);
 
-/// Returns the cluster id in the directory's file; nothing without a file. errors  corrupt, io.
+/// Returns the cluster id in the node's registry file; nothing without a file. errors  corrupt, io.
 Result<std::optional<std::string>> cluster_of_directory(store::Files& files,
                                                         const std::filesystem::path& data);
 

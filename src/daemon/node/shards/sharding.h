@@ -1,5 +1,5 @@
 // node/shards/sharding.h: runs the shard agent (cluster/shards/agent.h) on a thread of its own, and
-// gives each new copy of the directory to the rest of the node.
+// gives each new copy of the directory (the cluster's registry) to the rest of the node.
 //
 //     the engine ──news──┐                 ┌──► directory.db
 //     other nodes ─calls─┼──► ShardAgent ──┼──► keys, admission, routing
@@ -29,14 +29,15 @@
 
 namespace cmq::node {
 
-/// Runs the ShardAgent on its own thread. Thread-safe. Stop it before the router and the engine.
+/// Runs the ShardAgent, which coordinates this node with the other shards, on its own thread.
+/// Thread-safe. Stop it before the router and the engine.
 class Sharding final : private cluster::Surroundings {
 public:
     struct Options {
         NodeId self{};
         std::string cluster_id{};
         std::filesystem::path data{};
-        /// The `cluster.replicas` that a leader proposes if none is set yet.
+        /// The replicas per shard that this node proposes as leader, if the cluster has set none.
         std::int64_t replicas = 0;
         int timer_speedup = 1;
     };
@@ -46,27 +47,28 @@ public:
         cluster::Links& links;
         Keys& keys;
         std::function<void(const broker::DirectoryView&)> on_nodes;
-        /// Receives this node's shard (0 if none) and, on the first shard's leader, the status.
+        /// Gets this node's shard (0 if none) and, if it leads shard 1, the cluster's status.
         std::function<void(ShardId, broker::ClusterView)> on_overview;
-        /// Called each second once this node has left its shard, with its next incarnation's id.
+        /// Called each second after this node has left its shard, with the id to restart under.
         std::function<void(NodeId)> go_on_as;
     };
 
-    /// Reads the cluster directory from disk. A damaged file is ignored until a new copy arrives.
+    /// Reads the cluster's registry from disk. A damaged file is ignored until a new copy arrives.
     Sharding(Options options, store::Files& files, const Clock& clock);
     ~Sharding() override;
 
-    /// Stores `ports` and passes them the cluster directory. Call it before serving requests.
+    /// Stores `ports` and passes them the cluster's registry. Call it before serving requests.
     void connect(Ports ports);
-    void start(broker::NodeEntry row);  // `row` is this node's own entry in the cluster directory
+    void start(broker::NodeEntry row);  // `row` is this node's entry in the node registry
     void stop();
 
-    void know(engine::ShardNews news);  // the engine calls it, possibly before `start`
-    /// Serves another node's call about shards. Returns false if `request` is something else.
+    void know(engine::ShardNews news);  // reports the local shard's state; may precede `start`
+    /// Serves another node's RPC about shards. Returns false if `request` is another kind of RPC.
     bool hear(NodeId from, std::string_view request, const cluster::Responder& reply);
-    /// Serves a cluster request that is for the shard agent. Returns false if it is for the engine.
+    /// Serves a request to describe the cluster, or to add or remove a shard; false for any other.
     bool serve(const engine::ClusterRequest& request, const engine::Continuation& done);
-    /// Answers with the cluster status without the first shard's leader. Needs `directory()`.
+    /// Builds the cluster status by asking every node, for when the first shard has no leader.
+    /// `directory()` must not be null.
     void survey(const engine::Continuation& done);
     /// Admits a node that restores a lost shard from a backup; see cluster::admit_restored.
     void restore(const cluster::RestoreShard& request,
@@ -74,16 +76,17 @@ public:
 
     /// Calls `see` with the shard agent on the agent's thread, unless the node is stopping.
     void look(std::function<void(const cluster::ShardAgent&)> see);
-    /// `when` waits for a Condition, which it tests on the agent's thread. It calls `then` once:
-    /// with true as soon as the condition holds, with false after `timeout` or when the node stops.
     using Condition = std::function<bool(const cluster::LocalShard&, const broker::DirectoryCopy&)>;
+    /// Waits for `holds`, which it tests on the shard agent's thread. Calls `then` once: with true
+    /// as soon as the condition holds, with false after `timeout` or when the node stops.
     void when(Condition holds, std::chrono::milliseconds timeout, std::function<void(bool)> then);
 
-    cluster::SharedDirectory directory() const;  // null: this node has no copy of the directory
+    cluster::SharedDirectory directory() const;  // the cluster's registry; null if there is none
 
     struct Standing {
-        bool is_spare = false;  // the node has a cluster directory, but is no shard's replica
-        /// True once a replica has its shard's state; for a spare, once the first shard is in sync.
+        bool is_spare = false;  // the node has the cluster's registry, but holds no replica
+        /// True once this node has its shard's state or, if it is no replica, once a majority of
+        /// the first shard's replicas is in sync.
         bool has_joined = false;
         bool misses_first = false;  // the first shard's leader has not answered for seconds
         bool reaches_leader = false;
@@ -134,7 +137,7 @@ private:
     std::unique_ptr<Ports> ports_;
     Mailbox<std::function<void()>> tasks_;
 
-    // Only the agent's thread uses the fields below.
+    // Only `thread_`, which runs the shard agent, uses the fields below.
     broker::NodeEntry self_;
     cluster::LocalShard local_;
     std::unique_ptr<cluster::ShardAgent> agent_;

@@ -25,11 +25,11 @@ std::optional<std::string> danger_of_position(std::span<const std::string> befor
 /// Returns the index of the script if `words` certainly run a POSIX shell with -c.
 std::optional<std::size_t> find_shell_script(std::span<const std::string> words);
 
-// A `shape` is an argument with NUL for each byte of its placeholders.
-
-/// Returns whether `shape` has only letters, digits and _./=:- around its placeholders.
+/// Returns whether an argument has only letters, digits and _./=:- around its placeholders, such as
+/// {}. `shape` is the argument with NUL for each byte of a placeholder.
 bool is_plain_shape(const std::string& shape);
-/// Returns whether `shape` is plain, a URL, or a path with blanks that does not read as a command.
+/// Returns whether an argument looks like data, not shell code: a plain word, a URL, or a path with
+/// spaces. `shape` is the argument with NUL for each byte of a placeholder, such as {}.
 bool is_data_shape(const std::string& shape, const IsProgram& is_program);
 
 }  // namespace cmq::cmd

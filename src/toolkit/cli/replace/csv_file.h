@@ -25,12 +25,11 @@ struct CsvRules {
 
 struct CsvFile {
     std::deque<InputRecord> rows{};  // without the header and the empty rows
-    std::uint64_t empty_rows = 0;    // not counting blank lines
+    std::uint64_t empty_rows = 0;    // rows whose cells are all empty; blank lines do not count
 };
 
 /// Reads a CSV file from `descriptor` to its end, and checks every row.
-/// errors  invalid: a bad separator, or the file is too large, malformed or ambiguous; io;
-/// timed_out.
+/// errors  invalid: a bad separator, or a file too large, malformed or ambiguous; io; timed_out.
 Result<CsvFile> read_csv_file(int descriptor, const CsvRules& rules, Deadline deadline);
 
 }  // namespace cmq::cmd

@@ -16,20 +16,20 @@ namespace cmq::cmd {
 
 enum class BodyIn : std::uint8_t { input, arguments };
 
-/// Checks and fills the placeholders in a worker's command. In all member functions, `words` are
-/// the program and its arguments.
+/// Checks and fills placeholders such as {} in the command that a worker runs for each message. In
+/// all member functions, `words` are the program and its arguments.
 struct Placeholders {
     struct Job {
         std::string body, number;
         std::uint64_t slot = 1;
     };
     struct Filled {
-        std::vector<std::string> words{};  // empty: the body is an empty row, and nothing runs
-        std::string warning{};             // about this job; may be empty
-        std::string advice{};  // advice about the options rather than this job; may be empty
+        std::vector<std::string> words{};  // the command; empty: skip this job, a blank row
+        std::string warning{};             // a warning about this job's values; may be empty
+        std::string advice{};  // advice about cmq's options, not about this job; may be empty
     };
 
-    bool is_on = false;  // false: only an argument that is exactly {} is filled, as for --arg
+    bool is_on = false;  // true: fills all placeholders; false (--arg): only a lone {}
     std::optional<std::string> separator{};  // the column separator, a regular expression
     bool is_csv = false;
 
@@ -38,14 +38,14 @@ struct Placeholders {
     Status check(const std::vector<std::string>& words, const IsProgram& is_program) const;
     /// Fails with `invalid` if a `sh -c` script needs $1, but no argument follows its $0.
     Status check_script(const std::vector<std::string>& words, BodyIn body) const;
-    /// Returns a warning if `fill` puts a value into a $0 that the shell script does not read.
+    /// Returns a warning if a placeholder becomes the $0 of a `sh -c` script that never reads $0.
     std::optional<std::string> script_warning(const std::vector<std::string>& words) const;
     /// Returns a warning for each argument with a placeholder that will not be filled.
     std::vector<std::string> warnings(const std::vector<std::string>& words) const;
-    /// Returns a warning if `fill` makes the body an argument that could run as code.
+    /// Returns a warning if the message body would become an argument that could run as code.
     std::optional<std::string> code_warning(const std::vector<std::string>& words) const;
     /// Returns `words`, which must have passed `check`, with the placeholders filled from `job`.
-    /// errors  invalid: the job must not run with this body.
+    /// errors  invalid: the job's message body cannot safely be put into the command.
     Result<Filled> fill(const std::vector<std::string>& words, const Job& job) const;
 };
 

@@ -8,8 +8,8 @@
 
 namespace cmq::cmd {
 
-/// Returns whether `script` certainly expands its own $1, $@ or $*, does not mention $0, and does
-/// not handle missing arguments. True makes cmq refuse the command, so any doubt gives false.
+/// Returns whether a `sh -c` script certainly expands $1, $@ or $*, never mentions $0, and does not
+/// handle missing arguments. True makes cmq refuse the command, so any doubt gives false.
 bool needs_first_argument(const std::string& script);
 
 /// Returns whether `script` mentions $1 or a later argument, but not $0.

@@ -21,21 +21,21 @@ struct QueueStatus {
 };
 
 /// Fetches the queue's details, and decides whether it is empty. Up to `held` messages in flight
-/// are the caller's own, and do not count. errors  the broker's, unchanged.
+/// are the caller's own, and do not count. Errors from the broker are returned unchanged.
 Result<QueueStatus> queue_status(client::Client& client, const std::string& queue,
                                  std::uint64_t held = 0);
 
 /// Returns a notice about the delayed messages that an "empty" queue still has; empty if none.
 std::string left_behind(const client::QueueDetails& details, const std::string& queue);
 
-/// How long a command waits without progress before it looks for the cause.
+/// How long a command waits on a queue that makes no progress before it looks for the cause.
 inline constexpr std::chrono::seconds stall_time{5};
 
-/// Returns why the queue delivers nothing; empty if no cause shows, or the key may not see it.
+/// Returns why queue `name` delivers nothing; empty if no cause is found or access is denied.
 std::string cause_of_stall(client::Client& client, const std::string& name);
 
-/// Waits until the queue is empty, and explains a stall on `notices`.
-/// errors  timed_out: it is not empty at `deadline`; the broker's, with advice added.
+/// Waits until the queue is empty. If the queue makes no progress, prints the cause to `notices`.
+/// errors  timed_out: the queue is not empty at `deadline`; any broker error, with advice added.
 Status await_empty(client::Client& client, const std::string& queue, Steady deadline,
                    std::ostream& notices);
 

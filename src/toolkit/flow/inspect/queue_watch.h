@@ -17,7 +17,7 @@
 
 namespace cmq::cmd {
 
-/// The warning to print once if QueueWatch::is_sampling.
+/// The warning to print once if an older broker cannot report every arrival, and must be polled.
 inline constexpr std::string_view sampling_warning =
     "cmq: warning: this broker can only be sampled, so a message that is deleted between two polls "
     "is missed; upgrade all its nodes to see every message\n";
@@ -29,19 +29,19 @@ public:
     QueueWatch(client::Client& client, std::string queue, client::WatchOptions options = {})
         : client_(client), queue_(std::move(queue)), options_(std::move(options)) {}
 
-    /// Starts the watch at the broker. If the queue does not exist, a later call may succeed; the
-    /// watch then covers the queue from its creation. errors  the broker's, unchanged.
+    /// Asks the broker to start buffering the queue's arrivals. If the queue does not exist, a
+    /// later call may succeed, and then covers it from its creation. Returns broker errors as is.
     Status start();
-    /// Calls `take` for each new message, up to those that arrived before this call. After `take`
-    /// has returned false, only `close` may be called.
-    /// errors  unavailable: messages were missed; the broker's, with advice added; those of `take`.
+    /// Calls `take` for each unread message that arrived before this call. After `take` has
+    /// returned false, only `close` may be called.
+    /// errors  unavailable: messages were missed; broker errors, with advice; errors of `take`.
     Status read(const TakePeeked& take);
-    /// Frees the broker's buffer, which would otherwise expire.
+    /// Ends the watch, freeing the broker's buffer of arrivals without waiting for it to expire.
     void close();
 
     bool is_started() const { return is_sampling_ || !options_.cursor.empty(); }
     bool is_sampling() const { return is_sampling_; }
-    /// Returns the sequence number after the last page that was read; 0 when sampling.
+    /// Returns the sequence number after the last message read; 0 if an older broker is polled.
     std::uint64_t position() const { return position_; }
 
 private:
@@ -57,17 +57,17 @@ private:
     bool has_failed_ = false;  // The last request to the broker failed.
 };
 
-/// Whether `subscription` of `topic` gives SNS envelopes to a queue; false if that is not known.
+/// Returns whether `subscription` is known to deliver to a queue in SNS's JSON envelope format.
 bool delivers_envelopes(client::Client& client, std::string_view topic,
                         const client::SubscriptionName& subscription);
 /// Returns the warning that `subscription` (TOPIC.NAME) delivered a body without an SNS envelope.
 std::string bare_body_warning(const std::string& subscription, const std::string& queue);
 
-/// Watches the queues that get SNS envelopes on a development broker, to find bodies that were
-/// published without one. A message does not say whether it was sent or published, so a bare body
-/// counts only if the subscriptions have delivered more messages than envelopes have arrived.
+/// On a development broker, warns if a queue that should get SNS JSON envelopes gets a published
+/// message without one. A message does not say whether it was published or sent directly, so the
+/// warning needs the subscriptions to have delivered more messages than envelopes have arrived.
 ///
-/// This only leads to warnings, so it ignores errors: they must not change a verdict.
+/// The class ignores errors, because a warning must not change whether a test passes.
 class EnvelopeWatch {
 public:
     /// `client` must outlive the watch. `ignored` names queues, topics and subscriptions to skip.
@@ -83,9 +83,9 @@ private:
     struct Target {
         QueueWatch watch;
         bool is_lost = false;
-        std::uint64_t counted = 0;    // arrivals since the queue's creation
-        std::uint64_t delivered = 0;  // deliveries by subscriptions at the last `compare`
-        /// The messages that arrived since the last `compare`, with and without an SNS envelope.
+        std::uint64_t counted = 0;    // messages that have arrived since the queue's creation
+        std::uint64_t delivered = 0;  // subscriptions' total deliveries, as last sampled
+        /// How many messages have arrived with and without an SNS envelope since the last check.
         std::uint64_t envelopes = 0, bare = 0;
     };
     void read_all();
@@ -95,7 +95,7 @@ private:
     std::set<std::string> ignored_, warnings_;
     bool is_on_ = false;
     Steady read_at_{};
-    std::map<std::string, Target> targets_;  // by queue
+    std::map<std::string, Target> targets_;  // by queue name
 };
 
 }  // namespace cmq::cmd

@@ -1,4 +1,4 @@
-// flow/inspect/selection.h: `--id` and `--match` of the commands that handle single messages.
+// flow/inspect/selection.h: selects individual messages of a queue by `--id` and `--match`.
 //
 // The broker looks up ids; conditions are tested here, on pages of peeked messages. Either way
 // only one batch of selected messages is in memory at a time.
@@ -21,25 +21,25 @@
 
 namespace cmq::cmd {
 
-/// The message ids given with `--id`. A decimal id selects all copies of a published message, while
-/// an SQS message id selects only one copy.
+/// The message ids given with `--id`. A decimal id selects every copy that a topic made of a
+/// published message, while an SQS message id selects only one copy.
 class WantedIds {
 public:
     /// Parses the values of `--id`. errors  invalid: a text is not a message id.
     static Result<WantedIds> parse(const std::vector<std::string>& texts);
 
-    /// Returns whether `message` is wanted, and marks its id as found. With no ids, any message is.
+    /// Returns whether `message` has a wanted id (or no ids were given), and marks the id as found.
     bool take(const client::KnownMessage& message);
     /// Returns the ids that have not been found, as they were written.
     std::vector<std::string> missing() const;
     /// Calls `found` for the undeleted messages with these ids, from sequence `start` on, until it
-    /// returns false. errors  the broker's, with advice added; those of `found`.
+    /// returns false. errors  broker errors, with advice added; errors of `found`.
     Status look_up(client::Client& client, const std::string& queue, std::uint64_t start,
                    const TakePeeked& found, const std::function<bool()>& is_interrupted = {}) const;
 
 private:
-    /// The ids as typed, keyed by decimal id and copy number. A text is cleared once its message is
-    /// found.
+    /// Each id as the user typed it, keyed by the decimal message id and, for an SQS id, which copy
+    /// of a published message it names. A text is cleared once its message is found.
     std::map<std::pair<std::string, std::optional<std::uint64_t>>, std::string> texts_;
 };
 
@@ -50,7 +50,7 @@ struct Selection {
 
     void describe(Arguments& arguments);
     bool is_given() const { return !ids.empty() || !conditions.empty() || only_delayed; }
-    /// Warns on `err` of doubtful conditions. errors  invalid: an id or a condition is malformed.
+    /// Warns on `err` of likely mistakes in --match. errors  invalid: a malformed id or condition.
     Status check(std::ostream& err) const;
 };
 
@@ -58,15 +58,15 @@ struct Selection {
 struct SelectedBatch {
     std::vector<client::Selected> messages{};
     std::vector<std::string> origins{};  // each message's source queue; empty: not a dead letter
-    std::uint64_t uncommitted = 0;       // how many are dead letters of uncommitted transactions
+    std::uint64_t uncommitted = 0;       // count of dead letters from uncommitted transactions
 };
 
 struct SelectionResult {
-    std::uint64_t count = 0;             // of selected messages
+    std::uint64_t count = 0;             // how many messages were selected
     std::vector<std::string> missing{};  // ids that selected no message
 };
 
-/// Scans a queue once for selected messages. Without ids and conditions, it selects all ready ones.
+/// Scans a queue once for the messages that --id and --match select; by default, all ready ones.
 struct SelectionPass {
     client::Client& client;
     Environment environment;
@@ -75,18 +75,19 @@ struct SelectionPass {
     std::string attempt{};  // the operation as errors name it, such as "delete messages of"
     std::string origin{};   // selects only dead letters from this queue; empty: any message
     std::size_t batch_size = broker::selected_max;
-    std::string why_unhandled = "the rest stayed, or left the queue meanwhile";  // error text
+    /// Ends the error message if only some of the selected messages were handled.
+    std::string why_unhandled = "the rest stayed, or left the queue meanwhile";
 
-    /// Calls `take` for each batch. Ends early after an interrupt, and then reports no missing ids.
-    /// errors  the broker's, with advice added; those of `take`.
+    /// Calls `take` for each batch of selected messages. An interrupt ends the scan early, with no
+    /// ids reported missing. errors  broker errors, with advice added; errors of `take`.
     Result<SelectionResult> run(const std::function<Status(const SelectedBatch&)>& take) const;
 
-    /// Fails unless every message that was named by its id is among the `handled` ones. Lists the
-    /// missing ids on `err` if several were named.
-    /// errors  not_found, exists: nothing was handled; partial.
+    /// Fails unless every message named by --id was found and handled; `handled` is their count.
+    /// Lists the missing ids on `err` if there are several.
+    /// errors  partial: only some were handled; if none was: not_found (missing ids), else exists.
     Status verdict(const SelectionResult& result, std::uint64_t handled, std::ostream& err) const;
 
-    /// Adds the queue, the attempt and advice to `error`, such as to upgrade an old broker.
+    /// Adds the queue name, the failed operation and advice (such as to upgrade) to `error`.
     tl::unexpected<Error> failed(Error error) const;
 };
 

@@ -36,16 +36,16 @@ inline constexpr std::string_view not_base64 = "the body is not base64";
 struct JobRules {
     static constexpr auto grace_period = Child::grace_default;  // between SIGTERM and SIGKILL
 
-    std::optional<std::chrono::milliseconds> timeout{};  // of one run
+    std::optional<std::chrono::milliseconds> timeout{};  // the time limit for one run
     std::optional<int> dead_letter_exit{};               // the exit status that means "no retry"
-    std::optional<LambdaRules> lambda{};  // nothing: a program gets the body of one message
+    std::optional<LambdaRules> lambda{};  // AWS Lambda-style batches; unset: one body per run
     bool body_as_argument = false;
     Together together = Together::none;
     std::string output_to{};       // the queue that gets each job's output; empty: none
     std::filesystem::path log{};   // the file that gets a JSON line for each job; empty: none
-    Placeholders placeholders{};   // how the body fills the arguments, with `body_as_argument`
-    bool is_output_exact = false;  // text for `output_to` keeps its final line end
-    /// Waits for the reader of standard output, even one that may read only after cmq exits.
+    Placeholders placeholders{};   // how the message body fills {} and the like in arguments
+    bool is_output_exact = false;  // output sent to `output_to` keeps its final newline
+    /// Waits until standard output is read, even if the reading process may wait for cmq to exit.
     bool awaits_reader = false;
 };
 
@@ -56,14 +56,14 @@ struct JobOptions {
     JobRules rules{};
     StartChild start = start_child;
     WriteOutput write = write_fully;
-    std::uint64_t slot = 1;  // distinguishes the programs that run at once
+    std::uint64_t slot = 1;  // the number of this job's slot among those that run in parallel
 };
 
 struct JobFailure {
     enum class Kind : std::uint8_t {
         counted,
         final,     // The message is dead-lettered without a retry.
-        uncounted  // the worker is stopping or cannot go on, which is not the job's fault
+        uncounted  // The worker is stopping or broken, so the job is not blamed.
     };
     std::string reason{};  // the failure as it is reported to the broker
     std::string text{};    // the failure as it is shown to the user
@@ -71,8 +71,8 @@ struct JobFailure {
 };
 
 struct JobRun {
-    client::RunReport report{};  // has the output if a sender or JobRules::output_to wants it
-    std::vector<std::optional<JobFailure>> failures{};  // one for each message
+    client::RunReport report{};  // includes the job's output if it is to be sent anywhere
+    std::vector<std::optional<JobFailure>> failures{};  // per message; unset on success
     Status printed{};               // an error if some of the job's output could not be printed
     bool may_have_printed = false;  // The job may have written to cmq's standard output.
 };
@@ -81,8 +81,8 @@ inline tl::unexpected<Error> stream_closed(const std::string& name) {
     return fail(Code::io, "standard " + name + " is closed; nothing more is received");
 }
 
-/// Runs the program once for `messages`, of which there are several only with LambdaRules. With a
-/// serverless Runtime, `function` runs the job; otherwise it is null.
+/// Runs the worker's program once for `messages` (several only with LambdaRules). `function` is the
+/// serverless function process that runs the job, or null if no serverless runtime is emulated.
 /// errors  io, internal: the program cannot be started.
 Result<JobRun> run_job(const JobOptions& options, const Environment& environment,
                        std::span<const client::Message> messages, WarmFunction* function);
@@ -90,7 +90,7 @@ Result<JobRun> run_job(const JobOptions& options, const Environment& environment
 /// Returns a job's name for output: the start of its body in quotes, safe for a terminal.
 std::string job_name(const client::Message& message);
 
-/// Returns what JobRules::log gets for a run that began at `started`: a JSON line for each message.
+/// Returns the job log's JSON lines, one per message, for a run that began at `started`.
 std::string job_log_lines(const std::string& queue, std::span<const client::Message> messages,
                           const JobRun& run, Stamp started);
 
