@@ -13,37 +13,37 @@
 
 namespace cmq::broker {
 
-/// The ways to lose data, as bits. `loss_names` has the same order.
+/// Bit flags for the ways in which a setting or action can lose data, in `loss_names` order.
 struct Loss {
     enum : unsigned {
-        expiry = 1U << 0,         // Messages expire at once, or before a pause ends.
+        expiry = 1U << 0,         // Stored messages expire at once, or while delivery is paused.
         overflow = 1U << 1,       // A subscription drops the oldest messages beyond its limits.
-        history = 1U << 2,        // No rewind can restore deleted messages.
+        history = 1U << 2,        // Deleted messages kept for replay (rewind) are discarded.
         tickets = 1U << 3,        // Tickets (batches of jobs) are deleted with their results.
-        late = 1U << 4,           // Messages expire while they wait for their turn.
-        given_up = 1U << 5,       // The last attempt of a push or job fails.
-        undeliverable = 1U << 6,  // A subscribed queue is missing, or does not take the size.
-        transactions = 1U << 7,   // Undecided transactions are dropped.
-        removal = 1U << 8,        // An action deletes the object that it names.
+        late = 1U << 4,           // Messages expire in a backlog before they can be delivered.
+        given_up = 1U << 5,       // A message is dropped when its last push or job run fails.
+        undeliverable = 1U << 6,  // A target queue is missing, or a message is too large for it.
+        transactions = 1U << 7,   // Messages of transactions that are still open are dropped.
+        removal = 1U << 8,        // The action deletes its target, such as a queue or topic.
     };
 };
 inline constexpr auto loss_names =
     std::to_array<std::string_view>({"expiry", "overflow", "history", "tickets", "late", "givenUp",
                                      "undeliverable", "transactions", "removal"});
-/// The kinds of loss that PeekLoss counts; a broker of format 17 can predict no others.
+/// The only kinds of data loss that a broker at format version 17 can predict (query PeekLoss).
 inline constexpr unsigned counted_by_peek_loss = Loss::expiry | Loss::overflow | Loss::history;
 
-/// Returns whether `loss` will certainly drop undeleted messages or tickets that exist now.
+/// Returns whether `loss` will certainly drop existing undeleted messages or job results.
 inline bool drops_stored(const PredictedLoss& loss) {
     return loss.is_certain && loss.count > 0 && loss.kind != "history";
 }
 
-/// The direction in which a setting must move for a loss. Off is lower than on.
+/// The kind of change to a setting that can lose data. For a boolean, off is lower than on.
 enum class When : std::uint8_t {
     lowered,
     raised,
-    tightened,  // lowered, where 0 stands for no limit
-    relaxed,    // raised, where 0 stands for no limit
+    tightened,  // A limit is lowered; 0 counts as unlimited.
+    relaxed,    // A limit is raised; 0 counts as unlimited.
     changed,
     set,  // The setting is given any value but 0, even its present value.
 };
@@ -54,7 +54,7 @@ class Risk {
 public:
     constexpr explicit Risk(unsigned losses, When when = When::changed)
         : parts_{{{losses, when}, {}}} {}
-    /// Returns a copy that also declares `losses` for a change in the direction `when`.
+    /// Returns a copy that adds the Loss bits `losses` for a setting that changes as `when` says.
     constexpr Risk also(unsigned losses, When when) const {
         auto risk = *this;
         risk.parts_[1] = {losses, when};
@@ -64,7 +64,7 @@ public:
 
     constexpr std::string_view reason() const { return reason_; }  // why nothing can be lost
     constexpr unsigned kinds() const { return parts_[0].losses | parts_[1].losses; }
-    /// Returns the losses that a change from `before` to `after` can cause.
+    /// Returns the Loss bits for the data that changing a setting from `before` to `after` risks.
     constexpr unsigned kinds(std::int64_t before, std::int64_t after) const {
         unsigned found = 0;
         for (const auto& [losses, when] : parts_)

@@ -1,6 +1,6 @@
 // api/scale_rows.h: the settings of `cmq cluster set` with their limits, and the names of node
-// duties, shard stages and split stages. The state machine, the API and the command line all use
-// these tables.
+// roles and of the stages of shards and shard splits. The state machine, the API and the command
+// line all use these tables.
 #pragma once
 
 #include <array>
@@ -15,7 +15,8 @@
 
 namespace cmq::broker {
 
-/// The command behind `cmq cluster set`, applied in the first shard. Omitted settings are kept.
+/// Changes the cluster's replication and shard-splitting settings (`cmq cluster set`). The first
+/// shard, which holds the cluster's metadata, applies it. Omitted settings keep their values.
 struct SetScale {
     std::optional<std::int64_t> replicas{}, heal_after{}, rezone_after{};
     std::optional<std::int64_t> split_at_disk{}, split_at_load{}, split_load_for{}, copy_rate{};
@@ -32,9 +33,9 @@ struct ScaleRow {
     std::int64_t ScaleSettings::*value;
     std::int64_t least, most;
     Unit unit;
-    const char* name;    // in the API
-    const char* key;     // in JSON output
-    const char* option;  // of `cmq cluster set`
+    const char* name;    // the setting's parameter name in the HTTP API
+    const char* key;     // the setting's key in JSON output
+    const char* option;  // the setting's command-line option in `cmq cluster set`
     const char* limits;  // the valid range, worded for an error message
     const char* help;
 };

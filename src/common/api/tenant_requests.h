@@ -15,7 +15,7 @@ namespace cmq::broker {
 struct CreateNamespace {
     std::string name{};
     Quotas quotas{};
-    ShardId home{};  // 0: the shard with the fewest namespaces. Since version 15
+    ShardId home{};  // its shard; 0 picks the one with the fewest namespaces. Since version 15
 
     Traits traits() const {
         const auto format = quotas.needs_ledger_format() ? ledger_format
@@ -42,9 +42,9 @@ struct SetKey {
     std::optional<std::string> description{};
     std::optional<Rights> rights{};
     std::optional<bool> enabled{};
-    std::optional<Stamp> expires{};     // 0: never
-    bool force = false;                 // allows losing the last operator key. Since version 16
-    std::optional<std::string> name{};  // empty: none. Since version 16
+    std::optional<Stamp> expires{};  // the key's new expiry time; 0: it never expires
+    bool force = false;  // allows a change that leaves no usable operator key. Since version 16
+    std::optional<std::string> name{};  // the new name; "" removes the name. Since version 16
 
     bool only_disables() const {
         return !enabled.value_or(true) && !description && !rights && !expires && !name;
@@ -58,20 +58,19 @@ struct SetKey {
     }
 };
 
-// The audit log.
-
 inline constexpr Range audit_retention{3'600, 10 * year, 7'776'000};  // seconds
-inline constexpr Range audit_records{100, 100'000, 10'000};           // kept for each namespace
+inline constexpr Range audit_records{100, 100'000, 10'000};           // records kept per namespace
 inline constexpr Range audit_page{1, 1'000, 100};
-inline constexpr std::size_t audit_text_bytes_max = 1'024;  // longer texts of a record are cut
-/// Limits a record's whole `detail`. Since version 16, audit_text_bytes_max applies to each value
-/// in the detail, except the grants.
+inline constexpr std::size_t audit_text_bytes_max = 1'024;  // longer audit fields are truncated
+/// The size limit of an audit record's `detail` field. Since format version 16, each value in that
+/// field is also limited to audit_text_bytes_max, except for a key's list of permissions.
 inline constexpr std::size_t audit_detail_bytes_max = 32'768;
 
-/// The pseudo-namespace of audit records on nodes, namespaces and the audit log; for operators.
+/// The pseudo-namespace for audit records of cluster-wide changes (to nodes, namespaces or the
+/// audit log). Only operators can read these records.
 inline constexpr Namespace whole_cluster{0};
 
-/// The audit record of a control command that took effect. It has no secret or message body.
+/// The audit record of a successful administrative command. Omits secrets and message bodies.
 struct AuditRecord {
     std::uint64_t number = 0;  // rises across all namespaces; with one shard it is 1, 2, 3, ...
     Stamp at{};
@@ -92,7 +91,7 @@ struct AuditLimits {
 
 struct AuditPage {
     std::vector<AuditRecord> records{};   // the newest first
-    std::optional<std::uint64_t> next{};  // the next page's ListAudit::before; nothing: last page
+    std::optional<std::uint64_t> next{};  // cursor for the next page; nothing: this is the last
     AuditLimits limits{};
 };
 
@@ -109,10 +108,10 @@ struct SetAuditRetention {
 
 /// Asks for a page of the audit log. A page may be short or empty even if more records follow.
 struct ListAudit {
-    std::optional<std::string> space{};     // a namespace; nothing: all that the caller may see
+    std::optional<std::string> space{};     // namespace filter; nothing: all the caller may see
     std::string key{}, action{}, target{};  // filters; an empty filter matches any record
     Stamp from{};                           // only records from this wall-clock time on
-    std::optional<std::uint64_t> before{};  // only records with lower numbers
+    std::optional<std::uint64_t> before{};  // page cursor: lists only records numbered below it
     std::uint64_t limit = audit_page.usual;
 };
 

@@ -17,10 +17,11 @@ namespace cmq::broker {
 
 using Namespace = Id<struct NamespaceTag>;  // identifies a tenant; numbered from 1
 inline constexpr Namespace default_namespace{1};
-inline constexpr Namespace namespace_max{(std::uint64_t{1} << 62) - 1};  // top two bits: Kind
+/// The highest namespace number. The top two bits are reserved to tag an object's kind (`Kind`).
+inline constexpr Namespace namespace_max{(std::uint64_t{1} << 62) - 1};
 
-/// The key id of whoever can read the cluster's root key. This key is an operator of the default
-/// namespace, and is not stored with the other keys, so no command can lock it out.
+/// The built-in access key id for anyone who can read the cluster's root key. It has operator
+/// rights in the default namespace. It is not stored with other keys, so no command can revoke it.
 inline constexpr std::string_view owner_key_id = "AKIDclusterowner";
 
 /// Whether quotas on counts and bytes apply to each shard separately, or to the whole cluster.
@@ -54,7 +55,7 @@ struct Quotas {
 /// In a change of quotas, this value removes a limit; an empty optional leaves the limit as it is.
 inline constexpr std::int64_t unlimited = -1;
 
-/// Returns `quotas` without the fields of version 16 that only ask for their default.
+/// Returns `quotas` with each field added in format version 16 unset if it has its default value.
 inline Quotas without_new_defaults(Quotas quotas) {
     for (auto* limit : {&quotas.subscriptions, &quotas.schedules, &quotas.delayed})
         if (*limit == unlimited) limit->reset();
@@ -71,15 +72,15 @@ struct Usage {
     std::uint64_t queues = 0, topics = 0, keys = 0;
     std::uint64_t stored_bytes = 0;  // includes deleted messages that a rewind can bring back
     std::uint64_t subscriptions = 0, schedules = 0;
-    std::uint64_t delayed = 0;  // delayed messages; due and released ones count until received
+    std::uint64_t delayed = 0;  // delayed messages, and due or requeued ones not yet received
     friend bool operator==(const Usage&, const Usage&) = default;
 };
 
 /// Describes one quota for the API, the command line and the metrics.
 struct QuotaRow {
     std::optional<std::int64_t> Quotas::*limit;
-    std::string_view name;                 // of the HTTP API
-    std::string_view option, help;         // of the command line
+    std::string_view name;                 // the quota's parameter name in the HTTP API
+    std::string_view option, help;         // the quota's command-line option and its help text
     std::uint64_t Usage::*used = nullptr;  // the matching usage counter; null for a rate quota
     std::string_view resource{};  // the resource's label in metrics; empty for a rate quota
 };
@@ -121,7 +122,7 @@ struct NamespaceView {
 struct NamespaceList {
     std::uint64_t total = 0;
     std::vector<NamespaceView> namespaces{};  // sorted by namespace number
-    LogIndex index{};  // the command's log index, if it named, suspended or resumed a namespace
+    LogIndex index{};  // Raft index of the request, if it named, suspended or resumed a namespace
 };
 
 /// Returns the namespace whose name or number is `text`, or null if there is none.
@@ -139,11 +140,12 @@ struct KeyDefinition {
     std::string id{};
     Namespace space{};
     std::string sealed_secret{};  // the secret, encrypted as in auth/root_keys.h
-    std::string sealed_token{};   // the encrypted session token; empty: requests need none
+    std::string sealed_token{};   // the encrypted session token; empty: requests need no token
     std::string description{};
     Rights rights{};
     bool enabled = true;
-    /// Whether the key accepts SHA-1 signatures, and the unsigned '@' values that some SDKs send.
+    /// Whether requests with this key may be signed with SHA-1, and whether their signature may
+    /// omit parameter values that begin with '@', as some SDKs do.
     bool allow_sha1 = true, allow_unsigned_at = true;
     std::optional<Stamp> expires{};
     std::string parent{};  // id of the key that made this temporary key; empty: it is permanent
@@ -153,7 +155,7 @@ struct KeyDefinition {
     /// The key's name, unique in its namespace regardless of case; empty: none. Since version 16.
     std::string name{};
     // Since version 17:
-    std::string origin{};     // id of the first key in its series of rotations; empty: unknown
+    std::string origin{};     // id that this key had before its first rotation; empty: unknown
     std::string successor{};  // id of the key that replaced this key in its latest rotation
     friend bool operator==(const KeyDefinition&, const KeyDefinition&) = default;
 
@@ -164,10 +166,10 @@ struct KeyDefinition {
     const std::string& series() const { return origin.empty() ? id : origin; }
 };
 
-/// A revoked secret is stored among former key names, as this prefix and its Base64 HMAC-SHA256.
+/// Marks a revoked secret in the table of former key names; its Base64 HMAC-SHA256 follows.
 inline constexpr std::string_view revoked_secret_prefix = "revoked:";
 
-/// A subscription, dead-letter queue or schedule that a key made.
+/// A message route (subscription, dead-letter policy or schedule) created with an access key.
 struct LinkView {
     std::string kind{};  // "subscription", "dead-letter queue", "schedule"
     std::string from{}, to{};
@@ -178,42 +180,43 @@ struct KeyView {
     KeyDefinition key{};  // answers to queries omit the encrypted secret and token
     std::string namespace_name{};
     Stamp created{};
-    bool is_from_file = false;         // declared in a file, and no command has changed it since
+    bool is_from_file = false;         // The key is from a node's key file, unchanged by commands.
     std::optional<Stamp> last_used{};  // set by the answering node, not by the state machine
     bool has_origin_in_file = false;   // The key descends by rotation from a key in a node's file.
-    /// Whether a command has removed the id or name that was asked for; set only in answers about a
-    /// key's history. The key's namespace is then 0, unless another key has that id now.
+    /// Whether the queried key id or key name once existed and was removed; set only by queries for
+    /// a key's history. `key.space` is then 0, unless another key has that id now.
     bool was_removed = false;
     std::vector<std::string> unknown_rights{};  // a newer broker's rights, unknown to this client
 };
 struct KeyList {
     std::uint64_t total = 0;
-    std::vector<KeyView> keys{};  // by id
-    /// Describes ignored changes in the nodes' key files. Only operators get it, on the first page.
+    std::vector<KeyView> keys{};  // sorted by key id
+    /// Warnings about edits to the nodes' access key files that the cluster has ignored. Only
+    /// operators get them, on the first page of the list.
     std::vector<std::string> warnings{};
 };
 
 /// The answer to a command that creates, changes or deletes a key.
 struct KeyChanged {
     KeyView view{};
-    LogIndex index{};  // the command's log index; key tables from this index on have the change
+    LogIndex index{};  // Raft index of the change; nodes whose keys are this recent enforce it
     std::vector<LinkView> links{};  // subscriptions and other routes that outlive a revoked key
     // Filled in by the node that the client asked:
-    std::string secret{};                    // of a new key; it is never shown again
+    std::string secret{};                    // a new key's secret; it is never shown again
     std::vector<std::uint64_t> lacking{};    // nodes that have not confirmed the change
-    std::vector<ShardId> unlisted_shards{};  // shards that did not answer, so `links` may lack some
+    std::vector<ShardId> unlisted_shards{};  // shards that did not report the key's message routes
 };
 
-/// The answer to DeclareKeys.
+/// The answer to DeclareKeys, by which a node reports the access keys in its key file.
 struct KeysDeclared {
-    LogIndex index{};                    // key tables from this index on include the file
-    std::vector<std::string> ignored{};  // entries of the file that are not in force, for people
+    LogIndex index{};                    // Raft index from which the file's keys are in effect
+    std::vector<std::string> ignored{};  // warnings about key file entries that have no effect
 };
 
-/// The namespaces and keys by which a node authenticates clients, as last changed by entry `as_of`.
+/// The namespaces and keys by which a node authenticates clients, as of log index `as_of`.
 struct TenantsView {
     LogIndex as_of{};
-    std::vector<NamespaceView> namespaces{};  // without their usage
+    std::vector<NamespaceView> namespaces{};  // all namespaces; their `usage` is left empty
     SharedMap<KeyDefinition> keys{};
     std::vector<std::uint64_t> imported{};  // the nodes whose key files have been imported
     std::vector<std::string> deleted{};     // ids of deleted keys, which no key file may restore

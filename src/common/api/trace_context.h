@@ -21,17 +21,17 @@ inline constexpr std::string_view trace_parent_name = "traceparent";
 inline constexpr std::string_view trace_state_name = "tracestate";
 inline constexpr std::size_t trace_state_bytes_max = 512;  // the size that W3C says to propagate
 
-/// Returns whether an attribute is trace context. A malformed traceparent and an oversized
-/// tracestate are ordinary attributes.
+/// Returns whether a message attribute is W3C trace context. A malformed traceparent and an
+/// oversized tracestate are ordinary attributes.
 bool is_trace_context(std::string_view name, std::string_view value);
 
-/// Returns `state` within trace_state_bytes_max. As the standard requires, it drops whole entries:
-/// first those of more than 128 bytes, then the last ones. Returns an empty string if an entry is
-/// not printable ASCII.
+/// Shortens a W3C tracestate value to trace_state_bytes_max. As the standard requires, it drops
+/// whole entries: first those of more than 128 bytes, then the last ones. Returns an empty string
+/// if an entry is not printable ASCII.
 std::string truncated_trace_state(std::string_view state);
 
-/// Adds a trace context to a message that has none; `state` may be empty. Never exceeds
-/// message_attributes_max, beyond which a broker of an older release would refuse the message.
+/// Adds W3C traceparent and tracestate (unless empty) to a message without trace context. Never
+/// exceeds message_attributes_max attributes, since an older broker would refuse the message.
 template <class Text>
 void add_trace_context(std::vector<std::pair<Text, Text>>& attributes, const Text& parent,
                        const Text& state) {

@@ -1,4 +1,4 @@
-// api/traffic.h: the recent counts of queues, topics and subscriptions, for charts.
+// api/traffic.h: the recent message counts of queues, topics and subscriptions, for charts.
 #pragma once
 
 #include <chrono>
@@ -13,8 +13,8 @@ namespace cmq::broker {
 struct TrafficCounts {
     std::int64_t in = 0;       // messages that have arrived since the queue was created
     std::int64_t out = 0;      // messages that have left; for a subscription, only deliveries
-    std::int64_t held = 0;     // undeleted messages
-    std::int64_t dropped = 0;  // messages that the broker dropped; part of a queue's `out`
+    std::int64_t held = 0;     // messages that are in the queue and not yet deleted
+    std::int64_t dropped = 0;  // messages dropped by the broker; a queue counts them in `out` too
     std::int64_t failed = 0;   // failed delivery attempts
 
     friend bool operator==(const TrafficCounts&, const TrafficCounts&) = default;
@@ -46,13 +46,14 @@ struct TrafficSeries {
 
 inline constexpr std::size_t traffic_series_max = 100;
 
-/// Recent samples of message counts. The state machine supplies each queue's current sample, by id.
-/// The leader adds past ones (engine/serve/traffic_recorder.h), and keeps recently changed series.
+/// Time series of message counts, in total and per queue. The state machine supplies each queue's
+/// current sample, by queue id. The leader adds past samples (engine/serve/traffic_recorder.h),
+/// and keeps only the queues whose counts changed recently.
 struct TrafficHistory {
-    std::vector<TrafficSample> total{};  // the newest first; empty: there is no such queue
+    std::vector<TrafficSample> total{};  // summed counts, newest first; empty: no such queue
     std::vector<TrafficSeries> series{};
 
-    /// Adds the answer of another shard. The total then covers the time that both have measured.
+    /// Merges in another shard's history. `total` then covers only the period that both sampled.
     void add(const TrafficHistory& other);
 };
 

@@ -21,45 +21,46 @@ namespace cmq::broker {
 /// Idempotence: what happens if a request is carried out twice. It decides whether a request that
 /// got no answer is retried (cluster/route/routing.h).
 enum class Repetition : std::uint8_t {
-    harmless,   // a read, or a receive, whose leases simply expire if the answer is lost
+    harmless,   // Safe to repeat: a read, or a receive (unacknowledged messages reappear).
     no_effect,  // The second execution changes nothing, but may be refused.
     harmful,
 };
 
-/// Who may ask for a command. A leader refuses an internal one that another node forwards.
+/// Who may issue a command: clients, or only the broker. Leaders refuse forwarded internal ones.
 enum class Issuer : std::uint8_t { client, internal };
 
 /// The rate limit that a command is charged to (cluster/route/rate_limit.h).
 enum class Cost : std::uint8_t {
     free,     // no limit, because the command frees space
-    control,  // one control request of its namespace
-    send,     // one message for each body, to the target queue
-    publish,  // one message for each body, to the target topic
-    receive,  // one message of the target queue; further ones are charged from the reply
+    control,  // charged to the namespace's rate limit for administrative requests
+    send,     // charged to the target queue's rate limit, once per message
+    publish,  // charged to the target topic's rate limit, once per message
+    receive,  // charged to the queue as one message at first, and for the others after the reply
 };
 
-/// What a command does to the set of messages. A receive waits for an earlier command of its TCP
-/// connection that enqueues; a repair uses the others to work out message ids from the log.
+/// How a command affects stored messages. A receive waits for earlier `enqueues` commands on its
+/// TCP connection. The repair tool uses the other values to reconstruct message ids from the log.
 enum class Effect : std::uint8_t {
     other,
-    enqueues,     // The command adds its own bodies, or those of a transaction, to queues.
-    empties,      // The command removes all messages of its target.
+    enqueues,     // The command adds messages to queues: those it carries, or a transaction's.
+    empties,      // The command removes all messages of the queue or topic that it names.
     uses_ids,     // The command allocates message ids, and the log does not show how many.
     may_use_ids,  // The command allocates message ids only if there are subscriptions.
 };
 
 struct Endpoint;
 
-/// Exposes a command's message bodies, properties and push endpoint. It points into the command.
+/// A non-owning view of a command's message bodies, message properties and push endpoint.
 struct Payload {
-    const std::vector<std::string_view>* bodies = nullptr;  // each body takes a log entry slot
-    std::string_view properties{};  // the encoded Properties of all bodies; set only after decoding
+    /// The command's message bodies, or null. Each takes one numbered position in the log entry.
+    const std::vector<std::string_view>* bodies = nullptr;
+    std::string_view properties{};  // encoded message properties; set only in a decoded command
     const Endpoint* endpoint = nullptr;  // where messages will be pushed to
 };
 inline constexpr Payload no_payload;
 
-/// The rights that the caller's key must have (broker/permission.h): a role, or verbs on the
-/// target. Rights that depend on the state are checked when the command is applied.
+/// The rights that a command requires of the caller's key (broker/permission.h): a role, or verbs
+/// (such as send) on its queue or topic. State-dependent rights are checked when it is applied.
 struct Needs {
     constexpr Needs(Role its_role) : role(its_role) {}
     constexpr Needs(Verb its_verb) : verb(its_verb) {}
@@ -74,19 +75,22 @@ struct Needs {
         needs.alternative = other;
         return needs;
     }
-    /// Marks a command whose effect would outlive a temporary key: it manages keys or adds a route.
+    /// Returns a copy that marks the command's effect as outliving a temporary access key, because
+    /// the command manages keys or adds a message route, such as a subscription.
     constexpr Needs lasting() const {
         auto needs = *this;
         needs.is_lasting = true;
         return needs;
     }
-    /// Marks a command that grants lasting access. No temporary key may run it, even the console's.
+    /// Returns a copy that marks the command as granting lasting access rights. No temporary key
+    /// may run such a command, not even a key of the web console.
     constexpr Needs granting() const {
         auto needs = *this;
         needs.grants_access = true;
         return needs;
     }
-    /// Marks a command that routes messages to `queue`. An empty `queue` changes nothing.
+    /// Returns a copy that also requires the right to send to `queue`, for a command that routes
+    /// messages there. An empty `queue` adds no requirement.
     constexpr Needs linking_to(std::string_view queue) const {
         auto needs = *this;
         for (auto& place : needs.sends_to) {
@@ -98,9 +102,9 @@ struct Needs {
     }
 
     Role role = Role::none;
-    std::optional<Verb> verb{}, second{};        // the key needs both verbs on the command's target
-    std::optional<Verb> alternative{};           // a verb that suffices instead of `verb`
-    std::array<std::string_view, 3> sends_to{};  // queues; the key needs `send` on each
+    std::optional<Verb> verb{}, second{};        // permissions that are both needed on the target
+    std::optional<Verb> alternative{};           // a permission that suffices instead of `verb`
+    std::array<std::string_view, 3> sends_to{};  // queues that the key must be allowed to send to
     bool is_lasting = false, grants_access = false;
 };
 inline constexpr Needs any_key = Role::none;
@@ -119,8 +123,8 @@ struct Traits {
           payload(its_payload),
           needs(its_needs) {}
 
-    /// The oldest version that can express the command with these values. Logs keep it in the
-    /// command's first byte, so it must never change for values that were possible before.
+    /// The oldest format version that can encode the command with its field values. The log stores
+    /// it as the command's first byte, so it must never change for values that were valid before.
     FormatVersion format;
     Repetition repetition;
     Issuer issuer;

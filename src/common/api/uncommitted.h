@@ -7,9 +7,9 @@
 
 namespace cmq::broker {
 
-/// Returns whether a dead letter, given its source `queue` and `reason`, is an uncommitted
-/// transaction. An expired transaction has the reason "retention". Otherwise only subscriptions
-/// give that reason, and their names have a dot.
+/// Returns whether a message that was dead-lettered from `queue` for `reason` belongs to an
+/// uncommitted transaction. The reason "retention" comes only from expired transactions and from
+/// subscriptions, which are told apart by the dot in their names ("topic.subscription").
 inline bool was_never_committed(std::string_view queue, std::string_view reason) {
     return reason == uncommitted_reason ||
            (reason == "retention" && queue.find('.') == std::string_view::npos);

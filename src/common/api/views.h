@@ -6,12 +6,12 @@
 
 namespace cmq::broker {
 
-/// The failed attempts of a queue or subscription, and when it last dropped a message.
+/// The failed delivery attempts of a queue or subscription, and when it last dropped a message.
 struct FailureSummary {
     std::uint64_t failed_attempts = 0;
     std::optional<Stamp> counted_from{};  // when counting began; nothing: at the queue's creation
     std::optional<Stamp> last_failure{}, last_drop{};
-    bool accepts_drops = false;  // The user has muted the `cmq doctor` finding messages-dropped.
+    bool accepts_drops = false;  // The user has muted `cmq doctor`'s warning of dropped messages.
 };
 
 struct QueueView {
@@ -29,20 +29,20 @@ struct QueueView {
     std::vector<std::pair<QueueId, std::string>> sources{};
     /// The transaction settings; nothing if the queue was never set up or used for transactions.
     std::optional<TransactionPolicy> transactions{};
-    std::uint64_t undecided = 0;  // messages that wait for the end of their transactions
+    std::uint64_t undecided = 0;  // messages whose transaction awaits commit or rollback
     /// How many `delayed` messages wait for a retry; nothing if the leader runs an older release.
     std::optional<std::uint64_t> retrying{};
-    std::optional<std::uint64_t> sent{};     // messages ever added; nothing: the leader is older
-    std::optional<DropCounts> drops{};       // nothing: drops are not counted yet
-    std::vector<ShardId> unlisted_shards{};  // shards that did not answer; `sources` may lack some
+    std::optional<std::uint64_t> sent{};     // messages ever added; older brokers omit it
+    std::optional<DropCounts> drops{};       // dropped messages; nothing: not counted yet
+    std::vector<ShardId> unlisted_shards{};  // shards that did not report their dead-letter sources
     std::uint64_t undeleted() const { return ready + in_flight + delayed; }
-    /// A number that changes with each rewind; nothing if the leader runs an older release.
+    /// Changes whenever the queue is rewound to replay messages; older brokers omit it.
     std::optional<std::uint64_t> generation{};
-    std::optional<FailureSummary> failures{};  // nothing: version 18 is not in force
-    /// All messages ever purged; nothing if the leader is older or drops are not counted yet.
+    std::optional<FailureSummary> failures{};  // empty until the cluster uses format version 18
+    /// The number of messages ever purged; empty from older brokers, or until drops are counted.
     std::optional<std::uint64_t> purged{};
-    /// Whether no group of a FIFO queue can deliver a message. Nothing: another kind of queue, or
-    /// an older leader.
+    /// Whether every ready message of a FIFO queue waits for an earlier one of its message group.
+    /// Empty for other kinds of queue, and if the leader runs an older release.
     std::optional<bool> is_blocked{};
 };
 
@@ -53,16 +53,16 @@ struct QueueCounts {
     std::uint64_t ready = 0, in_flight = 0, delayed = 0;
     Stamp oldest;  // enqueue time of the oldest undeleted message; the current time if none
     std::uint64_t sent = 0;    // messages ever added to the queue, or published to the topic
-    std::uint64_t parked = 0;  // receives that wait for a message; the engine fills it in
+    std::uint64_t parked = 0;  // long-polling receives now waiting; filled in by the leader
     bool takes_dead_letters = false;
     Stamp created, modified;
-    std::string dead_letters{};       // its dead-letter queue; empty: none
-    std::uint64_t subscriptions = 0;  // of a topic
+    std::string dead_letters{};       // the name of its dead-letter queue; empty: none
+    std::uint64_t subscriptions = 0;  // the topic's subscriptions; 0 for a queue
     DropCounts drops{};
     bool is_paused = false;
-    std::optional<std::uint64_t> bytes{};      // stored bytes; nothing: the leader is older
-    std::optional<FailureSummary> failures{};  // nothing: version 18 is not in force
-    std::optional<std::uint64_t> consumers{};  // seen recently; nothing: the leader is older
+    std::optional<std::uint64_t> bytes{};      // stored bytes; older brokers omit it
+    std::optional<FailureSummary> failures{};  // empty until the cluster uses format version 18
+    std::optional<std::uint64_t> consumers{};  // consumers seen recently; older brokers omit it
 };
 
 struct ScheduleView {
@@ -74,8 +74,8 @@ struct ScheduleView {
     Stamp next, last;  // times of the next run (0: not yet known) and the last run (0: none)
     std::uint64_t runs = 0, missed = 0;
     std::string failure;  // why the last run failed
-    /// How far MoveClock has advanced the clock since the schedule was added; `cron` applies to the
-    /// wall time plus this offset. The field is not sent beyond the leader. Since version 16.
+    /// How far tests have advanced the broker's clock (MoveClock) since the schedule was added.
+    /// `cron` is matched against wall time plus this. Used only on the leader. Since version 16.
     std::chrono::milliseconds advanced{0};
 };
 
@@ -86,8 +86,8 @@ struct TopicView {
 };
 
 struct SubscriptionView {
-    QueueView queue;   // holds the subscription's backlog
-    std::string name;  // without the topic's name
+    QueueView queue;   // the internal queue that holds the subscription's backlog
+    std::string name;  // the subscription's name, without the "topic." prefix
     Protocol protocol = Protocol::pull;
     std::string address, secret;
     std::vector<std::string> tags, bindings;
@@ -97,12 +97,12 @@ struct SubscriptionView {
     Content content = Content::json;
     std::uint64_t dropped = 0;
     std::string failure;       // why the last push failed; empty if the push succeeded
-    Stamp failed_at;           // when the first push failed after the last success
+    Stamp failed_at;           // when the current series of failed pushes began
     Stamp next_attempt;        // when the oldest waiting message is retried, if its push failed
     std::uint32_t failed = 0;  // failed attempts of the oldest waiting message
     std::string policy{};
     bool policy_of_body = false;
-    std::uint64_t delivered = 0, dead_lettered = 0;  // messages, counted since format version 12
+    std::uint64_t delivered = 0, dead_lettered = 0;  // message totals; since format version 12
     OldSecret old_secret{};  // the previous signing secret until it expires; never shown by an API
     std::vector<std::string> former_secrets{};  // earlier signing secrets; never shown by an API
 };
@@ -114,37 +114,38 @@ struct SubscriptionRoute {
     std::string dead_letters{};
 };
 
-/// The dead letter of a job that was retried, which the retry did not remove.
+/// A failed job's message that stayed in a dead-letter queue although the job was retried.
 struct RemainingDeadLetter {
-    std::uint64_t job = 0;  // the job's position in its ticket, from 1
-    std::uint64_t id = 0;   // of the message
+    std::uint64_t job = 0;  // the job's position in its batch, from 1
+    std::uint64_t id = 0;   // the id of the message in the dead-letter queue
     std::string queue{};
-    std::string reason{};  // edited, leased, moved, otherShard, olderRelease or forbidden
+    /// Why the dead letter stayed: edited, leased, moved, otherShard, olderRelease or forbidden.
+    std::string reason{};
 };
 
-/// What MoveMessages, RedriveSelected, DeleteSelected or ReleaseSelected did.
+/// The result of a command that moves, redrives, deletes or releases many messages at once.
 struct Moved {
     std::uint64_t count = 0;
-    std::uint64_t left_alone = 0;  // messages skipped: not dead letters, or their source is gone
+    std::uint64_t left_alone = 0;  // messages not redriven: they have no existing source queue
     std::optional<std::uint64_t> next{};  // the sequence number to continue from; nothing: done
     std::string full{};                   // the queue that had no room for the next message
-    /// How many of `count` may not have reached their shard yet; set by the node that was asked.
+    /// Moved messages that may still be in transit to another shard; set by the client's node.
     std::uint64_t pending = 0;
     // Since version 18:
-    std::uint64_t uncommitted = 0;  // those of `count` whose transaction was never committed
+    std::uint64_t uncommitted = 0;           // moved messages whose transaction was never committed
     std::uint64_t removed_dead_letters = 0;  // dead letters removed because their jobs were retried
     std::vector<RemainingDeadLetter> remaining{};
 };
 
-/// The preview of a rewind.
+/// The preview of a rewind, which restores a queue's deleted messages for replay.
 struct RewindPeeked {
-    Stamp to;                 // the time to pass to RewindQueue
+    Stamp to;                 // the time to rewind to; pass it to the RewindQueue command
     std::uint64_t count = 0;  // deleted messages that the rewind would restore
-    /// Some messages that were sent before this time may be gone. Nothing: it is not known.
+    /// Messages sent before this time may no longer be restorable; empty if the time is unknown.
     std::optional<Stamp> complete_since{};
 };
 
-// The encoders compute the structs below from the state machine's answer.
+// The API's response encoders compute the structs below from the state machine's answer.
 
 /// One event in a message trace. It concerns one message, or all messages of a queue.
 struct TraceEntry {
@@ -152,7 +153,7 @@ struct TraceEntry {
     std::string event;        // "send", "receive", "dead-letter", ...
     std::string queue;        // a queue, a topic, or "topic.subscription"
     std::string id;           // the message id; empty: the event concerns all messages of the queue
-    std::string client, key;  // address and secret id; empty: no request caused it
+    std::string client, key;  // the caller's address and key id; empty: no request caused it
     std::string detail;
 };
 
@@ -171,11 +172,12 @@ struct ClusterGroup {
     std::vector<ClusterReplica> replicas;
 };
 
-/// A unit that a shard owns: a queue, a topic, or the part of a namespace that is not listed apart.
+/// An item that a shard owns and a split can move: a queue, a topic, or a namespace. A namespace
+/// stands for those of its queues and topics that are not listed separately.
 struct ShardName {
-    std::string kind{};  // namespace, queue, topic
+    std::string kind{};  // "namespace", "queue" or "topic"
     std::uint64_t namespace_id = 0;
-    std::string name{};  // empty for a namespace
+    std::string name{};  // the queue's or topic's name; empty for a namespace
     std::uint64_t stored_bytes = 0, recent_messages = 0;
 };
 

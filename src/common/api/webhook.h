@@ -14,10 +14,10 @@
 
 namespace cmq::broker {
 
-/// Replaces a secret value in answers to a key that may not see the value.
+/// The placeholder for a secret value in responses to a caller who may not see the value.
 inline constexpr std::string_view redacted = "***";
 
-/// Returns `text` with `redacted` for the path and query of its URL; either may hold a token.
+/// Returns `text` with the path and query of its URL replaced by "***"; they may hold a token.
 std::string redact_url(std::string text);
 bool is_redacted_url(std::string_view url);
 

@@ -1,4 +1,4 @@
-// base/byte_search.h: finds the first byte of a kind, sixteen bytes at a time.
+// base/byte_search.h: finds the first byte that matches a predicate, sixteen bytes at a time.
 //
 // The vector extensions of g++ and clang compile to SSE2 on x86-64 and to NEON on arm64. All such
 // processors have those instructions, so nothing is chosen at run time.

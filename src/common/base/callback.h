@@ -18,10 +18,10 @@ class Callback;
 template <class Returned, class... Arguments>
 class Callback<Returned(Arguments...)> {
 public:
-    static constexpr std::size_t inline_bytes = 32;  // two shared pointers, or a std::function
+    static constexpr std::size_t inline_bytes = 32;  // fits two shared_ptrs or a std::function
 
     Callback() = default;
-    /// An empty std::function makes an empty callback.
+    /// Stores `callable`. An empty std::function makes an empty callback.
     template <class Callable>
     requires(!std::is_same_v<std::decay_t<Callable>, Callback> &&
              std::is_invocable_r_v<Returned, Callable&, Arguments...>)

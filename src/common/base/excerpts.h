@@ -1,4 +1,4 @@
-// base/excerpts.h: text that refers to its long parts, so that they are not copied into it.
+// base/excerpts.h: builds a text from a string and references to large buffers, without copying.
 #pragma once
 
 #include <algorithm>
@@ -10,7 +10,8 @@
 
 namespace cmq {
 
-/// A shared byte range to be inserted before position `at` of a text. Lists are ordered by `at`.
+/// Bytes of a shared buffer that belong at offset `at` of an output string, but are not copied into
+/// it. Lists of excerpts are sorted by `at`.
 struct Excerpt {
     std::size_t at = 0;
     Blob owner;
@@ -18,7 +19,7 @@ struct Excerpt {
 };
 using Excerpts = std::vector<Excerpt>;
 
-/// The smallest part that is worth an Excerpt; shorter parts are cheaper to copy.
+/// The minimum size at which output refers to a buffer (Excerpt); less is cheaper to copy.
 inline constexpr std::size_t excerpt_bytes_min = 12 << 10;
 
 inline std::size_t whole_size(std::string_view text, const Excerpts& excerpts) {

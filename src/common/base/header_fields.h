@@ -13,7 +13,7 @@
 
 namespace cmq {
 
-/// HTTP header names and values, in insertion order. Any change or move invalidates all views.
+/// HTTP header names and values, in insertion order. A change or move invalidates returned views.
 class HeaderFields {
     using Sizes = std::array<std::uint32_t, 2>;
 
@@ -37,7 +37,7 @@ public:
     }
     bool operator==(const HeaderFields&) const = default;
 
-    /// Makes room for a typical number of fields that take `text_bytes` as lines of HTTP.
+    /// Reserves memory for an HTTP header of `text_bytes` bytes with a typical number of fields.
     void reserve(std::size_t text_bytes) { bytes_.reserve(text_bytes + 8 * sizeof(Sizes)); }
     void add(std::string_view name, std::string_view value) {
         const Sizes sizes{static_cast<std::uint32_t>(name.size()),
@@ -59,7 +59,7 @@ public:
     Iterator end() const { return {bytes_.data() + bytes_.size()}; }
 
 private:
-    std::string bytes_;  // for each field: Sizes, name, value
+    std::string bytes_;  // all fields in a row, each as two 32-bit lengths, name and value
     std::size_t size_ = 0;
 };
 

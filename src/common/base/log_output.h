@@ -19,8 +19,8 @@ namespace cmq::log {
 inline constexpr std::size_t buffer_bytes_max = 1U << 20;
 inline constexpr std::size_t audit_buffer_bytes_max = 4 * buffer_bytes_max;
 
-/// Turns on log buffering for this process; a child of a later fork writes directly. Output to
-/// std::cerr keeps its order with the log, as Urgency::essential. An exit calls `finish_output`.
+/// Turns on log buffering for this process; a child forked later writes unbuffered. Output to
+/// std::cerr shares the buffer, in order, and is never dropped. The buffer is flushed at exit.
 void buffer_output();
 
 /// Decides which log lines are dropped when the buffer is full. Essential text is never dropped.
@@ -29,13 +29,13 @@ void write_output(std::string text, Urgency urgency);
 
 /// Waits until the log buffer is written, for two seconds at most.
 void flush_output();
-/// Flushes the log at the end of the process. If essential text is still buffered then, drops all
-/// other lines and gives the reader five more seconds.
+/// Flushes the log at process exit. If text marked Urgency::essential is still buffered after that,
+/// drops all other lines and waits up to five more seconds for stderr to accept the text.
 void finish_output();
 
 std::uint64_t dropped_lines();
 
-/// Logs the error that ends the process, bypassing the limit on repeats, and calls finish_output.
+/// Logs the error that ends the process, bypassing the log's rate limit, and flushes the log.
 void fatal(std::string_view event, std::initializer_list<Field> fields);
 
 }  // namespace cmq::log

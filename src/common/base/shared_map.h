@@ -41,8 +41,8 @@ public:
     void put(T value) { put(std::make_shared<const T>(std::move(value))); }
     void erase(std::string_view id) { root_ = with(root_, levels, xxh3(id, 0), id, nullptr); }
 
-    /// Calls `visit(before, after)` for each id whose item `newer` does not share with this map.
-    /// One of the two may be null. Items that are equal, but were put separately, count too.
+    /// Calls `visit(before, after)` for each item that differs between this map and `newer`, with
+    /// null for an absent item. Items are compared by pointer, so equal copies count as different.
     void compare(const SharedMap& newer, const auto& visit) const {
         compare_nodes(root_, newer.root_, visit);
     }
@@ -64,7 +64,7 @@ private:
     using Link = std::shared_ptr<const Node>;  // null: an empty subtree
     struct Node {
         std::array<Link, fan_out> children{};
-        std::map<std::string_view, Item> bucket{};  // Each id points into its item.
+        std::map<std::string_view, Item> bucket{};  // by id; each key views its item's `id`
         std::size_t size = 0;
     };
 

@@ -14,7 +14,7 @@ namespace cmq {
 
 inline constexpr std::string_view utf8_bom = "\xef\xbb\xbf";
 
-/// Decodes a stream that arrives in pieces of any size.
+/// Converts UTF-8, UTF-16 or UTF-32 text to UTF-8 as it arrives, in pieces of any size.
 class TextDecoder {
 public:
     /// How UTF-16 and UTF-32 are recognised: only by a byte order mark, or also by the NUL bytes
@@ -34,12 +34,12 @@ private:
     char32_t unit_at(std::size_t offset) const;
 
     Detection detection_;
-    std::size_t unit_bytes_ = 0;  // 1, 2 or 4; 0: the encoding is not known yet
+    std::size_t unit_bytes_ = 0;  // code unit size: 1, 2 or 4; 0: the encoding is not known yet
     bool is_big_endian_ = false;
     std::string pending_;
 };
 
-/// Decodes a whole file.
+/// Converts a whole file from UTF-8, UTF-16 or UTF-32 to UTF-8 without a byte order mark.
 std::string decode_text(std::string_view bytes,
                         TextDecoder::Detection detection = TextDecoder::Detection::bom_or_nuls);
 
@@ -51,7 +51,6 @@ std::string_view bare_value(std::string_view text);
 
 /// Returns the offset of the first byte that is not part of a UTF-8 character.
 std::optional<std::size_t> find_invalid_utf8(std::string_view text);
-/// Returns the error message for text in which find_invalid_utf8 finds something.
 std::string_view not_utf8_message();
 
 /// Returns the length that the first byte of a UTF-8 character announces; 1 for any other byte.

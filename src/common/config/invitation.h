@@ -12,7 +12,7 @@
 namespace cmq::config {
 
 inline constexpr std::string_view invitation_prefix = "cmq-invite-";
-/// How messages name the source of the settings that came from an invitation.
+/// The source that error messages name for connection settings taken from CMQ_INVITE.
 inline constexpr std::string_view invitation_origin = "variable CMQ_INVITE";
 
 struct Invitation {
@@ -23,15 +23,16 @@ struct Invitation {
 };
 
 std::string encode_invitation(const Invitation& invitation);
-/// Finds the first invitation in pasted text. Its checksum shows where it ends, and that it is
-/// whole. errors  invalid: there is none, it is damaged, or above 64 KiB. No error quotes `text`.
+/// Decodes the first "cmq-invite-..." token (a client's connection settings) in pasted text. Its
+/// checksum shows where the token ends, and that it is intact. No error quotes `text`.
+/// errors  invalid: there is no token, or it is damaged or larger than 64 KiB.
 Result<Invitation> decode_invitation(std::string_view text);
 
 /// Returns the certificates of a PEM file, without any private key beside them.
 /// errors  those of read_text; invalid: the file has no certificates, or more than 32 KiB of them.
 Result<std::string> authority_for_invitation(const std::filesystem::path& ca_file);
 
-/// Returns a path at which only this process can read `text`. Needs no writable file system.
+/// Puts `text` in a private in-memory file, and returns its path. Needs no writable file system.
 Result<std::string> file_in_memory(const std::string& text);
 
 }  // namespace cmq::config

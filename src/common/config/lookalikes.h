@@ -1,6 +1,6 @@
-// config/lookalikes.h: warns of text that looks like syntax, in seeds, expectations and secrets.
-// Such text is valid and keeps its meaning. No warning shows a secret, a URL or a message body.
-// config/variables.h warns of text that looks like a variable.
+// config/lookalikes.h: warns of literal text that the user probably meant as syntax, in YAML files
+// and secrets. Such text is valid and keeps its meaning. No warning shows a secret, a URL or a
+// message body. config/variables.h warns of text that looks like a variable.
 #pragma once
 
 #include <iosfwd>
@@ -12,7 +12,7 @@ namespace cmq::config {
 
 void warn_at(std::string_view file, Place place, std::string_view what, std::ostream& err);
 
-/// Whether the values of this key are message bodies, which may be scripts or templates.
+/// Returns whether the values of a YAML key are message bodies, which may be scripts or templates.
 bool is_body_key(std::string_view key);
 
 /// Warns of YAML strings that look like lists or wildcards, and of text that YAML silently drops.

@@ -12,10 +12,10 @@ namespace cmq::config {
 
 enum class Modes { kept, ignored, unknown };  // whether a file system honours chmod
 
-/// Finds out whether chmod works, on a temporary file in the directory `path` or beside the file.
+/// Tests whether chmod has any effect, using a temporary file in `path` (a directory) or beside it.
 Modes probe_modes(const std::filesystem::path& path);
 
-/// Returns "run: chmod MODE PATH", or what to do where that has no effect.
+/// Returns "run: chmod MODE PATH", or other advice if the file system ignores chmod.
 std::string chmod_advice(std::string_view mode, const std::filesystem::path& path);
 
 }  // namespace cmq::config

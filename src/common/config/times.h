@@ -22,9 +22,9 @@ std::optional<Stamp> parse_absolute_time(std::string_view text);
 /// Reads how long ago something was: `10m`, `3m 20s ago`.
 std::optional<std::chrono::milliseconds> parse_time_ago(std::string_view text);
 
-/// Reads the value of `option`: an absolute time, or a local one, which is a date, `today`,
-/// `yesterday` or `tomorrow` with an optional time of day. Tells `err` what a local time stands
-/// for, and warns there if the zone in TZ cannot be loaded.
+/// Parses `text`, the value of the command-line `option`: an absolute time, or a local one (a date,
+/// `today`, `yesterday` or `tomorrow`, with an optional time of day). Prints to `err` how a local
+/// time was interpreted, and a warning if the zone in TZ cannot be loaded.
 ///
 /// errors  invalid: daylight saving skips or repeats the time; or the text is not a time, and then
 ///         the message ends with `hint`.

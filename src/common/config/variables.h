@@ -29,7 +29,7 @@ Result<Yaml> with_variables(Yaml root, const VariableValues& values, std::string
 
 /// Warns of text that looks like a variable, in a kind of file that does not support variables.
 void warn_of_variables(Yaml root, std::string_view file, std::ostream& err);
-/// Reads a configuration file and warns of ${NAME} in it. The file's loader reports read errors.
+/// Warns of ${NAME} in a configuration file that does not support variables. Ignores read errors.
 void warn_of_variables(const std::filesystem::path& file, std::ostream& err);
 
 }  // namespace cmq::config

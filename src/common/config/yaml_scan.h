@@ -16,9 +16,9 @@ inline constexpr std::size_t yaml_values_max = 500'000;
 
 /// The offset in the text of the first problem of each kind; nothing if there is no such problem.
 struct YamlScan {
-    std::optional<std::size_t> too_deep;    // the bracket beyond yaml_depth_max
-    std::optional<std::size_t> too_many;    // the value beyond yaml_values_max
-    std::optional<std::size_t> tab_indent;  // the first tab that indents a key or a list item
+    std::optional<std::size_t> too_deep;    // offset of the first bracket nested too deeply
+    std::optional<std::size_t> too_many;    // offset of the first value beyond yaml_values_max
+    std::optional<std::size_t> tab_indent;  // offset of the first tab that indents a key or item
 };
 
 /// Looks for deep nesting, too many values and tab indents. The lines of `text` must end with LF.

@@ -24,10 +24,11 @@ using Findings = std::vector<Finding>;
 
 struct Rule {
     std::string_view kind, severity;
-    bool attention = false;  // Something is wrong, but only `cmq doctor --strict` fails for it.
+    bool attention = false;  // The finding is a fault, but fails only `cmq doctor --strict`.
 };
-/// All kinds of finding, in the order in which they are reported. A warning fails scripts and
-/// raises alerts, so a new kind must be a suggestion, with `attention` if something is wrong.
+/// The kinds of problem that `cmq doctor` reports, with their severity, in report order. Warnings
+/// fail users' scripts and raise alerts, so add a new kind as a "suggestion", and set
+/// Rule::attention if it is a real fault.
 inline constexpr auto rules = std::to_array<Rule>({
     {"shard-down", "critical"},
     {"shard-recovering", "critical"},
@@ -85,7 +86,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"wrong-signatures", "suggestion"},  // no `attention`, since anyone can cause this finding
 });
 
-/// The kind under which `cmq doctor` and the metric show Diagnosis::unchecked.
+/// The label in `cmq doctor` and in metrics for the parts of the cluster that could not be checked.
 inline constexpr auto not_checked = "not-checked";
 inline constexpr std::size_t findings_of_a_kind_max = 100;
 
@@ -94,29 +95,29 @@ struct Facts {
     Stamp now{};
     broker::ClusterView cluster{};
     std::map<ShardId, broker::ShardFacts> shards{};
-    bool has_all_queues = false;  // if true, a queue that is not in `shards` does not exist
+    bool has_all_queues = false;  // `shards` lists every queue, so an unlisted one does not exist.
     std::vector<std::string> unchecked{};
 };
 
-/// Applies all rules to `facts`, and returns the findings that the caller may see.
+/// Runs all health checks on `facts`, and returns the problems that the requesting client may see.
 broker::Diagnosis diagnose(const Facts& facts);
 
-/// Keeps the first `most` of consecutive findings of one kind, and counts the others in
-/// Finding::more. Findings about `subjects` are always kept.
+/// Shortens each run of findings (reported problems) of one kind to `most`, and counts the omitted
+/// ones in Finding::more. Findings about the objects named in `subjects` are always kept.
 Findings abridged(Findings findings, std::size_t most,
                   const std::vector<std::string>& subjects = {});
 
-/// Returns the zones without which some shard has no quorum, sorted; "" stands for the nodes that
-/// name no zone. Empty for a single node, and if no node names a zone.
+/// Returns the availability zones whose outage would cost some shard its quorum, sorted; "" stands
+/// for the nodes without a zone. Empty for a single node, and if no node has a zone.
 std::vector<std::string> critical_zones(const broker::ClusterView& cluster);
 std::size_t spares_up(const broker::ClusterView& cluster);
-/// Returns the findings that `cmq cluster status` adds to its table: replicas that differ, critical
-/// zones, and shards that do not serve or lack replicas.
+/// Returns the warnings that `cmq cluster status` prints: diverged replicas, availability zones
+/// whose outage would cost a quorum, and shards that are down or lack replicas.
 Findings warnings_about(const broker::ClusterView& cluster);
-/// Returns the finding `node-down`, worded for a node that runs but is cut off from its leader.
+/// Returns the `node-down` warning, worded for a node that runs but is cut off from its leader.
 Finding cut_off_warning(const broker::NodeView& node);
 
-/// Returns a phrase about a node of `cmq backup --follow`, such as
+/// Returns how messages name a node that runs a continuous backup (`cmq backup --follow`), such as
 /// "the continuous backup at 10.1.0.5:7900 (node 2, key ann)".
 std::string backup_title(const broker::NodeView& node);
 

@@ -19,31 +19,31 @@ namespace cmq::diagnosis {
 using broker::QueueFacts;
 using Type = QueueFacts::Type;
 
-/// Collects the findings of the diagnosis rules, and gives the rules an index of the facts.
+/// Collects the problems that health checks find, and lets the checks look up queues by name.
 class Report {
 public:
     explicit Report(const Facts& its_facts);
 
-    /// Returns the queue, topic or subscription; null: it is not known.
+    /// Returns the gathered facts about a queue, topic or subscription; null if there are none.
     const QueueFacts* find(broker::Namespace space, Type type, std::string_view name) const;
     bool lacks_queue(broker::Namespace space, std::string_view name) const;
     bool takes_dead_letters(const QueueFacts& queue) const;
     bool may_see(const QueueFacts& queue) const;
-    /// Returns what stores messages in `shard` and is visible to the caller, the largest first.
+    /// Returns the non-empty queues in `shard` that the requesting client may see, largest first.
     std::vector<const QueueFacts*> largest_in(ShardId shard) const;
     std::string namespace_name(broker::Namespace space) const;
 
-    /// Returns "cmq VERB NAME OPTIONS", with the namespace if the caller could mean another.
+    /// Returns the command line "cmq VERB QUEUE OPTIONS", with --namespace if there are several.
     std::string command(std::string_view verb, const QueueFacts& queue,
                         const std::string& options = {}) const;
-    // The next five return a command line that a finding suggests as its remedy.
+    // Each of these returns a `cmq` command line that is suggested to the user to fix a problem.
     std::string set(const QueueFacts& queue, const std::string& options) const;
     std::string create(broker::Namespace space, const std::string& name) const;
     std::string consume(const QueueFacts& queue) const;
     std::string enlarge(const QueueFacts& queue) const;
     std::string set_quota(broker::Namespace space, const std::string& options) const;
 
-    // Each overload adds a finding, unless it is hidden from the caller or already reported.
+    // Each overload records a problem, unless it is a duplicate or the client may not see it.
     void add(Finding finding);
     void add(const QueueFacts& queue, Finding finding);
     void add(broker::Namespace space, Finding finding);
@@ -69,8 +69,8 @@ void check_backups(Report& report);
 void check_cluster(Report& report);
 void check_queues(Report& report);
 void check_limits(Report& report);
-/// Adds findings if deleted messages kept for rewind take at least `least` bytes and a tenth of the
-/// space of `queues`.
+/// Reports a problem if deleted messages that are kept for replay (rewind) take at least `least`
+/// bytes, and at least a tenth of the space that `queues` use.
 void check_rewind(Report& report, const std::vector<const QueueFacts*>& queues,
                   std::uint64_t least);
 

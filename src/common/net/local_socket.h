@@ -29,7 +29,7 @@ std::optional<std::filesystem::path> local_socket_path(const std::string& url,
 /// Returns whether `path` is a socket of this user in a private directory, and not a link to one.
 bool is_own_socket(const std::filesystem::path& path);
 
-/// Listens at a local_socket_path, replacing any socket that a killed broker left. errors  io.
+/// Listens on the Unix socket `path`, replacing any socket that a killed broker left. errors  io.
 Result<Descriptor> listen_locally(const std::filesystem::path& path);
 
 /// Writes the one-byte greeting that shows a newly accepted client that the broker is alive.

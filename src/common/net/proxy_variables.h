@@ -8,8 +8,8 @@
 
 namespace cmq::net {
 
-/// Returns the name of the variable that asks for a proxy to `endpoint`; empty if there is none,
-/// or the host is a loopback address or in NO_PROXY. The value may contain a password.
+/// Returns the name (not the value, which may hold a password) of the environment variable that
+/// sets a proxy for `endpoint`. Empty if none does, or the host is loopback or in NO_PROXY.
 std::string proxy_variable_for(const Endpoint& endpoint);
 
 }  // namespace cmq::net

@@ -13,7 +13,7 @@
 
 namespace cmq::net {
 
-/// A host's numeric addresses, at least one. errors  unreachable: with the resolver's reason.
+/// A host's IP addresses (at least one), or the error `unreachable` with the resolver's reason.
 using Resolved = Result<std::vector<std::string>>;
 
 /// Resolves `host` and calls `found` once, during this call or on another thread. Thread-safe.

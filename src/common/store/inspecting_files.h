@@ -6,8 +6,8 @@
 
 namespace cmq::store {
 
-/// Opens a file for reading if it cannot be opened for writing; a write to it then fails. All other
-/// calls go to `files` unchanged.
+/// A file system wrapper that opens a file read-only if it cannot be opened for writing; a write to
+/// that file then fails. All other calls go unchanged to the wrapped `files`.
 class InspectingFiles final : public Files {
 public:
     explicit InspectingFiles(Files& files) : files_(files) {}

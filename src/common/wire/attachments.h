@@ -15,12 +15,12 @@ namespace cmq::protocol {
 
 inline constexpr char attachments_mark = '\0';
 
-/// Returns the JSON at the beginning of an answer.
+/// Returns the JSON of an API response, without the raw message bodies that may follow it.
 inline std::string_view json_part(std::string_view answer) {
     return answer.substr(0, answer.find(attachments_mark));
 }
 
-/// Reads, in order, the message bodies that follow an answer's JSON. It points into the answer.
+/// Reads, in order, the raw message bodies after an API response's JSON, without copying them.
 class Attachments {
 public:
     explicit Attachments(std::string_view answer) : rest_(answer.substr(json_part(answer).size())) {

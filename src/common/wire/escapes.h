@@ -7,18 +7,19 @@
 
 namespace cmq::protocol {
 
-/// How many bytes after a special byte are escaped one by one, before the fast search resumes.
-/// Special bytes tend to come in clusters, as in JSON or in text that is not ASCII.
+/// How many bytes are processed one by one from a byte that needs an escape, before the vectorised
+/// search resumes. Such bytes tend to come in clusters, as in JSON or in text that is not ASCII.
 inline constexpr std::size_t cluster_bytes = 64;
 
-/// What is written for a byte: its escape, or the byte itself.
+/// The output for one input byte when text is escaped: an escape sequence, or the byte itself.
 struct Spelling {
     std::array<char, 7> text;
     unsigned char size;
 };
 using Spellings = std::array<Spelling, 256>;
 
-/// Escapes `text` and passes it to `append` in pieces. `plain_bytes` finds the first special byte.
+/// Escapes `text` by the table `spellings`, and passes the result to `append` in pieces.
+/// `plain_bytes(text)` must return how many leading bytes need no escape.
 void escape(std::string_view text, auto plain_bytes, const Spellings& spellings, auto append) {
     while (true) {
         const auto plain = plain_bytes(text);

@@ -18,19 +18,19 @@ namespace cmq::protocol {
 using AttributeView = std::pair<std::string_view, std::string_view>;  // name and value
 inline constexpr AttributeView base64_mark{"cmq.encoding", "base64"};
 
-/// How an action names its bodies: `msgBody`, or `msgBody.N`.
+/// How an API request names its message body parameters: `msgBody`, or `msgBody.N` in a batch.
 enum class BodyNames : std::uint8_t { single, numbered };
 
-/// Adds bodies of any bytes, and their attributes, to the form of a send or publish.
+/// Adds message bodies, which may be binary, and attributes to a send or publish request's form.
 void add_content(auth::Parameters& form, BodyNames names, std::span<const std::string_view> bodies,
                  std::span<const AttributeView> attributes);
 
-/// Returns whether the attributes of a request include base64_mark.
+/// Returns whether a request has the message attribute cmq.encoding=base64.
 bool has_base64_mark(const Fields& fields);
 
-/// Decodes the Base64 bodies of a request with base64_mark; verify the signature first. Accepts
-/// both alphabets of RFC 4648, with padding. If a body is not Base64, the mark is taken for the
-/// sender's own attribute, and the form gets literalBody=true.
+/// Decodes, in place, the message bodies of a request with the attribute cmq.encoding=base64. Check
+/// the signature first. Accepts both alphabets of RFC 4648, with padding. If a body is not Base64,
+/// the attribute is treated as the sender's own data, and the form gets literalBody=true.
 /// errors  10360: a body is not Base64, and the form has literalBody=false.
 Decoded<void> decode_marked_bodies(auth::Parameters& form);
 

@@ -1,4 +1,4 @@
-// wire/json_input.h: input streams from which RapidJSON reads strings in runs.
+// wire/json_input.h: input streams from which RapidJSON copies strings in bulk.
 //
 // RapidJSON copies strings byte by byte. Its own fast version (RAPIDJSON_SSE2) is only for x86, and
 // reads beyond the end of the text.
@@ -35,7 +35,8 @@ struct InPlaceJsonInput : rapidjson::InsituStringStream {
 
 namespace rapidjson {
 
-/// Without these traits, kParseNumbersAsStringsFlag yields the text behind a number.
+/// Makes RapidJSON treat InPlaceJsonInput like its base class. Otherwise kParseNumbersAsStringsFlag
+/// yields the text that follows a number instead of the number.
 template <>
 struct StreamTraits<cmq::protocol::InPlaceJsonInput> : StreamTraits<InsituStringStream> {};
 

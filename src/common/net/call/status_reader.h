@@ -28,13 +28,13 @@ public:
     /// Tells the reader that the connection has ended.
     void end();
 
-    /// Returns the status of the final response; 0 until its status line has been read.
+    /// Returns the HTTP status code, ignoring 1xx responses; 0 until the status line has been read.
     int status() const { return status_ >= 200 ? status_ : 0; }
     /// Returns whether the response has ended, or its end cannot be found.
     bool is_done() const { return state_ == State::done; }
     bool is_reusable() const { return is_done() && !closes_; }
     const std::string& body() const { return body_; }
-    /// Returns the value of the header Retry-After; empty if no complete line had it.
+    /// Returns the value of the header Retry-After; empty if it is absent or was cut off.
     const std::string& retry_after() const { return retry_after_; }
 
 private:
@@ -54,7 +54,7 @@ private:
     int status_ = 0;
     std::string line_, body_, retry_after_;
     std::optional<std::uint64_t> length_;
-    std::uint64_t left_ = 0;  // bytes left of the body, or of the chunk
+    std::uint64_t left_ = 0;  // unread bytes of the response body, or of the current chunk
     bool is_chunked_ = false;
     bool closes_ = false;
 };
