@@ -19,21 +19,21 @@ class OutputMonitor {
 public:
     virtual ~OutputMonitor() = default;
 
-    /// A pipe or a socket holds bytes until they are read; a file or a terminal takes them at once.
+    /// Returns whether standard output is a pipe or a socket, where bytes wait for a reader.
     virtual bool is_pipe() const = 0;
     virtual bool is_reader_gone() const = 0;
-    /// Returns whether the reader may be a caller that reads only after this process exits; false
-    /// for a known stage of a pipeline. The call takes milliseconds.
+    /// Returns whether the process that reads our standard output may read only after we exit;
+    /// false if it is known to be a stage of a shell pipeline. The call takes milliseconds.
     virtual bool may_reader_await_exit() const = 0;
-    /// Whether a signal came, or the reader has gone.
+    /// Returns whether a stop signal came, or the reader of standard output has closed its end.
     virtual bool is_interrupted() const = 0;
-    /// Sleeps for `time`, but returns true at once if the reader closes its end.
+    /// Sleeps for `time`, but returns true at once if the reader of standard output closes its end.
     virtual bool reader_goes_within(std::chrono::microseconds time) = 0;
 
-    /// These getters count the bytes printed, written to the descriptor, and not yet read from it.
+    /// Returns the bytes printed to standard output, including those that are still buffered.
     virtual std::uint64_t printed_bytes() const = 0;
-    virtual std::uint64_t written_bytes() const = 0;
-    virtual std::uint64_t unread_bytes() const = 0;
+    virtual std::uint64_t written_bytes() const = 0;  // printed bytes that have left our buffer
+    virtual std::uint64_t unread_bytes() const = 0;   // bytes that wait in the output pipe
 
     /// Sets a function that runs every 100 ms, on the writing thread, while a write is blocked. If
     /// `call` returns false, the write fails. An empty `call` removes the function.
@@ -49,12 +49,13 @@ inline constexpr auto reader_too_slow =
 /// The deadline that a command's --timeout sets. Thread-safe.
 class TimeLimit {
 public:
-    /// Whether time spent waiting for a slow but active reader of the output counts as elapsed.
+    /// Whether waiting for a slow but active reader of standard output counts against --timeout.
     enum class ReaderTime : std::uint8_t { counted, excused };
 
     explicit TimeLimit(Steady at, ReaderTime rule = ReaderTime::counted) : at_(at), rule_(rule) {}
     Steady at() const;
-    /// Postpones the deadline by a wait for the reader, if `excused`. Overlapping waits count once.
+    /// Records a wait for the reader of standard output. With ReaderTime::excused, the deadline is
+    /// postponed by that time; overlapping waits count once.
     void note_wait(Steady from, Steady to);
 
 private:
@@ -63,12 +64,12 @@ private:
     const ReaderTime rule_;
 };
 
-/// Waits until the reader of standard output has read what was printed, for a command that then
-/// deletes those messages, and tells the user why it waits. No timeout replaces the read. The one
-/// exception is a caller that may read only after our exit, since waiting for it would deadlock.
+/// Waits until the process that reads standard output has read the printed messages, so that they
+/// can be deleted, and tells the user why it waits. A timeout never counts as a read. Unread
+/// messages are deleted only if the reader may be waiting for our exit, which would deadlock.
 class ReaderWait {
 public:
-    /// When the reader may be assumed to read only after our exit, which ends the wait.
+    /// When to stop waiting for a reader of standard output that may read only after our exit.
     enum class Exception : std::uint8_t { never, until_first_read, also_after_stall, always };
 
     /// The references must outlive this object. `noun` names the printed items in notices.
@@ -83,23 +84,24 @@ public:
 
     /// Returns how many of the bytes that this process wrote have certainly been read.
     std::uint64_t taken_bytes();
-    /// Waits until `is_done`. Returns false if the reader has gone, if it `awaits_exit`, or if it
-    /// pauses after a signal or the deadline.
+    /// Waits until `is_done`. Returns false if the reader of standard output has gone, may read
+    /// only after our exit, or stops reading after a signal or the deadline.
     bool until(const std::function<bool()>& is_done);
-    /// Waits like `until` for the bytes that are in the pipe now to be read, whoever wrote them.
+    /// Waits until all bytes now in the output pipe are read, whoever wrote them; false on failure.
     bool until_read();
     /// Returns whether a blocked write should go on waiting; for OutputMonitor::while_write_waits.
     bool keeps_writing();
 
-    /// Treats the reader as having begun to read, which changes the wording and time of the notice.
+    /// Assumes that reading has begun, so the user is told of a stall, not of a missing reader.
     void assume_begun() { has_begun_ = true; }
-    /// Sets the reason that the notice gives for the wait; by default it speaks of a delete.
+    /// Sets the reason for the wait that the user is told; the default is a pending delete.
     void explain(std::string reason) { reason_ = std::move(reason); }
     bool awaits_exit() const { return awaits_exit_; }
     bool is_absent() const { return has_said_why_ && taken_ == 0; }
     bool is_late() const { return clock_.steady() >= deadline_.at(); }
     bool is_urged() const { return output_.is_interrupted() || is_late(); }
-    /// Returns whether `count` unread items may be deleted now, and if so warns about them.
+    /// Returns true, and warns, if `count` items are to be deleted although the reader of standard
+    /// output has not read them, because it may be waiting for our exit.
     bool gives_up_on(std::uint64_t count);
 
 private:
@@ -113,10 +115,10 @@ private:
     Exception exception_;
     TimeLimit& deadline_;
     std::string reason_;
-    Steady moved_{};                          // when the reader last read, or had nothing to read
-    std::uint64_t written_ = 0, unread_ = 0;  // the byte counts of `output_` at the last check
+    Steady moved_{};                          // when the pipe was last read from, or was empty
+    std::uint64_t written_ = 0, unread_ = 0;  // last seen: bytes written, and still in the pipe
     std::uint64_t consumed_ = 0;  // bytes read from the pipe; a lower bound if others write too
-    /// Our first `written` bytes have certainly been read once `consumed_` reaches `consumed`.
+    /// Once `consumed` bytes were read from the shared pipe, they include our first `written`.
     struct Mark {
         std::uint64_t written, consumed;
     };

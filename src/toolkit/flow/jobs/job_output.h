@@ -13,10 +13,10 @@
 
 namespace cmq::cmd {
 
-/// The unit of a job's output that is never interleaved with the output of other jobs.
+/// How much output of a job is printed in one piece, so that concurrent jobs do not interleave.
 enum class Together : std::uint8_t { none, lines, jobs };
 
-/// Writes all `bytes`, blocking as needed. errors  io: the message is only the system's reason.
+/// Writes all `bytes`, blocking as needed. Fails with `io` and the text of errno.
 Status write_fully(int descriptor, std::string_view bytes);
 /// The type of write_fully, so that tests can replace that function.
 using WriteOutput = std::function<decltype(write_fully)>;
@@ -24,8 +24,8 @@ using WriteOutput = std::function<decltype(write_fully)>;
 /// Whether `descriptor` is a pipe or a socket that its reader has closed.
 bool is_broken_pipe(int descriptor);
 
-/// Copies a job's standard output or error to our descriptor `to`, in the units of Together. An
-/// incomplete unit of more than 1 MiB is buffered in a temporary file.
+/// Copies a job's standard output or error to a descriptor: at once, line by line, or when the job
+/// ends (see Together). Buffered output of more than 1 MiB goes to a temporary file.
 class OutputRelay {
 public:
     /// `progress` and `write` must outlive the relay.
@@ -34,7 +34,7 @@ public:
 
     void add(std::string_view bytes);
     bool has_rest() const { return !waiting_.empty(); }
-    /// Prints the output that is still buffered. Call it within Progress::print_above.
+    /// Prints the buffered output. Call it within Progress::print_above, which hides the progress.
     void finish();
     /// Returns the first write error (io), after which nothing more is printed.
     const Status& status() const { return status_; }
@@ -48,7 +48,7 @@ private:
     int to_;
     Together together_;
     Descriptor spilled_;   // a temporary file with the start of a large unfinished line or output
-    std::string waiting_;  // output not yet printed; follows `spilled_`, and is then never empty
+    std::string waiting_;  // unprinted output; never empty while a temporary file has its start
     Status status_;
 };
 

@@ -1,5 +1,4 @@
-// flow/jobs/warm_function.h: the process of a serverless function, which handles one event after
-// another.
+// flow/jobs/warm_function.h: a serverless function's process, which handles events one by one.
 //
 // To flow/jobs/job.h each invocation looks like a run of a program, which exits with 0 once the
 // function has answered. A process that has ended or was signalled is replaced at the next
@@ -21,7 +20,7 @@
 namespace cmq::cmd {
 
 /// A serverless function's process, reused across invocations. One thread must use and destroy it,
-/// for the reason given at Child.
+/// because the kernel kills the process when the thread that started it ends.
 class WarmFunction final : public Child {
 public:
     /// `progress` must outlive this object.

@@ -33,16 +33,16 @@ Result<pid_t> start_program(std::vector<std::string> words,
 struct ChildEnd {
     enum class How : std::uint8_t { exited, killed, unknown };
     How how = How::unknown;
-    int number = 0;               // exit status, or the signal
+    int number = 0;               // the exit status, or the number of the fatal signal
     bool is_output_open = false;  // A process that the program left behind holds the output pipe.
     bool is_good() const { return how == How::exited && number == 0; }
     int status() const;          // Returns the status as a shell does: 128 + the signal if killed.
-    std::string text() const;    // "exited with 3", "was killed by signal 9"
-    std::string reason() const;  // for a dead letter: "exit status 3", "signal 9"
+    std::string text() const;    // for example "exited with 3" or "was killed by signal 9"
+    std::string reason() const;  // a dead letter's failure reason: "exit status 3", "signal 9"
 };
 
-/// One run of a program. The thread that started it waits for its end: unless the program has a
-/// watchdog, the system kills it if that thread ends first.
+/// One run of a program. The thread that started it must wait for its end: the kernel kills the
+/// program if that thread ends first, unless ChildOptions::has_watchdog is set.
 class Child {
 public:
     static constexpr std::chrono::seconds grace_default{5};
@@ -61,13 +61,13 @@ public:
                  const Clock& clock = SystemClock());
 };
 
-/// A Child whose thread can wait for another descriptor too, for example to serve its requests.
+/// A child process that can be awaited together with a descriptor, such as a server's socket.
 class PolledChild : public Child {
 public:
-    /// Like `wait_until`, but checks the program at least once, and also returns after any output,
-    /// or when `descriptor` is readable. Pass -1 for no descriptor.
+    /// Waits until the program ends or prints, `descriptor` (-1: none) is readable, or `until`
+    /// passes. Checks the program at least once, and returns nothing if it still runs.
     virtual std::optional<ChildEnd> poll(int descriptor, Steady until) = 0;
-    /// Sends a signal to the program alone, if it still runs.
+    /// Sends a signal to the program but not its descendants, if it still runs.
     virtual void forward(int number) = 0;
 };
 
@@ -94,11 +94,11 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options);
 /// A function like start_child, so that tests can replace that function.
 using StartChild = std::function<Result<std::unique_ptr<Child>>(const ChildOptions&)>;
 
-/// Kills the programs of start_child that still run or start later, with their descendants.
-/// Thread-safe.
+/// Kills all programs that start_child has started or will start, with descendants. Thread-safe.
 void kill_children();
 
-/// If start_child has started this process as a watchdog, runs the watchdog and returns true.
+/// If this process was started as a watchdog, which kills a child program when cmq dies, does that
+/// work and returns true.
 bool run_as_watchdog();
 
 /// If this process has PID 1, forks and returns in the child; the parent stays behind to reap

@@ -1,5 +1,4 @@
-// flow/process/process_tree.h: signals a process together with all its descendants, as /proc lists
-// them.
+// flow/process/process_tree.h: signals a process and all its descendants, as /proc lists them.
 //
 // A process group would be simpler, but programs such as timeout(1) and setsid(1) leave it. And a
 // program outside our own group gets neither Ctrl-C nor Ctrl-Z, and cannot ask for a password.
@@ -33,9 +32,9 @@ public:
     static Status check_available();
 
     /// Tracks `root` and its descendants. A descendant whose parent has exited is found if `root`
-    /// is a subreaper (PR_SET_CHILD_SUBREAPER), or by the unique `mark` in its environment.
+    /// is a subreaper (PR_SET_CHILD_SUBREAPER), or by the unique text `mark` in its environment.
     ProcessTree(pid_t root, std::string_view mark);
-    /// Tracks the descendants of this process that have `mark` in their environment.
+    /// Tracks the descendants of this process that have the text `mark` in their environment.
     explicit ProcessTree(std::string_view mark);
 
     /// Signals every process in the tree. A process stays in the tree when its parent exits.
@@ -51,12 +50,12 @@ private:
         bool is_zombie = false;
     };
 
-    /// Drops the members that are gone, and adds new ones. Returns whether there were new ones.
+    /// Rescans /proc: forgets ended processes and adds new descendants. Returns true if any is new.
     bool update();
     void send(int number) const;
 
     std::string mark_;
-    std::uint64_t since_ = 0;  // processes that started before this time cannot have `mark_`
+    std::uint64_t since_ = 0;  // the root's start time; older processes cannot be descendants
     std::map<pid_t, Member> members_;
 };
 

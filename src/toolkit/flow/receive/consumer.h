@@ -27,19 +27,20 @@ class Consumer {
 public:
     struct Options {
         std::string queue;
-        /// With End::are_ready, `open` fills in the count.
+        /// When to stop receiving. For --drain, Consumer::open fills in the number of messages.
         receiving::End end = receiving::End::after(1, {});
-        std::optional<std::chrono::seconds> hides_for{};  // in place of the visibility timeout
+        std::optional<std::chrono::seconds> hides_for{};  // overrides the visibility timeout
         bool keeps = false;                               // printed messages are not deleted
         Coding coding = Coding::none;
         std::vector<std::string> program{};  // the program and its arguments; empty: print messages
         std::uint32_t parallel = 1;          // how many programs run concurrently
         client::Options broker{};
-        std::optional<std::chrono::milliseconds> timeout{};  // --timeout; it set broker.deadline
-        std::function<void(client::Client&)> keep_alive{};   // runs every few seconds; may be empty
+        std::optional<std::chrono::milliseconds> timeout{};  // the value of --timeout
+        /// An optional function that runs every few seconds, to renew a temporary subscription.
+        std::function<void(client::Client&)> keep_alive{};
         receiving::Shell::Connect connect = client::Client::open;
         JobRules rules{};
-        OutputMonitor* job_output = nullptr;  // monitors the pipe that jobs print to; null: none
+        OutputMonitor* job_output = nullptr;  // monitors the pipe that jobs print to; may be null
     };
 
     /// Connects to the broker, and fetches the queue's settings if the options need them.
@@ -65,8 +66,8 @@ private:
                    const std::atomic<bool>& is_over) const;
 
     Options options_;
-    std::vector<client::Client> clients_;        // one for each slot (parallel worker)
-    std::optional<client::QueueDetails> queue_;  // fetched only if the options require it
+    std::vector<client::Client> clients_;        // one for each parallel worker
+    std::optional<client::QueueDetails> queue_;  // queue settings, fetched only if needed
     std::unique_ptr<receiving::Shell> shell_;
 };
 

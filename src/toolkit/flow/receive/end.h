@@ -14,13 +14,15 @@ inline constexpr std::uint64_t unlimited = UINT64_MAX;
 /// The limits of a consumer's run. The consumer ends at the first limit that it reaches.
 struct End {
     std::uint64_t count = unlimited;  // the most messages to receive
-    bool are_ready = false;  // `count` is the number ready at the start; a shortfall is reported.
+    /// For --drain: `count` is the number of messages ready at the start; a shortfall is reported.
+    bool are_ready = false;
     bool is_one_batch = false;  // The consumer ends after the first batch of messages.
-    /// How long to wait for the next message; nothing: the queue's long-poll setting.
+    /// How long to wait for the next message; if unset, the queue's long-poll setting applies.
     std::optional<Duration> wait = forever;
-    std::optional<Duration> empty_for{};   // The run ends once the queue is empty for this long.
-    std::optional<Duration> first_wait{};  // `empty_for` waits this long for a first message.
-    /// How long the broker may be unreachable; nothing: until `wait` is over.
+    std::optional<Duration> empty_for{};  // The run ends once the queue is empty for this long.
+    /// How long to wait for a first message before an empty queue may end the run.
+    std::optional<Duration> first_wait{};
+    /// How long the broker may be unreachable; if unset, as long as the wait for a message lasts.
     std::optional<Duration> outage = std::chrono::seconds{30};
 
     static End after(std::uint64_t count, std::optional<Duration> wait) {

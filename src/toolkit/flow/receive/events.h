@@ -22,7 +22,7 @@
 
 namespace cmq::cmd::receiving {
 
-/// Identifies a message that the consumer holds. Keys rise in the order of arrival.
+/// Identifies a received message within the consumer. Keys rise in the order of arrival.
 using Key = std::uint64_t;
 
 struct Now {
@@ -30,14 +30,14 @@ struct Now {
     Stamp wall{};  // needed because the steady clock stops while the computer sleeps
 };
 
-/// The thread and connection that run a task: those of a slot (one of the --parallel workers), or
-/// the shared ones for receives, for deletes and releases, and for lease renewals. Each lane runs
-/// its tasks in order; all but `slot` may pipeline them.
+/// Selects the thread and connection that run a task, in order: a parallel worker's own (`slot`),
+/// or the shared ones for prefetching (`receives`), deletes and releases (`settles`), and lease
+/// renewals. The shared connections may pipeline their tasks.
 enum class Lane : std::uint8_t { slot, receives, settles, renewals };
 
 struct Receive {
     std::uint32_t count = 1;
-    std::optional<Duration> wait{};  // nothing: the queue's setting
+    std::optional<Duration> wait{};  // the long-poll time; if unset, the queue's setting
     Now asked{};
 };
 struct Extend {
@@ -50,21 +50,21 @@ struct Delete {
     std::vector<Key> keys{};  // 1 to 16 messages to delete
     std::vector<std::string> handles{};
     std::optional<client::RunReport> report{};
-    std::uint32_t next = 0;  // messages to receive in the same request
+    std::uint32_t next = 0;  // how many new messages to receive in the same request
 };
 struct Release {
     Key key = 0;
     std::string handle{};
-    /// Why processing failed. If empty, the message is ready at once and loses no attempt.
+    /// Why processing failed. If empty, the message is ready at once and no attempt is counted.
     std::optional<client::Failure> failure{};
-    std::optional<std::chrono::seconds> delay{};  // nothing: the queue's retry delay
+    std::optional<std::chrono::seconds> delay{};  // until redelivery; unset: the queue's setting
 };
 /// A task that fetches the queue's settings and message counts.
 struct Look {
     enum class For : std::uint8_t { attributes, emptiness, rate, shortfall };
     For purpose = For::attributes;
-    std::uint64_t held = 0;      // in-flight messages that this consumer holds; they count as gone
-    std::uint64_t activity = 0;  // State::activity when the task was issued; detects a stale answer
+    std::uint64_t held = 0;      // our own in-flight messages, which the emptiness check ignores
+    std::uint64_t activity = 0;  // arrivals and removals of messages so far; detects a stale answer
 };
 struct ListWorkers {};
 /// A task that prints or forwards messages, or runs a job for them.
@@ -72,11 +72,11 @@ struct Start {
     std::vector<Key> keys{};
     std::vector<std::shared_ptr<const client::Message>> messages{};
 };
-/// A task that prints a job's output and a warning, because the job's sender will not get it.
+/// A task that prints a job's output and a warning, if the broker could not store it as a result.
 struct PrintUnstored {
     std::string output{}, warning{};
 };
-/// Tells a slot that no more messages will come.
+/// Tells a parallel worker that no more messages will come.
 struct Finish {};
 
 using Work =
@@ -95,14 +95,14 @@ struct Received {
 struct Extended {
     Extend task{};
     Result<Stamp> until{};
-    /// What is left of a visibility timeout that the job set itself; the lease is then not renewed.
+    /// The time left of a visibility timeout that the job set itself; no renewal was then sent.
     std::optional<std::chrono::seconds> own_timeout{};
 };
 struct Deleted {
     Delete task{};
     Result<std::vector<client::NotDeleted>> refused{};
-    bool is_assumed = false;  // The delete is assumed to have worked, since an answer was lost.
-    /// The messages that were received in the delete's request; nothing if the answer was lost.
+    bool is_assumed = false;  // An answer was lost, and the delete is assumed to have worked.
+    /// New messages that the same request received after deleting; nothing if the answer was lost.
     std::optional<std::vector<client::Message>> next{};
 };
 struct Released {
@@ -116,16 +116,16 @@ struct Looked {
 struct WorkersListed {
     Result<broker::ConsumerList> list{};
 };
-/// A message that could not be printed or forwarded, so it is released and loses an attempt.
+/// A message that could not be printed or forwarded, so it is released as a failed attempt.
 struct Rejected {
     Key key = 0;
     std::string reason{};
 };
-/// The answer to a Start that prints or forwards: the first `count` messages were passed on.
+/// The result of printing or forwarding a batch, of which the first `count` messages went out.
 struct Passed {
     Start task{};
     std::size_t count = 0;
-    std::vector<Key> confirmed{};  // messages that the reader has read, or the target has stored
+    std::vector<Key> confirmed{};  // messages read from our stdout, or stored by the target queue
     std::vector<Rejected> rejected{};
     Status status{};  // An error ends the consumer.
 };
@@ -133,18 +133,18 @@ struct JobEnded {
     Start task{};
     Result<JobRun> run{};  // an error: the program did not start
     Status status{};       // An error ends the consumer.
-    std::vector<std::optional<std::chrono::seconds>> own_timeouts{};  // none, or one per message
+    std::vector<std::optional<std::chrono::seconds>> own_timeouts{};  // timeouts that the job set
     std::optional<client::QueueDetails> queue{};  // the queue's details, if fetched again
     Steady deadline = Steady::max();  // the --timeout deadline, which may have been postponed
 };
-/// The answer to Finish: the slot's last confirmed and rejected messages.
+/// A parallel worker's final report: which of its remaining messages were delivered or failed.
 struct Finished {
     std::vector<Key> confirmed{};
     std::vector<Rejected> rejected{};
-    bool is_late = false;  // The deadline passed before all messages were confirmed.
+    bool is_late = false;  // --timeout expired before all printed messages were read from stdout.
 };
 
-/// An event that carries the result of a task. PrintUnstored yields std::monostate.
+/// An event that carries the result of a task; std::monostate if the task has no result.
 struct Answered {
     using Answer = std::variant<std::monostate, Received, Extended, Deleted, Released, Looked,
                                 WorkersListed, Passed, JobEnded, Finished>;
@@ -152,16 +152,16 @@ struct Answered {
     std::uint32_t slot = 0;
     Answer answer{};
 };
-/// An event: the reader of the output has read these messages, or the target queue has stored them.
+/// An event: these messages were read from our standard output, or stored by the target queue.
 struct Confirmed {
     std::vector<Key> keys{};
 };
 /// The state of the process that reads our standard output.
 enum class ReaderIs : std::uint8_t {
     reading,
-    absent,         // The reader has read nothing yet, after a long wait.
-    awaiting_exit,  // The reader may read only after this process exits.
-    late,           // The reader has paused after the deadline.
+    absent,         // Nothing has been read from standard output, despite a long wait.
+    awaiting_exit,  // The reader of standard output may read only after we exit.
+    late,           // --timeout has expired, and standard output is no longer being read.
     gone
 };
 struct Signalled {};
@@ -169,7 +169,7 @@ struct TimePassed {};
 
 using Event = std::variant<TimePassed, Answered, Confirmed, ReaderIs, Signalled>;
 
-/// A line for standard error. The kinds waiting, resumed and gave_up go to client::RetryNotices.
+/// A line for standard error. The kinds waiting, resumed and gave_up report on a broker outage.
 struct Notice {
     enum class Kind : std::uint8_t { line, news, waiting, resumed, gave_up };
     Kind kind = Kind::line;

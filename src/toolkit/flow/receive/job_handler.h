@@ -17,14 +17,14 @@ namespace cmq::cmd::receiving {
 
 class JobHandler final : public Handler {
 public:
-    /// The settings of a JobHandler. The objects behind the pointers must outlive the handler.
+    /// The objects behind the pointers must outlive the handler.
     struct Options {
         JobOptions job{};
         std::optional<Duration> retry_for{};  // how long a failed request is retried
-        int log = -1;                     // the descriptor of the job log (JobRules::log); -1: none
-        OutputMonitor* output = nullptr;  // monitors the pipe that jobs print to; null: none
-        TimeLimit* deadline = nullptr;    // the --timeout deadline, shared by all slots
-        OwnTimeouts* own_timeouts = nullptr;  // may be null
+        int log = -1;                         // the file descriptor for logging each job; -1: none
+        OutputMonitor* output = nullptr;      // monitors the pipe that jobs print to; null: none
+        TimeLimit* deadline = nullptr;  // the --timeout deadline, shared by all parallel workers
+        OwnTimeouts* own_timeouts = nullptr;  // detects visibility timeouts set by jobs; or null
     };
 
     /// The references must outlive the handler.
@@ -51,8 +51,8 @@ private:
     Options options_;
     std::unique_ptr<WarmFunction> function_;
     std::optional<ReaderWait> reader_;
-    /// The bytes that other writers left in the pipe before the first job; 0 once the pipe's count
-    /// of unread bytes has changed.
+    /// The unread bytes that other processes left in our output pipe before the first job; 0 once
+    /// the pipe's count of unread bytes has changed.
     std::uint64_t foreign_bytes_ = options_.output ? options_.output->unread_bytes() : 0;
     Steady attributes_read_ = now();
 };

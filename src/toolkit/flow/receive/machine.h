@@ -37,7 +37,6 @@ namespace cmq::cmd::receiving {
 
 inline constexpr auto batch_max = static_cast<std::uint32_t>(broker::batch.most);
 
-/// The options of a consumer, as its state machine needs them.
 struct Rules {
     enum class Use : std::uint8_t { print, forward, run };
 
@@ -47,14 +46,14 @@ struct Rules {
     std::uint32_t slots = 1, batch = batch_max;
     bool keeps = false;     // A printed message is not deleted.
     bool is_paced = false;  // The output is a pipe, whose reader may stop after any message.
-    std::optional<std::chrono::seconds> hides_for{};  // in place of the visibility timeout
+    std::optional<std::chrono::seconds> hides_for{};  // overrides the queue's visibility timeout
     std::chrono::seconds renewal_min{0};              // the shortest length of a renewed lease
     std::optional<Duration> timeout{}, retry_for{};
-    Steady deadline = Steady::max();  // when `timeout` expires
-    // For programs:
+    Steady deadline = Steady::max();  // when --timeout expires
+    // The following fields apply only when a program is run for the messages.
     std::uint64_t worker_id = 0;  // identifies this worker to the broker; 0: it is anonymous
     std::optional<LambdaRules> lambda{};
-    bool prints_output = false;  // The output of jobs that no sender awaits is printed.
+    bool prints_output = false;  // A job's output is printed unless its sender awaits it.
 };
 
 /// Returns whether prefetching pays: receiving from `queue` before earlier messages are deleted.
@@ -66,7 +65,8 @@ inline bool may_run_ahead(const client::QueueDetails& queue) {
 /// Returns how many messages of the queue have expired or were purged, as far as the broker tells.
 std::uint64_t expired_or_purged(const client::QueueDetails& queue);
 
-/// The progress of a held message; the diagram above has the transitions.
+/// The state of a received message: its visibility timeout is being set (hiding), not yet started,
+/// in progress, printed or forwarded (passed), failed, or being deleted or released (settling).
 enum class Phase : std::uint8_t { hiding, waiting, working, passed, failed, settling };
 /// The progress of the consumer's shutdown.
 enum class Stage : std::uint8_t { running, stopping, finishing, releasing };
@@ -74,7 +74,7 @@ enum class Stage : std::uint8_t { running, stopping, finishing, releasing };
 struct Lease {
     std::chrono::seconds length{};
     Now renewed{};
-    Steady due{};                  // when the next renewal is due; max: never
+    Steady due{};                  // when the next renewal is due; Steady::max() if none is
     bool has_ended_early = false;  // Somebody else has deleted or released the message.
     bool is_in_time(Now now) const {
         return now.steady - renewed.steady < length && now.wall - renewed.wall < length;
@@ -93,29 +93,29 @@ struct Held {
 };
 /// One of the consumer's parallel workers, which handles one batch at a time.
 struct Slot {
-    std::deque<Key> waiting{};  // messages not yet started: in Phase::hiding or Phase::waiting
-    std::array<std::uint32_t, 6> counts{};  // the number of the slot's messages in each Phase
-    std::uint32_t asked = 0;                // messages that the slot's pending receives ask for
-    std::uint32_t tasks = 0;                // unanswered tasks on the slot's own thread
-    std::uint32_t plain_deletes = 0;  // deletes to go before one is combined with a receive again
-    bool is_idle = false;             // The slot's last receive returned no message.
-    bool rests = false;  // The slot's wait for messages has expired, so it receives no more.
-    Steady retry_overdue = Steady::max();  // when the last failed job should have come back
+    std::deque<Key> waiting{};              // received messages whose processing has not started
+    std::array<std::uint32_t, 6> counts{};  // this worker's message counts, indexed by Phase
+    std::uint32_t asked = 0;                // messages requested by pending receives
+    std::uint32_t tasks = 0;                // unfinished tasks on this worker's own thread
+    std::uint32_t plain_deletes = 0;  // deletes left until a delete may also receive messages again
+    bool is_idle = false;             // This worker's last receive returned no message.
+    bool rests = false;  // This worker's wait for messages has expired, so it receives no more.
+    Steady retry_overdue = Steady::max();  // when the last failed job's redelivery is overdue
     std::uint32_t& count(Phase phase) { return counts.at(static_cast<std::size_t>(phase)); }
     std::uint32_t count(Phase phase) const { return counts.at(static_cast<std::size_t>(phase)); }
 };
 /// The state of the pause that a worker takes after repeated failures. A worker that fails each job
 /// at once is always free, so it would otherwise use up the attempts of jobs that others could do.
 struct BackOff {
-    std::set<std::string> failed{};  // the first few distinct messages that failed since a success
+    std::set<std::string> failed{};  // up to three messages that failed since the last success
     Duration pause{0};
     Steady until{};
-    Steady others_work_until{};  // Until then, no request checks for healthier workers.
+    Steady others_work_until{};  // when to ask the broker again whether healthier workers exist
     bool is_alone = false;       // No healthier worker was found since the last failure.
 };
 
-/// The whole state of the consumer's machine. The caller initializes `rules`, `queue` and `now`.
-/// `queue` is required to run programs, to drain, and to wait for an empty queue.
+/// The state of a consumer's state machine. The caller initializes `rules`, `queue` and `now`.
+/// `queue` may be unset unless the consumer runs programs, or has --drain or --until-empty.
 struct State {
     Rules rules;
     std::optional<client::QueueDetails> queue{};  // the queue's details as last fetched
@@ -126,48 +126,47 @@ struct State {
     Status status{};
     bool is_signalled = false, has_receive_failed = false;
 
-    // The messages that the consumer holds.
+    // The messages that the consumer has received, and not yet deleted or released.
     std::map<Key, Held> table{};
-    std::unordered_multimap<std::size_t, Key> by_id{};  // keys of `table`, by hash of message id
+    std::unordered_multimap<std::size_t, Key> by_id{};  // received messages, by hash of message id
     Key next_key = 1;
-    Steady next_turn = Steady::max();  // No held message needs attention before then.
+    Steady next_turn = Steady::max();  // the earliest time to renew a lease or release a message
     std::vector<Slot> slots = std::vector<Slot>(rules.slots);
-    std::vector<Release> deferred{};  // releases of failed messages, postponed until the end
-    std::unordered_set<std::string> left_behind{};  // messages that --drain failed to delete
+    std::vector<Release> deferred{};  // releases of failed messages, postponed until shutdown
+    std::unordered_set<std::string> left_behind{};  // messages --drain processed but left undeleted
 
-    // The prefetch window.
-    std::uint64_t wanted = rules.end.count;  // messages that are not asked for yet
-    std::uint32_t window = 1;                // how many batches may be under way
-    bool keeps_up = !rules.is_paced;         // The output took the latest message promptly.
-    bool has_gap = false;  // Pending receives would overtake messages that were released.
+    std::uint64_t wanted = rules.end.count;  // how many more messages to request from the broker
+    std::uint32_t window = 1;                // the prefetch window, in batches of messages
+    bool keeps_up = !rules.is_paced;  // The latest message was printed or forwarded promptly.
+    bool has_gap = false;  // Pending prefetches would overtake released or skipped messages.
     ReaderIs reader = ReaderIs::reading;
     Steady next_attributes = queue ? begun + std::chrono::seconds{10} : Steady{};
 
-    // Deciding when the consumer ends.
-    std::uint64_t activity = 0;  // rises when messages arrive or leave
+    // The following fields decide when the consumer ends.
+    std::uint64_t activity = 0;  // a counter that rises when messages are received or disposed of
     Steady active_at = begun;
     Steady next_look{};
     /// Since when the queue has been empty, and the queue's count of sent messages at that time.
     std::optional<std::pair<Steady, std::uint64_t>> empty_since{};
     bool has_found_empty = false;
-    std::uint64_t lost = 0;  // the most messages that receives with lost answers may have leased
-    Steady hidden_until{};   // --drain waits until then for the `lost` messages to reappear.
+    std::uint64_t lost = 0;  // an upper bound on the messages leased to us in lost responses
+    Steady hidden_until{};   // --drain waits until then for messages of lost responses to reappear.
 
-    // Outages.
+    // The following fields track whether the broker is reachable.
     bool was_reached = queue.has_value();
     bool is_answering = false;
     std::optional<Steady> gone_since{};
     Steady answered_at = begun, paused_until{};
 
-    // Printed and forwarded messages.
+    // Messages printed or forwarded; those whose delete failed; those never read from our stdout.
     std::uint64_t passed = 0, undeleted = 0, unread = 0;
     bool is_delete_unanswered = false, is_release_unanswered = false;
 
-    // Jobs.
+    // The following fields apply only when a program is run for the messages.
     Tally tally{rules.end.is_never()};
     BackOff back_off{};
     Steady next_listing{};
-    Steady others_seen = Steady::min();  // when another consumer was last at work
+    Steady others_seen = Steady::min();  // when another consumer of the queue was last active
     /// How many messages of the queue had expired or been purged when the consumer started.
     std::uint64_t lost_before = queue ? expired_or_purged(*queue) : 0;
 };
@@ -177,7 +176,7 @@ struct State {
 Actions step(State& state, std::vector<Event> events, Now now);
 
 inline std::uint64_t taken(const State& state) { return state.passed + state.tally.taken(); }
-/// Returns whether the lease of a held message is still ours, as far as is known.
+/// Returns whether the lease of the received message `key` is still ours, as far as is known.
 bool is_leased(const State& state, Key key, Now now);
 
 }  // namespace cmq::cmd::receiving

@@ -15,32 +15,32 @@
 
 namespace cmq::cmd::receiving {
 
-/// Detects visibility timeouts that handlers set themselves, by asking the broker through the
-/// caller's client. Thread-safe.
+/// Detects visibility timeouts that Lambda handlers set on their own messages, by asking the broker
+/// through the caller's client. Thread-safe.
 class OwnTimeouts {
 public:
     explicit OwnTimeouts(std::string queue) : queue_(std::move(queue)) {}
 
     void watch(const client::Message& message);
     void forget(const std::string& handle);
-    /// Returns what is left of a timeout that the handler has set. If the broker does not show the
-    /// message, the lease counts as ours.
+    /// Returns the time left of a visibility timeout that the Lambda handler set on its message.
+    /// Returns nothing if it set none, or if the broker does not find the message.
     std::optional<std::chrono::seconds> left(client::Client& client, const std::string& handle);
 
-    /// Returns what is left of a timeout that the handler has set. Returns nothing if there is none
-    /// or it is about to end; the caller must then renew the lease.
+    /// Returns the time left of a visibility timeout that the Lambda handler set on its message.
+    /// Returns nothing if there is none or it ends soon; the caller must then renew the lease.
     std::optional<std::chrono::seconds> before_renewal(client::Client& client,
                                                        const std::string& handle);
-    /// Reads the new end of the lease from the broker. If the broker's clock is frozen, the answer
-    /// to the renewal does not tell it.
+    /// Reads the new end of the lease from the broker. The response to the renewal is not enough,
+    /// because a test may have stopped the broker's clock.
     void after_renewal(client::Client& client, const std::string& handle) { left(client, handle); }
 
 private:
     struct Watched {
         std::string id;
         std::uint64_t copy = 0, receives = 0;
-        /// Moving or freezing the broker's clock shifts all times of a message, so the end of our
-        /// lease is kept as an age. It is unknown during a renewal.
+        /// The message's age when our lease ends; unknown during a renewal. Unlike a timestamp, an
+        /// age stays valid when a test moves or stops the broker's clock.
         std::optional<Stamp::duration> age_at_end;
     };
 

@@ -22,7 +22,7 @@ class Printer final : public Handler {
 public:
     struct Options {
         Coding coding = Coding::none;
-        bool awaits_reader = false;  // waits even for a reader that may read only after cmq exits
+        bool awaits_reader = false;  // waits for stdout to be read, even at the risk of deadlock
     };
 
     /// `output` monitors the stream that `printer` writes to. The references must outlive this.
@@ -53,7 +53,7 @@ private:
     TimeLimit deadline_{rules_.deadline};
     ReaderWait reader_;
     ReaderIs reported_ = ReaderIs::reading;
-    std::deque<Unread> unread_;  // messages that are printed but not yet read, oldest first
+    std::deque<Unread> unread_;  // printed messages still in the stdout pipe, oldest first
 };
 
 }  // namespace cmq::cmd::receiving

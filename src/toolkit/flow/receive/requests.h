@@ -25,10 +25,10 @@ namespace cmq::cmd::receiving {
 /// broker, because the next renewal may get through.
 client::Options renewing(client::Options broker);
 
-/// Performs the broker requests of one lane, pipelined where possible. Used by one thread.
+/// Performs the broker requests of one consumer thread, pipelined where possible. Not thread-safe.
 class Requests {
 public:
-    /// A function that makes a request about a held message, with retries. `what` describes the
+    /// A function that makes a request about a received message, with retries. `what` describes the
     /// request for errors: "delete a message".
     using Repeat =
         std::function<Status(Key, const std::string& what, const std::function<Status()>&)>;
@@ -36,10 +36,10 @@ public:
         std::string queue;
         Lane lane = Lane::slot;
         Repeat repeat{};  // retries deletes and failed jobs' releases; may be empty
-        OwnTimeouts* own_timeouts = nullptr;  // null: renewals override timeouts that jobs set
+        OwnTimeouts* own_timeouts = nullptr;  // detects visibility timeouts set by jobs; or null
     };
 
-    /// `client` and `stop` outlive this.
+    /// `client` and `stop` must outlive this object.
     Requests(client::Client& client, const StopSignal& stop, Options options)
         : client_(client), stop_(stop), options_(std::move(options)) {}
 
@@ -73,7 +73,7 @@ private:
     std::size_t hopeless_ = 0;
 };
 
-/// Returns the answer to a request that could not be made.
+/// Returns the result that reports `error` for the task `work`, whose request could not be made.
 Answered::Answer failure_of(Work work, const Error& error);
 
 }  // namespace cmq::cmd::receiving

@@ -25,14 +25,14 @@
 
 namespace cmq::cmd::receiving {
 
-/// Prints, forwards or runs the messages of one slot (parallel worker), on that slot's thread.
+/// Prints, forwards or runs a program for the messages of one parallel worker, on its own thread.
 class Handler {
 public:
     virtual ~Handler() = default;
 
     /// Processes a batch of messages. Returns Passed if it prints or forwards them, else JobEnded.
     virtual Answered::Answer start(Start task) = 0;
-    /// Does background work while the slot has no task. It may block until `has_task` is true.
+    /// Does background work while the worker is idle. It may block until `has_task` returns true.
     virtual void attend(const std::function<bool()>& /*has_task*/) {}
     virtual void print_unstored(const PrintUnstored& /*task*/) {}
     virtual Finished finish() = 0;
@@ -46,13 +46,15 @@ public:
     struct Parts {
         Rules rules{};
         std::optional<client::QueueDetails> queue{};  // the queue's details, if they were fetched
-        std::vector<Handler*> handlers{};             // one for each slot
+        std::vector<Handler*> handlers{};             // one for each parallel worker
         OwnTimeouts* own_timeouts = nullptr;
-        std::function<bool()> is_reader_gone{};             // called on any thread; may be empty
-        std::function<void(client::Client&)> keep_alive{};  // runs every few seconds; may be empty
+        /// An optional check, called on any thread, whether our standard output was closed.
+        std::function<bool()> is_reader_gone{};
+        /// An optional function that runs every few seconds, to renew a temporary subscription.
+        std::function<void(client::Client&)> keep_alive{};
     };
 
-    /// `clients` has a client for each slot, and must outlive the shell. Other lanes use `connect`.
+    /// `clients`, one per parallel worker, must outlive the shell. Other threads use `connect`.
     Shell(std::span<client::Client> clients, client::Options broker, Connect connect);
 
     /// Runs the consumer to its end, and returns its exit status. Call it once.
@@ -60,7 +62,7 @@ public:
     /// Cancels the pending long polls. Thread-safe; call it repeatedly after a signal.
     void cancel();
 
-    // Handlers call the following functions during `run`.
+    // Passes an event to the consumer's state machine. A Handler calls it during `run`.
     void post(Event event);
     /// Retries `request` while its error is transient, the lease of the message `key` holds, and
     /// the consumer is not stopping.
@@ -96,10 +98,10 @@ private:
 
     std::mutex mutex_;                          // guards all members below
     const Environment* environment_ = nullptr;  // null outside `run`
-    std::deque<Worker> workers_;                // one for each slot, then one for each shared lane
+    std::deque<Worker> workers_;                // the parallel workers, then the shared threads
     std::optional<State> machine_;
     Steady wake_at_ = Steady::max(), deadline_ = Steady::max();
-    bool is_cancelled_ = false;  // `cancel` was called since the timer last stepped the machine.
+    bool is_cancelled_ = false;  // A call of `cancel` has not yet reached the state machine.
     std::optional<Status> exit_;
 };
 

@@ -15,39 +15,39 @@ namespace cmq::cmd::receiving {
 /// published message share their id, and can meet in a dead-letter queue.
 std::string identity_of(const client::KnownMessage& message);
 
-/// Counts the messages that a worker has run, and how many failed or were not deleted.
+/// Counts the messages for which a worker ran its program, and those that failed or stay undeleted.
 class Tally {
 public:
-    /// The last run of a message that this worker has not deleted.
+    /// The latest execution of the program for a message that this worker has not deleted.
     struct Run {
         enum class Result : std::uint8_t { succeeded, failed, undeleted };
         std::string handle{};
         Result result = Result::succeeded;
         Steady ended{}, ready_again{};
-        std::string outcome{};  // the message's final fate in words (final_outcome_text)
+        std::string outcome{};  // the message's final fate for the user, such as "moved to ..."
         bool is_final = false;  // No worker can get the message again.
     };
 
-    /// With `is_endless`, a run is forgotten at its delete or release, so that runs do not pile up.
+    /// With `is_endless`, a message is forgotten once deleted or released, to bound memory use.
     explicit Tally(bool is_endless) : is_endless_(is_endless) {}
 
     std::uint64_t taken() const { return taken_; }
     std::uint64_t failed() const { return failed_; }
     std::uint64_t undeleted() const { return undeleted_; }
 
-    /// Counts a run in place of any earlier run of the message.
+    /// Records that the program was executed for `message`, replacing any earlier attempt's result.
     void note_run(const client::Message& message, bool has_failed, Steady now);
-    // note_deleted and note_left do nothing if another slot has run the message again meanwhile.
+    // note_deleted and note_left do nothing if a later delivery of the message was processed.
     void note_deleted(const client::Message& message);
     /// Records that the message was not deleted. `lease` is the outcome that the broker reported.
     void note_left(const client::Message& message, const client::LeaseOutcome& lease,
                    bool was_last_attempt, Steady ready_again);
 
-    /// Stops counting the failed runs whose message another worker has taken, as `was_taken` says.
-    /// `lost` runs stay counted, since that many messages expired or were purged.
+    /// Stops counting a failed message if `was_taken` says that another worker received it since.
+    /// `lost` failures stay counted, because that many messages expired or were purged instead.
     void forgive(const std::function<bool(const Run&)>& was_taken, std::uint64_t lost);
-    /// Returns a text on what became of the undeleted messages. `others` is the phrase for messages
-    /// without a final outcome.
+    /// Describes for the user what became of the undeleted messages. `others` is the phrase for
+    /// messages without a final outcome, such as "will be delivered again".
     std::string summary(const std::string& others) const;
     bool has_unknown_outcome() const { return has_unknown_outcome_; }
 

@@ -18,71 +18,72 @@ inline bool has_reader(const State& state) {
     return state.rules.is_paced && state.reader <= ReaderIs::absent;
 }
 
-// machine.cpp: actions, the stages of the shutdown, and the exit status
+// Defined in machine.cpp: the state machine's output, the shutdown, and the exit status
 /// Stops receiving, and begins the shutdown. The first error `why` becomes the exit status.
 void stop(State& state, Status why = {});
-/// Adds a task to the actions that this step returns.
+/// Queues the task `work` for the parallel worker `slot`, to run on the thread that `lane` selects.
 void give(State& state, Lane lane, std::uint32_t slot, Work work);
 void say(State& state, std::string line);
 /// Adds a line for standard error, which is dropped if it repeats the previous line.
 void say_news(State& state, std::string line);
 void wake_at(State& state, Steady time);
 
-// asking.cpp: the prefetch window, receives, outages, and whether the consumer should end
-/// Issues receives until the slot's prefetch window is full. Only a receive with a window of one
-/// batch may long-poll, or lead to the consumer's end.
+// Defined in asking.cpp: prefetching, receives, broker outages, and whether the consumer should end
+/// Issues receives until the prefetch window of the parallel worker `slot` is full. Only while the
+/// window is one batch may a receive long-poll, or end the consumer by finding no message.
 void ask(State& state, std::uint32_t slot);
 Error out_of_time(const State& state);
-/// Returns how many messages to receive in the request that deletes `deleted` messages, which saves
-/// a round trip. If the answer is lost, those messages stay in flight until their leases end, so
-/// the result is 0 unless the consumer would wait for that.
+/// Returns how many new messages to receive in the request that deletes `deleted` messages, saving
+/// a round trip. A lost response leaves the new messages in flight until their leases end, so the
+/// result is 0 unless the consumer would wait for their redelivery.
 std::uint32_t claim_with_delete(State& state, std::uint32_t slot, std::size_t deleted);
 void on(State& state, std::uint32_t slot, Lane lane, Received&& answer);
 /// Accepts the messages that were received in the same request as a delete.
 void note_next(State& state, std::uint32_t slot, Deleted& answer);
-/// Widens the prefetch window by one batch for each full answer, as long as the output keeps up.
+/// Widens the prefetch window by one batch if a receive returned a full batch and output keeps up.
 void resize_window(State& state, const std::vector<client::Message>& messages);
 /// Issues a task that fetches the queue's settings again, if a refresh is due.
 void want_attributes(State& state);
 void on(State& state, std::uint32_t slot, Looked&& answer);
 
-// holding.cpp: arrivals, leases, passing messages on, deletes and releases
-/// Returns how many messages count against the slot's prefetch window. Messages that wait for the
-/// consumer's exit do not. With Rules::keeps, unread output counts only once the queue has no more.
+// Defined in holding.cpp: received messages, their leases, their processing, deletes and releases
+/// Returns how many messages count against a parallel worker's prefetch window. Messages that only
+/// wait for the consumer to exit do not count. With --no-ack, printed messages still in the stdout
+/// pipe count only once the queue is empty.
 std::uint32_t load(const State& state, const Slot& slot);
 bool is_busy(const State& state);
 void set_phase(State& state, Held& held, Phase phase);
 void remove(State& state, Key key);
-/// Adds received messages to State::table. Their leases began no earlier than `leased`.
+/// Starts tracking newly received messages. Their leases began no earlier than `leased`.
 void arrive(State& state, std::uint32_t slot, std::vector<client::Message>&& messages, Now leased,
             bool is_ahead);
-/// Returns the length of renewed leases; nothing: the queue's attributes are not known yet.
+/// Returns the length of a renewed lease, or nothing while the queue's settings are unknown.
 std::optional<std::chrono::seconds> usual_lease(const State& state);
 void renew_leases(State& state);
 void on(State& state, Extended&& answer);
-/// Issues a Start task for the slot's waiting messages, if the slot is free.
+/// Starts processing the waiting messages of the parallel worker `slot`, if that worker is free.
 void hand_over(State& state, std::uint32_t slot);
 void on(State& state, Passed&& answer);
-/// Deletes messages that have reached their reader or target, unless they are to be kept.
+/// Deletes messages that were read from our stdout or stored by the target queue, unless --no-ack.
 void confirm(State& state, const std::vector<Key>& keys);
 void reject(State& state, const std::vector<Rejected>& messages);
 void on(State& state, std::uint32_t slot, Deleted&& answer);
-/// Releases the slot's unstarted messages for which `is_chosen` holds. To keep the order, the
-/// prefetch window closes, and the messages of pending receives are released, too.
+/// Releases the unstarted messages of the parallel worker `slot` for which `is_chosen` is true. To
+/// keep the order, prefetching stops, and the messages of pending receives are released too.
 void release_waiting(State& state, std::uint32_t slot,
                      const std::function<bool(const Held&)>& is_chosen);
-/// Releases messages that nobody has processed, so that they lose no attempt.
+/// Releases messages that nobody has processed, without counting a delivery attempt.
 void release_unseen(State& state, const std::vector<Key>& keys);
 void release(State& state, Lane lane, Release task);
 void on(State& state, Released&& answer);
 
-// outcomes.cpp: what follows a job, and the back-off of a worker that keeps failing
+// Defined in outcomes.cpp: handling a job's result, and the back-off of a worker that keeps failing
 void on(State& state, std::uint32_t slot, JobEnded&& answer);
 /// Reports the outcome of a failed job's release. Returns false if the release must be repeated.
 bool report_release(State& state, Held& held, const Released& answer);
 void report_delete(State& state, const Held& held, const Deleted& answer);
-/// Returns whether a free slot must not receive now, to leave jobs to healthier workers. Issues a
-/// ListWorkers task if it is not known whether any exist.
+/// Returns whether this consumer, after repeated failures, must pause receiving to leave jobs to
+/// healthier workers. Asks the broker for its workers if it is not known whether any is healthier.
 bool backs_off(State& state, std::uint32_t slot);
 void on(State& state, WorkersListed&& answer);
 /// Once the queue is empty, stops counting the failed jobs that another worker took. A job may also

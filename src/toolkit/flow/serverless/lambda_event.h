@@ -1,5 +1,5 @@
-// flow/serverless/lambda_event.h: the event that AWS Lambda gives a function for messages of SQS,
-// or of SNS, or that of SCF (wire/scf_event.h), and the function's response. Pure.
+// flow/serverless/lambda_event.h: builds the event that AWS Lambda (for SQS or SNS messages) or
+// Tencent SCF (wire/scf_event.h) gives a function, and parses the function's response. No I/O.
 //
 //     {"Records": [{"messageId": "...", "body": "...", ...}]}
 //     {"batchItemFailures": [{"itemIdentifier": "..."}]}
@@ -23,7 +23,7 @@ namespace cmq::cmd {
 
 inline constexpr std::size_t lambda_response_bytes_max = std::size_t{6} << 20U;
 
-/// The API from which a function fetches its events. With none, it is started for each event.
+/// The runtime API that a function polls: AWS Lambda's, Tencent SCF's, or none (a run per event).
 enum class Runtime : std::uint8_t { none, lambda, scf };
 
 struct LambdaRules {
@@ -31,7 +31,7 @@ struct LambdaRules {
     std::string region{};
     Runtime runtime = Runtime::none;
     std::string account_id{};  // the account in ARNs; empty: the default
-    bool is_sns = false;       // the event is that of SNS, with one record
+    bool is_sns = false;       // Events have the SNS format, with one record each.
     bool has_timing = false;   // A failed message waits as long for its retry as on AWS Lambda.
 };
 
@@ -40,16 +40,16 @@ struct LambdaEvent {
     std::vector<std::string> ids{};  // the messageId or msgId of each record
 };
 
-/// Returns the event for `messages`. Lambda's records show them as ReceiveMessage of SQS would.
+/// Returns the event for `messages`. Its Lambda records show them as SQS's ReceiveMessage would.
 LambdaEvent lambda_event_of(const std::string& queue, const LambdaRules& rules,
                             std::span<const client::Message> messages);
 
-/// Returns the response at the end of a program's `output`, without the log before it.
+/// Returns the Lambda response at the end of a program's `output`, without the log lines before it.
 std::string_view lambda_response_in(std::string_view output);
 
 /// Returns those of `ids` that the response at the end of a program's `output` lists as failed.
 /// With Runtime::none, lines before the response are taken for its log.
-/// errors  invalid: the whole batch has failed; the message is worded to follow "the response".
+/// errors  invalid: the whole batch has failed; the error text continues "the response ...".
 Result<std::set<std::string>> failed_items_in(std::string_view output,
                                               std::span<const std::string> ids, Runtime runtime);
 

@@ -30,11 +30,11 @@ namespace cmq::cmd {
 struct FunctionSettings {
     std::string name{};
     LambdaRules rules{};
-    std::optional<std::chrono::milliseconds> timeout{};  // of one invocation
+    std::optional<std::chrono::milliseconds> timeout{};  // the time limit of one invocation
 };
 
-/// Serves Lambda's or SCF's runtime API to one process. One thread uses the object, and requests
-/// wait until that thread calls `serve`.
+/// Serves the runtime API of AWS Lambda or Tencent SCF to one process. One thread uses the object,
+/// and requests wait until that thread calls `serve`.
 class RuntimeApi {
 public:
     enum class Stage : std::uint8_t { idle, offered, running, answered, broken };
@@ -44,7 +44,7 @@ public:
     RuntimeApi& operator=(const RuntimeApi&) = delete;
     ~RuntimeApi() { loops_.stop(); }
 
-    /// Opens the port; call it first. Returns the process's environment. errors  the system's.
+    /// Opens the port; call it first. Returns environment variables for the function's process.
     Result<std::map<std::string, std::string>> listen();
     /// Returns a descriptor that is readable when requests have arrived.
     int arrivals() const { return arrivals_.get(); }
@@ -53,7 +53,7 @@ public:
     void serve();
 
     Stage stage() const { return stage_; }
-    /// Returns whether the process is ready for events. SCF's must report that; Lambda's need not.
+    /// Returns whether the function is ready for events. Only Tencent SCF functions report that.
     bool is_ready() const { return !is_scf() || has_reported_; }
     /// Returns the response to the last event. errors  internal: the function failed or gave none.
     const Result<std::string>& answer() const { return answer_; }

@@ -12,7 +12,7 @@
 
 namespace cmq::cmd {
 
-/// Returns the state, such as "inflight", of each undeleted message among `sequences`.
+/// Returns the state, such as "inflight", of each undeleted message with one of these sequences.
 /// errors  the broker's, with advice added.
 Result<std::map<std::uint64_t, std::string>> phases_of(client::Client& client,
                                                        const std::string& queue,

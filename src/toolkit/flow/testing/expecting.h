@@ -1,8 +1,8 @@
 // flow/testing/expecting.h: checks expectations against a broker, for `cmq expect`.
 //
-// Each queue has one watch, from the start of the command, and its messages go to all expectations
-// of that queue as they are read. Expecting fills the record (record.h), and takes the steps that
-// step.h decides on.
+// Each queue is watched once, from the start of the command, and its messages go to all its
+// expectations as they are read. The class Expecting records what it observes (record.h), and waits
+// or moves the broker's clock as step.h decides.
 #pragma once
 
 #include <chrono>
@@ -28,9 +28,9 @@ public:
     explicit Warnings(std::ostream& err) : err_(err) {}
 
     void add(const std::string& text);  // prints a warning, unless it is a repeat
-    /// Adds each line of a text that was written for the terminal.
+    /// Adds each line of `lines` as a warning, without its "cmq: warning: " prefix.
     void add_lines(std::string_view lines);
-    /// Returns the warnings as a failed outcome, or nothing if there are none.
+    /// Returns the warnings as one failed test result, or nothing if there are none.
     std::optional<expect::Outcome> as_failure() const;
 
 private:
@@ -51,48 +51,48 @@ public:
               testing::Settings settings);
 
     bool watches_any() const;
-    bool is_sampling() const;  // Some queue is only polled, so consumed messages may be missed.
+    bool is_sampling() const;  // Returns whether polling a queue may miss consumed messages.
     /// Reads the messages that have arrived in the watched queues. Call it often outside `check`.
     void poll();
     /// Waits for the verdict on the expectation with this index; call it for each in turn.
     /// errors  the broker's, with advice added: there is no verdict.
     Result<expect::Outcome> check(std::size_t index);
-    /// In strict mode, after `check`: returns the verdict on drops, refusals and leftover messages
-    /// that no expectation covers. Returns nothing if `check` has returned an error.
+    /// With --strict, after `check`: returns the verdict on dropped messages, refused requests and
+    /// leftover messages that no expectation covers. Returns nothing if `check` returned an error.
     std::optional<expect::Outcome> check_rest();
-    /// After the last `check`: returns warnings that a met expectation may prove too little.
+    /// After the last `check`: returns warnings about expectations that may have passed wrongly.
     std::vector<std::string> doubts();
     /// Deletes the messages that met this expectation. errors  as cmd::consume.
     Status consume(std::size_t index);
-    /// Ends watches and subscriptions. errors  a subscription is left behind.
+    /// Stops watching the queues and deletes the temporary subscriptions. Fails if one remains.
     Status close();
 
 private:
     using Time = testing::Time;
 
-    /// The I/O state of one expectation, at the same index as its entry in `record_`.
+    /// The temporary subscription and the matched messages of one expectation.
     struct Case {
         std::optional<LiveSubscription> live;  // the temporary subscription, if a topic is checked
-        std::map<std::string, std::uint64_t> claimed;  // sequences to consume, by message_label
+        std::map<std::string, std::uint64_t> claimed;  // sequences to delete, by message_label
         std::set<std::uint64_t> delayed;  // sequences of messages that matched while still delayed
     };
-    /// A message that a case wants to consume, but that is in flight or delayed.
+    /// A matching message that --consume cannot delete yet, because it is in flight or delayed.
     struct Deferred {
         client::PeekedMessage message;
-        std::size_t index = 0;  // the position of the expectation in `cases_`
+        std::size_t index = 0;  // the index of the expectation that the message matches
     };
     struct Source {
         QueueWatch watch;
         std::vector<std::size_t> cases;  // indexes of the queue's expectations, ascending
         Status health;
         std::vector<Deferred> deferred;
-        std::uint64_t surplus = 0;  // the messages that were read only to be counted
-        bool is_cut = false;        // The counting of surplus messages stopped early.
+        std::uint64_t surplus = 0;  // messages read only for the total in the success report
+        bool is_cut = false;        // Reading stopped early, so message counts are lower bounds.
     };
 
     struct Scheduled {
         std::set<std::string> bodies{};
-        std::uint64_t checked = 0;  // Undeleted messages before this sequence have one of `bodies`.
+        std::uint64_t checked = 0;  // Schedules sent all undeleted messages before this sequence.
     };
 
     Time now() const;
@@ -122,11 +122,11 @@ private:
     std::vector<Case> cases_;
     EnvelopeWatch envelopes_;
     std::map<std::string, Source> sources_;  // by queue
-    /// The bodies that schedules send, by target queue; nothing until the schedules are fetched.
+    /// The bodies that recurring schedules send, by target queue; unset until they are fetched.
     std::optional<std::map<std::string, Scheduled>> scheduled_;
     /// For each consumer id: when the consumer was checked, and whether it was running its job.
     std::map<std::uint32_t, std::pair<Time, bool>> running_;
-    std::optional<Time> held_;     // when the hold on the broker's clock was last renewed
+    std::optional<Time> held_;     // when we last renewed the pause of the broker's clock
     std::optional<Status> ended_;  // the outcome of the strict-mode check; set when it begins
 };
 

@@ -28,18 +28,18 @@ using Time = std::chrono::milliseconds;
 
 struct Settings {
     bool is_strict = false, fails_on_warning = false;
-    std::optional<Time> quiet_period{}, lease_grace{};  // nothing: the default
+    std::optional<Time> quiet_period{}, lease_grace{};  // if unset, the defaults apply
     std::vector<std::string> ignored{};
 };
 
 /// The broker's state at one moment between `asked` and `answered`, in real time since the command
-/// began. The queues are read after `activity`, so all that an idle broker has produced is seen.
+/// began. The queues are read after `activity`, so the test sees all output of an idle broker.
 struct Observation {
     Time asked{}, answered{};
     broker::Activity activity{};
-    std::set<std::string> scheduled{};       // the queues that have a schedule
-    std::set<std::string> only_scheduled{};  // `scheduled` queues with only scheduled messages
-    std::set<std::uint32_t> running{};       // the consumers that are known to run their jobs
+    std::set<std::string> scheduled{};       // the queues that a recurring schedule sends to
+    std::set<std::string> only_scheduled{};  // queues whose messages all came from schedules
+    std::set<std::uint32_t> running{};       // ids of consumers whose job is still running
 };
 
 /// The state of one expectation during a test.
@@ -48,18 +48,19 @@ struct Entry {
         : expectation(its), judge(its), queue(its.queue), deadline(latest) {}
     /// Returns whether a further message can still change the verdict or the report.
     bool is_listening() const;
-    /// Returns whether messages are still counted for the report of a success.
+    /// Returns whether arriving messages are still counted, for the total in the success report.
     bool is_counting() const { return health && !is_decided; }
     bool has_failed() const { return judge.verdict_so_far() == expect::Judge::Verdict::failed; }
 
     expect::Expectation expectation;
     expect::Judge judge;
-    std::string queue;                // the queue to watch; for a topic, its temporary subscription
-    Status health;                    // an error: the expectation cannot be judged
-    Time deadline;                    // broker time allowed: the sum of `advance` so far; 0: none
-    Time needed{0};                   // broker time at which its last required message arrived
+    std::string queue;  // the queue to watch, or a topic's temporary subscription
+    Status health;      // an error: the expectation cannot be judged
+    /// How far the broker's clock may have moved by the end of this expectation; 0: not at all.
+    Time deadline;
+    Time needed{0};                   // how far the clock had moved at the last required message
     std::optional<Time> began;        // when the check of this expectation began, in real time
-    std::set<std::string> schedules;  // schedules after whose runs the expectation got a message
+    std::set<std::string> schedules;  // schedules that fired just before a message arrived
     bool is_decided = false, listens_to_end = false;
 };
 
@@ -68,30 +69,31 @@ struct Lease {
     Time began{};
     Time renewed{};  // when a receive or an extension last renewed the lease
     Time touched{};  // the last renewal, or the consumer's last use of a lease of this queue
-    Time length{};   // the lease's duration, counted from `renewed`
+    Time length{};   // the lease's duration, counted from its last renewal
     Time due_in{};
     std::uint64_t extensions = 0;
     std::uint32_t consumer = 0;
     bool is_running = false;
-    bool has_run_out = false;  // The lease would have ended if the clock were not held.
+    bool has_run_out = false;  // The lease would have ended had the test not paused the clock.
 };
 
-/// The state of one check: the waits and clock steps that lead to the verdict on one expectation,
-/// or in strict mode on all of them.
+/// The state of one check: the waits and the advances of the broker's clock that lead to the
+/// verdict on one expectation, or in strict mode on all of them.
 struct Turn {
     std::optional<std::size_t> entry{};
     Time advance{}, advanced{};  // how far the broker's clock may move, and has moved
     Time within{}, quiet_period{}, shortest{}, busy_limit{};
     Time began{};
-    Time rested{};  // time of the last clock step or, unless strict, the last idle moment
+    Time rested{};  // time of the last clock advance or, without --strict, of the last idle broker
     Time active{};  // when the broker was last seen busy
-    Time sound{};   // the last moment at which nothing had failed
-    std::uint64_t progress = 0;  // Activity::progress as last seen; a change shows work
-    bool has_stepped = true;  // The clock was moved in the last round, or the check has just begun.
-    bool has_waited_out = false;       // The wait limit `within` has expired at least once.
-    bool runs_schedules_only = false;  // Only schedules were due since the last quiet period.
+    Time sound{};   // the last moment at which no part of the test had failed
+    std::uint64_t progress = 0;  // the broker's work counter as last seen; a change means activity
+    bool has_stepped = true;  // The broker's clock has just advanced, or the check has just begun.
+    bool has_waited_out = false;  // The expectation's time limit has expired at least once.
+    /// Since the broker was last quiet, the clock has advanced only to fire recurring schedules.
+    bool runs_schedules_only = false;
     bool was_too_busy = false, has_ended_at_warning = false;
-    expect::Judge::Verdict verdict = expect::Judge::Verdict::open;  // of the expectation
+    expect::Judge::Verdict verdict = expect::Judge::Verdict::open;
 };
 
 /// Everything that one run of `cmq expect` has observed and decided.
@@ -109,35 +111,35 @@ struct Record {
     bool is_ignored(const std::string& name) const;  // true also for other namespaces
     /// Returns whether messages may be left in `queue` even if no expectation names it.
     bool is_exempt(const std::string& queue) const;
-    /// Returns the items of the broker's activity that must be gone when a test ends.
+    /// Returns the messages in the broker that count as left over if the test ends now.
     broker::Activity unfinished() const;
     /// Returns the ready messages that a consumer has yet to process.
     broker::Activity unreceived() const;
-    /// Returns the drops, refusals and late uses of leases that fail a strict test.
+    /// Returns what fails a strict test: dropped messages, refused requests, expired leases used.
     std::vector<broker::Incident> faults() const;
     std::vector<broker::Incident> undecided() const;
     Time lease_grace() const { return settings.lease_grace.value_or(std::chrono::seconds{3}); }
 
     Settings settings;
     std::vector<Entry> entries;
-    /// Queue names: those that the user ignores, those of expectations without ends_empty, and
-    /// those of expectations with ends_empty.
+    /// The queues that the test ignores, those that expectations name but that may keep messages,
+    /// and those that must be empty at the end.
     std::set<std::string> ignored, named, ending_empty;
     Time advanced{0};  // how far this run has moved the broker's clock
     Turn turn;
     Observation last;
     std::uint64_t arrivals = 0;
-    /// The source of each dead letter, by queue and message_label; empty if it was expected.
+    /// Each dead letter's source queue, by its present queue and its label; empty if expected.
     std::map<std::string, std::map<std::string, std::string>> dead_letters;
     std::map<std::pair<std::string, std::uint64_t>, Lease> leases;  // by queue, lease number
-    std::set<std::string> past_grace;  // queues where the clock was moved past an idle lease
-    /// The queues that, at some clock step, held messages that no schedule had sent.
+    std::set<std::string> past_grace;  // queues where advancing the clock expired an unused lease
+    /// The queues that had messages not sent by a recurring schedule when the test moved the clock.
     std::set<std::string> unscheduled;
-    std::set<std::string> fired;                  // the schedules that the last clock step made due
-    std::set<std::string> ever_fired;             // the schedules that any clock step made due
-    std::set<std::string> hints;                  // the hints that a failure has already shown
-    std::map<std::string, std::string> warnings;  // by kind and name
-    bool has_abandoned = false;                   // Consumers abandoned a message repeatedly.
+    std::set<std::string> fired;                  // schedules fired by the latest clock advance
+    std::set<std::string> ever_fired;             // schedules fired by any clock advance so far
+    std::set<std::string> hints;                  // hints already shown in a failure report
+    std::map<std::string, std::string> warnings;  // warning texts, by kind and queue or topic
+    bool has_abandoned = false;                   // A message was received often but never deleted.
 
 private:
     void add_incidents();
@@ -153,7 +155,7 @@ private:
 
 /// Returns what a report calls the message: its id, and the source of a dead letter.
 std::string message_name(const client::PeekedMessage& message);
-/// Returns message_name, a blank, and the number that tells the copies of one publish apart.
+/// Returns a unique label: message_name, a space, and which copy of a published message this is.
 std::string message_label(const client::PeekedMessage& message);
 
 }  // namespace cmq::cmd::testing

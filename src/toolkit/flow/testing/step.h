@@ -2,13 +2,13 @@
 //
 // Both modes wait while the broker is busy, and fail if it stays busy. Once the broker is idle:
 //
-// Default mode checks each expectation (entry) in turn, with its own `advance`. The clock runs, and
-// a clock step never expires a lease.
+// Default mode checks each expectation (entry) in turn, and may move the broker's clock by its
+// `advance`. The clock also runs by itself, and moving it (a step) never expires a lease.
 //
 //     something is due in the rest of `advance`                    step to it
 //     the entry is met, or `within` has passed                     end
 //
-// Strict mode checks all entries at once. The clock is held, and a step may expire a lease that was
+// Strict mode checks all entries at once. The clock is paused, and a step may expire a lease left
 // unused for the grace period, unless `cmq receive` still runs its job.
 //
 //     an input queue has ready messages                            wait, up to `within`
@@ -32,12 +32,12 @@ struct Step {
     bool passes_leases = false;
 };
 
-/// Begins the check (Turn) of the expectation `index`, or in strict mode that of all expectations.
+/// Begins checking the expectation `index`, or in strict mode all expectations.
 void begin_turn(Record& record, std::size_t index, Time now);
 
-/// Decides whether the test waits, moves the clock or ends; the caller must then do so. Records
-/// both the observation and the decision. Without strict mode and `advance`, the observation has no
-/// activity.
+/// Decides whether the test waits, moves the broker's clock or ends; the caller must then do so.
+/// Stores the observation and the decision in `record`. The observation need include the broker's
+/// activity only in strict mode, or if the expectation may move the clock.
 Step step(Record& record, Observation observation);
 
 /// Without strict mode: ends the current check, even if an error has cut it short. Returns whether

@@ -28,8 +28,8 @@ struct Rate {
     bool is_given() const { return limit.has_value(); }
     /// Returns the batch size that suits the rate, from 1 to `most`.
     std::uint32_t at_once(std::uint32_t most) const;
-    /// Sleeps until `gone` messages since `begun` are within the rate. That may take an hour, so
-    /// call it only if more messages follow.
+    /// Sleeps until the `gone` messages transferred since `begun` no longer exceed the rate limit.
+    /// That may take an hour, so call it only if more messages follow.
     void keep(const Environment& environment, Steady begun, std::uint64_t gone) const;
 };
 
@@ -43,8 +43,8 @@ struct Moving {
     Environment environment;
     const Rate& rate;
     std::string queue, to;  // If `to` is empty, each dead letter returns to its source queue.
-    std::uint64_t target;   // how many to move; later arrivals stay
-    std::string again;      // the command that continues after an error
+    std::uint64_t target;   // how many messages to move; later arrivals stay
+    std::string again;      // the command line that the user can run to resume after an error
     client::Client::Oversize oversize = client::Client::Oversize::refuse;
     client::Options options{};  // the options of `client`, needed for --retry-for
 
@@ -57,14 +57,14 @@ struct Ends {
     client::Client source, target;
     client::QueueDetails from, to;
     std::string context_option;  // the option that selects the target broker: " --context prod"
-    std::string queue;           // the source, as the user named it
+    std::string queue;           // the source queue, as the user named it
     /// Opens the client that renews leases at the source.
     std::function<Result<client::Client>(client::Options)> connect = client::Client::open;
 
     Outbox::Pace pace() const {
         return to.attributes.fifo ? Outbox::Pace::single : Outbox::Pace::ahead;
     }
-    /// Returns the target queue as the destination of an Outbox. It must not outlive this object.
+    /// Returns the target queue for a batching sender (Outbox); valid while this object lives.
     Outbox::Target as_target(std::string attempt, const StopSignal& interrupt) const;
 };
 
@@ -77,9 +77,9 @@ struct Transferred {
 Transferred transfer_messages(Ends& ends, const Environment& environment, const Rate& rate,
                               std::optional<std::chrono::milliseconds> timeout, std::ostream& err);
 
-/// The position at which a copy resumes. "960.17" is a sequence number and the id of the run to
-/// continue. The copy sends the same batches with the same deduplication ids as that run, so that
-/// unanswered batches are not stored twice. A new run copies everything once more.
+/// Where copying a queue resumes. "960.17" is a sequence number and the id of the
+/// interrupted run. Resuming sends the same batches with the same deduplication ids as that run, so
+/// that unanswered batches are not stored twice. A new run id copies everything once more.
 ///
 /// "960.17.961-975" also skips messages that were stored after the one that failed. Their
 /// deduplication ids would not suffice: the broker forgets them after five minutes.
@@ -96,7 +96,7 @@ struct Place {
     bool skips(std::uint64_t number) const;
 };
 
-/// Copies the messages that were undeleted at the start, without receiving them.
+/// Copies the messages that a queue has at the start to another queue, without receiving them.
 class Copying {
 public:
     struct Copied {
@@ -123,7 +123,7 @@ private:
         std::uint64_t id = 0, sequence = 0;
     };
     std::map<std::string, Unstored> unstored_;  // unconfirmed sends, by OutgoingMessage::origin
-    std::vector<Place::Range> stored_late_;     // sequences stored after the copy had stopped
+    std::vector<Place::Range> stored_late_;     // messages the target stored after a failed send
     Outbox outbox_;
 };
 
