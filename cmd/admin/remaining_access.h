@@ -18,12 +18,12 @@ struct RemainingAccess {
         bool expires_with_key = false;
     };
     std::vector<Item> items{};
-    /// The key ids with which the holder changed other keys, perhaps to widen or enable them.
+    /// The ids under which the revoked key's holder edited other keys, perhaps to add rights.
     std::set<std::string> key_editors{};
     Status search{};  // the outcome of the search; after an error, `items` may be incomplete
 };
 
-/// Returns the access that will outlive the caller's own key, or nothing if `id` is another key.
+/// Returns the access that will outlive the key `id`, or nothing if that is not the caller's key.
 /// Call it before the revocation, since a disabled or deleted key can no longer ask the broker.
 std::optional<RemainingAccess> access_after_own_revocation(const client::Options& connection,
                                                            const std::string& id);
@@ -34,7 +34,7 @@ std::optional<RemainingAccess> access_after_own_revocation(const client::Options
 void report_remaining_access(const client::Options& connection, const broker::KeyChanged& changed,
                              std::ostream& err, std::optional<RemainingAccess> found = {});
 
-/// Lists the continuous backups that outlast the grace period of a rotation.
+/// Prints the continuous backups that use a rotated key and will outlast its grace period.
 void report_backups_of_rotated_key(client::Options connection, const broker::KeyView& successor,
                                    std::ostream& err);
 

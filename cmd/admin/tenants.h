@@ -6,7 +6,7 @@
 
 namespace cmq::cmd {
 
-/// Returns `result`, with what was attempted in front of an error.
+/// Returns `result`; if it is an error, prefixes the message with "could not " and `attempt`.
 template <class T>
 Result<T> attempted(const std::string& attempt, Result<T> result) {
     if (result) return result;

@@ -16,9 +16,9 @@ public:
     /// Reads the broker's message totals at the start of a test. `client` must outlive the report.
     FlowReport(client::Client& client, const std::vector<expect::Expectation>& expectations);
 
-    /// Returns warnings of lost messages for --strict; none if the broker has no message totals.
+    /// Returns `cmq expect --strict` warnings of lost messages; none if the broker keeps no totals.
     std::vector<std::string> warnings(const std::vector<std::string>& ignored) const;
-    /// If an outcome is a failure, prints the message flow table and appends it to each failure.
+    /// If an expectation failed, prints a table of where messages went and adds it to each failure.
     void add_to(std::vector<expect::Outcome>& outcomes, std::ostream& err) const;
 
 private:

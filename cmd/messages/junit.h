@@ -20,9 +20,9 @@ std::filesystem::path junit_file_of(const std::vector<std::string>& words);
 
 /// Fails with `invalid` if writing the report to `file` would overwrite `input`.
 Status check_junit(const std::filesystem::path& file, const std::filesystem::path& input);
-/// Creates the directory of `file`, and writes a report that says "did not finish". errors  io.
+/// Writes a placeholder report that says "did not finish", creating its directory. errors  io.
 Status begin_junit(const std::filesystem::path& file);
-/// Adds the cause to a report that still says "did not finish".
+/// Adds `cause` to the report in `file`, if that still says that the test run "did not finish".
 void explain_unfinished_junit(const std::filesystem::path& file, const std::string& cause);
 /// Writes the final report. errors  io.
 Status finish_junit(const std::filesystem::path& file,

@@ -10,32 +10,32 @@
 
 namespace cmq::cmd {
 
-/// Turns NAME:TYPE into the attribute NAME and the note with its type.
+/// Renames each attribute NAME:TYPE to NAME, and adds AWS.Type.NAME for any type but String.
 Status split_types(client::MessageAttributes& attributes);
 
 /// The common part of `send` and `publish`: reads messages from arguments, files and the input.
 struct Putting : Command {
     Putting(std::string path_, std::string summary_, std::string object)
         : Command(std::move(path_), std::move(summary_)), object_(std::move(object)) {}
-    std::string target;  // a queue or topic
+    std::string target;  // the name of the destination queue or topic
     std::optional<std::string> body;
     std::optional<std::filesystem::path> file;
-    client::SendOptions common;  // for all messages; a line of --ndjson may have its own
+    client::SendOptions common;  // apply to all messages, unless an --ndjson line overrides them
     bool has_lines = false, has_nuls = false, has_objects = false, is_base64 = false;
     bool is_exact = false;
-    bool has_rows = false;  // --csv
+    bool has_rows = false;  // --csv was given
     CsvRules csv;
 
     virtual Outbox::Target to() const = 0;
     /// Checks that the queue or topic exists. errors  not_found.
     virtual Status find(client::Client& client) const = 0;
-    /// Returns how far the sends of a stream may run ahead of their answers.
+    /// Returns whether batches are sent one at a time, which keeps their order, or are pipelined.
     virtual Outbox::Pace pace(Context&, client::Client&) { return Outbox::Pace::ahead; }
-    /// Called with each message of a stream before it is sent.
+    /// Lets a subclass modify each message of a multi-message input before it is sent.
     virtual void adapt(Context&, OutgoingMessage&) {}
-    /// Called once, with the first message that is stored.
+    /// Lets a subclass warn about the first message that the broker has stored. Called once.
     virtual void review(Context&, client::Client&, const OutgoingMessage&) const {}
-    /// Sends the input, once the options are checked, and prints the ids.
+    /// Sends the input and prints the message ids. Called after the options have been checked.
     virtual Status deliver(Context& context, Form form);
 
     void describe_input(Arguments& arguments, Words keys = {"id"});
@@ -47,7 +47,7 @@ protected:
         Status finished;
     };
 
-    ResultCollector* results_ = nullptr;  // while jobs are being sent
+    ResultCollector* results_ = nullptr;  // collects the workers' results; set while jobs are sent
 
     bool is_stream() const { return has_lines || has_nuls || has_objects || has_rows; }
     /// Connects and sends the input. Errors after connecting are returned in `Sent::finished`.
@@ -62,30 +62,30 @@ protected:
     /// Sends each input record. A signal ends the reading; ids of stored messages are printed.
     Status put_stream(Context& context, client::Client& client, Progress::Where where,
                       Outbox& outbox, const Interrupt& interrupt);
-    /// Refuses, or warns of, a JSON document that is read line by line.
+    /// Refuses or warns if `record` begins one JSON document, although input is read line by line.
     Status check_first_record(const Context& context, std::string_view record) const;
-    /// Returns an empty message with the number and line of the last record.
+    /// Returns an empty message that carries `number` and the input line of the record last read.
     static OutgoingMessage position(std::uint64_t number, const RecordReader& records);
-    /// Fills in the body and options of `message`.
+    /// Returns `message` with its body and send options filled in from the input `record`.
     Result<OutgoingMessage> message_of(Context& context, std::string record,
                                        OutgoingMessage message);
     void say_skipped(const Context& context, const RecordReader& records) const;
 
 private:
-    const std::string object_;  // of --ndjson
+    const std::string object_;  // the help text that describes one JSON object of --ndjson input
     Deadline deadline_;
     bool has_warned_of_base64_ = false;
 
     bool takes_bytes() const { return is_exact || is_base64; }
-    /// Checks the input options. Refuses a terminal as input: BODY was probably forgotten.
+    /// Checks the input options. Refuses to read a terminal, as the body was probably forgotten.
     Status check(const Context& context) const;
-    /// Adds the W3C trace context of the program that runs this command.
+    /// Adds the W3C trace context in $TRACEPARENT and $TRACESTATE to all messages' attributes.
     void add_trace();
     /// Refuses non-UTF-8 without --exact or --base64: it is more often misencoded text than binary.
     Status check_text(std::string_view text) const;
     Records kind_of_records() const;
-    /// Sends a batch when it is full, or when no further input is available yet.
-    /// errors  the one that ended the stream; the outbox counts it, too, if it is about messages.
+    /// Sends `records` in batches, each as soon as it is full or no further input is available.
+    /// errors  the one that ended the sending; `outbox` also counts it if it concerns messages.
     Status send_stream(Context& context, client::Client& client, Progress::Where where,
                        RecordReader& records, Outbox& outbox, const Interrupt& interrupt);
     Result<OutgoingMessage> parse_record(std::string record) const;

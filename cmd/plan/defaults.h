@@ -12,17 +12,17 @@
 
 namespace cmq::cmd {
 
-/// What happens to the settings that the file omits.
+/// Whether `cmq apply` keeps the settings that its file omits, or resets them to their defaults.
 enum class Omitted { keep, reset };
 
-/// The settings of a file's entry, extended so that omitted settings return to their defaults.
+/// An object's settings from a `cmq apply` file, plus defaults that reset the omitted settings.
 template <class Changes>
 struct Defaulted {
     Changes changes{};  // the file's settings, and the default for each of `keys`
     Words keys{};       // the omitted settings that are reset, named as in the file
 };
 
-/// Returns whether `given` sets no message size limit; a new queue or topic then gets `sqs_sizes`.
+/// Returns whether `given` sets no message size limit, so that a new queue or topic allows SQS's.
 bool leaves_sizes_open(const broker::AttributeChanges& given);
 
 /// Returns `given`, plus the default for each omitted setting that `present` has at another value.

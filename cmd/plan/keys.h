@@ -8,7 +8,7 @@
 
 namespace cmq::cmd {
 
-/// Returns the steps that make a namespace's keys match `space`. `name` is its name at the broker.
+/// Returns the steps that make the keys of the namespace `name` match its declaration `space`.
 Result<Steps> plan_keys(const PlanContext& context, client::Client& client,
                         const NamespaceWish& space, const std::string& name);
 

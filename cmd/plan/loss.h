@@ -11,9 +11,9 @@
 namespace cmq::cmd {
 
 struct LossForecast {
-    std::string certain{};   // "would drop 2 of 5 messages"; --refuse-loss refuses such a change
-    std::string possible{};  // "may drop ...": a loss that depends on later events
-    std::uint64_t undeleted = 0;  // messages and tickets that are certainly lost; 1 if uncountable
+    std::string certain{};        // "would drop 2 of 5 messages": a loss that --refuse-loss refuses
+    std::string possible{};       // "may drop ...": a loss that depends on later events
+    std::uint64_t undeleted = 0;  // messages and job batches certainly lost; 1 if uncountable
     std::uint64_t expiring = 0;   // messages that a shorter retention may drop later
 };
 

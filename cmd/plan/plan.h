@@ -16,13 +16,13 @@
 
 namespace cmq::cmd {
 
-/// A file refers to a namespace that has a number but no name as "namespace-NUMBER".
+/// A `cmq apply` file calls a namespace that has a number but no name "namespace-NUMBER".
 inline constexpr std::string_view unnamed_namespace_prefix = "namespace-";
 
 struct NamespacePlan {
     std::string space{};  // the namespace; empty: the one that the command acts in
     Steps steps{};
-    std::optional<broker::NamespaceView> view{};  // current usage, and the planned quotas
+    std::optional<broker::NamespaceView> view{};  // the namespace's usage and planned quotas
 };
 using Plan = std::vector<NamespacePlan>;
 
@@ -32,9 +32,10 @@ Result<Plan> make_plan(Context& context, const Description& wanted, const PlanOp
 
 /// Returns a client that acts in the namespace `space`; if that is empty, `options` decide.
 Result<client::Client> connect_to(client::Options options, const std::string& space);
-/// Returns the key with which `client` signs; `id` is its id.
+/// Fetches the definition of the access key `id`, with which `client` signs its requests.
 Result<broker::KeyDefinition> caller_of(client::Client& client, const std::string& id);
-Pairs quota_settings(const broker::Quotas& quotas);  // as names and values of a seed file
+/// Returns `quotas` as the setting names and values that a `cmq apply` file would have.
+Pairs quota_settings(const broker::Quotas& quotas);
 
 /// Fails with `throttled` if a quota would refuse a step of the plan.
 Status check_quotas(const Plan& plan, std::ostream& err);

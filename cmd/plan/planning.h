@@ -10,6 +10,7 @@ namespace cmq::cmd {
 Result<Steps> plan_resources(const PlanContext& context, client::Client& client,
                              const Resources& wanted);
 
-Pairs schedule_settings(const client::Schedule& schedule);  // as in a seed file
+/// Returns `schedule` as the setting names and values that a `cmq apply` file would have.
+Pairs schedule_settings(const client::Schedule& schedule);
 
 }  // namespace cmq::cmd

@@ -22,16 +22,16 @@ struct Step {
     enum class Action { create, send, change, keep, remove };
     Action action = Action::keep;
     std::string kind, name;                 // "queue", "orders"
-    std::vector<Difference> differences{};  // from the existing object, or else from the defaults
+    std::vector<Difference> differences{};  // settings that change; if new, the non-default ones
     std::function<Status(client::Client&)> run{};  // makes the change; empty if there is none
-    std::string loses{};                           // what `remove` deletes: "3 messages"
-    std::uint64_t undecided = 0;                   // undecided transactions that `remove` deletes
+    std::string loses{};                           // what a removal loses, such as "3 messages"
+    std::uint64_t undecided = 0;                   // open transactions that a removal deletes
     Words omitted{};        // settings that the file omits, and that keep a non-default value
     Words hidden{};         // settings that could not be compared with the broker's
     broker::Usage adds{};   // what the step adds to the namespace's quota usage
     std::string refusal{};  // why the caller may not run the step; empty if allowed
     std::filesystem::path new_secret{};  // where a new key is saved, relative to --save-secrets
-    std::string conflict{};              // why the file's entry is skipped
+    std::string conflict{};              // why the object is skipped; empty if it is not
     bool has_unchecked_secret = false;
     LossForecast loss{};
     std::shared_ptr<broker::KeyChanged> revoked{};  // the broker's answer, if `run` revokes a key
@@ -42,7 +42,7 @@ enum class Others { stay, go };  // whether objects that the file does not name 
 
 enum class Occasion {
     apply,
-    seed,   // A broker applies its seed file; entries that conflict with a command are skipped.
+    seed,   // A broker applies its seed file at start, skipping conflicts with users' changes.
     reset,  // `cmq reset` applies the seed file; deleted keys are created again.
 };
 
@@ -53,14 +53,14 @@ struct PlanOptions {
     Omitted omitted = Omitted::keep;
     std::filesystem::path secrets{};  // the directory for the secrets of new keys
     Occasion occasion = Occasion::apply;
-    const SeedHistory* history = nullptr;  // only when a seed file is applied
+    const SeedHistory* history = nullptr;  // seed values applied earlier; null if not seeding
 };
 
 /// The options, connection and caller that all planning functions share.
 struct PlanContext {
     PlanOptions options;
     client::Options connection;
-    client::Client& home;  // acts in a namespace that exists
+    client::Client& home;  // a client whose namespace exists before the plan is run
     broker::KeyDefinition caller;
     std::ostream& err;
 

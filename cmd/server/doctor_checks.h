@@ -13,18 +13,18 @@ using diagnosis::Finding, diagnosis::Findings;
 /// A healthy broker answers within this time.
 inline constexpr std::chrono::milliseconds soon{3'000};
 
-/// Checks the user's variables and contexts.
+/// Checks the user's environment variables and saved connection profiles (contexts).
 void check_user_file(const Commands& commands, Findings& findings);
 /// Checks the permissions, disk and ports of a stopped broker.
-/// errors  not_found: there is no broker's data; io, forbidden.
+/// errors  not_found: `data` is not a broker's data directory; io, forbidden.
 Status check_data(const std::filesystem::path& data, Findings& findings);
 
-/// What a node tells about itself without a key.
+/// A node's /metrics page, and what else the node reveals to a client without an access key.
 struct NodePage {
     std::string url;
     std::string metrics;
     std::chrono::seconds ahead{0};  // how far the node's clock is ahead of ours
-    std::string cluster{};          // the id of its cluster; empty: it does not say
+    std::string cluster{};          // the id of its cluster; empty if the node does not report it
     std::vector<broker::PeerLink> links{};
 
     std::optional<double> value(const std::string& name) const {
@@ -35,7 +35,7 @@ struct NodePage {
     /// Returns when the node's process started, which tells nodes apart.
     std::optional<double> start() const { return value("process_start_time_seconds"); }
     std::string version() const { return label("cmq_build_info{version=\""); }
-    /// Returns the value of the label that follows `begin`.
+    /// Returns the Prometheus label value that follows the text `begin` in `metrics`, or "".
     std::string label(std::string_view begin) const {
         const auto at = metrics.find(begin);
         if (at == metrics.npos) return {};
@@ -58,7 +58,7 @@ bool listens(client::Endpoint endpoint, std::chrono::milliseconds limit = soon);
 std::vector<NodePage> check_endpoints(const std::vector<client::Endpoint>& endpoints,
                                       const client::Options& options, Findings& findings);
 void check_ca_file_expiry(const std::filesystem::path& file, Findings& findings);
-/// Checks a node's release and certificates.
+/// Checks that a node runs the same cmq version as this program, and checks its certificates.
 void check_page(const NodePage& page, Findings& findings);
 void check_one_cluster(const std::vector<NodePage>& pages, Findings& findings);
 void check_clocks(const std::vector<NodePage>& pages, Findings& findings);

@@ -8,7 +8,7 @@ namespace cmq::cmd {
 
 /// Declares --advertise and --peer-address.
 void describe_advertised(Arguments& arguments, std::string& advertise, std::string& peer_address);
-/// Declares the options that say where others find the node.
+/// Declares the command-line options for a node's network location, such as --listen and --port.
 void describe_place(Arguments& arguments, Joining& joining);
 
 /// Returns a function that prints each line to `err`, after "cmq: ".

@@ -48,7 +48,7 @@ private:
         std::map<int, std::string> partial_lines{};  // unfinished output lines, by descriptor
         std::deque<std::string> last_lines{};
         std::unique_ptr<PolledChild> child{};
-        std::string report{};  // set if the service has ended early
+        std::string report{};  // describes how the service ended; empty unless it ended early
         std::thread thread{};
 
         void print(int to, std::string_view bytes);

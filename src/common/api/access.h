@@ -10,12 +10,12 @@
 namespace cmq::broker {
 
 /// An operation that a key can be granted. Each verb implies `inspect`, and `receive` implies
-/// `browse`, which users know as "peek" and is new in `ledger_format`. The numbers are stored.
+/// `browse`, which users know as "peek" (since format version 16). The numbers are stored on disk.
 enum class Verb : std::uint8_t { inspect = 1, send = 2, receive = 3, manage = 4, browse = 5 };
 
 /// A key's administrative role. Each role includes those before it: an admin may do everything in
 /// its namespace; an operator also manages nodes, namespaces, quotas and every namespace's keys.
-/// The numbers are stored.
+/// The numeric values are stored on disk, so they must not change.
 enum class Role : std::uint8_t { none = 0, admin = 1, cluster_operator = 2 };
 
 /// Permits one verb on the queues and topics that match `pattern`: a name, or a prefix followed by
@@ -47,7 +47,7 @@ Rights all_verbs();
 std::string_view name_of(Verb verb);
 std::string_view name_of(Role role);  // "admin", "operator"; empty for none
 std::optional<Role> parse_role(std::string_view text);
-/// Parses "send:invoices" or "receive:billing-*". Nothing: the verb or the pattern is not valid.
+/// Parses "send:invoices" or "receive:billing-*". Returns nothing for a bad verb or pattern.
 std::optional<Grant> parse_grant(std::string_view text);
 std::string to_text(const Grant& grant);
 /// Describes a valid grant, for error messages of the form "X is not ...".

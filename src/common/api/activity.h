@@ -1,4 +1,4 @@
-// api/activity.h: what a broker is working on, and what waits in it (M22).
+// api/activity.h: what a broker is working on, and which messages wait in it (M22).
 #pragma once
 
 #include <algorithm>
@@ -20,7 +20,7 @@ enum class ActivityKind : std::uint8_t {
     in_flight,
     pushing,
     receiving,  // The messages are ready, and a consumer waits or is between two receives.
-    crossing,   // on the way to another shard
+    crossing,   // The messages are on their way to another shard.
     firing,     // a timer or schedule is due, and the leader has yet to act on it
     splitting,
     retry,
@@ -28,7 +28,7 @@ enum class ActivityKind : std::uint8_t {
     schedule,
     pause,
     rate,
-    expiry,  // The messages may be dead-lettered because of their age.
+    expiry,  // The messages wait to reach the age limit, at which they may be dead-lettered.
     blocked,
     no_room,  // The destination queue is full or missing.
     ready,    // The messages are ready, but nobody receives them.
@@ -43,14 +43,14 @@ struct ActivityItem {
     std::string name{};  // queue, subscription or schedule; NAMESPACE/NAME in other namespaces
     ActivityKind kind = ActivityKind::ready;
     std::uint64_t messages = 0;
-    std::optional<std::chrono::milliseconds> due_in{};  // until the first message is due; positive
+    std::optional<std::chrono::milliseconds> due_in{};  // time until the first is due; positive
     std::string target{};                               // the destination, for crossing and no_room
     /// Counts the queue's receives, deletes and lease extensions. Only set for in_flight while a
-    /// test holds the broker's clock; `due_in` is then the end of the first lease.
+    /// test controls the broker's clock; `due_in` is then the end of the first lease.
     std::uint64_t touches = 0;
     // The next two fields are not sent to clients.
     std::uint64_t queue = 0;  // the id of the queue
-    /// The target's namespace; 0 unless an outbox holds the messages.
+    /// The destination's namespace; 0 unless the messages wait for delivery to another shard.
     std::uint64_t target_space = 0;
 
     bool is_work() const { return kind < ActivityKind::retry; }
@@ -58,22 +58,22 @@ struct ActivityItem {
 
 inline constexpr std::size_t activity_items_max = 1'000;
 
-/// An event that fails `cmq expect --strict`. The broker reports it while the test holds its clock.
+/// An event that fails `cmq expect --strict`. It is reported while a test controls the clock.
 struct Incident {
     std::string name{};  // queue, subscription or topic; NAMESPACE/NAME in other namespaces
-    /// "dropped", "refused", "late" (a lease was used after its simulated end), or "undecided"
-    /// (transactions are neither committed nor rolled back).
+    /// "dropped", "refused", "late" (a lease was used after it expired on the test's clock), or
+    /// "undecided" (transactions are neither committed nor rolled back).
     std::string kind{};
     std::string reason{};
-    std::uint64_t count = 0;  // a running total that need not start at 0; "undecided": a gauge
+    std::uint64_t count = 0;  // events so far, from any base; for "undecided", the current number
 };
 
-/// The kinds of Activity::remarks. The first two count messages that are in the queue, and not in
-/// flight. The others count events since a test began to hold the broker's clock.
+/// The kinds of observation reported to a test. `failed` and `undeleted` count queued messages not
+/// in flight. The others count events since the test took control of the broker's clock.
 namespace remarks {
 inline constexpr auto failed = "failed";  // messages whose last delivery is known to have failed
 inline constexpr auto undeleted = "undeleted";  // messages that were received, but not deleted
-/// Messages whose lease expired abandonments_max times, in a queue without max_receives.
+/// Messages whose lease expired `abandonments_max` times, in a queue without a receive limit.
 inline constexpr auto abandoned = "abandoned";
 /// Published messages that only the temporary subscriptions of `cmq expect` or `cmq tail` got.
 inline constexpr auto watched_only = "watchedOnly";
@@ -88,13 +88,13 @@ inline bool is_watcher_name(std::string_view subscription) {
                std::string_view::npos;
 }
 
-/// A message that a consumer holds.
+/// The lease on an in-flight message: one that a consumer has received and not yet deleted.
 struct ActiveLease {
     std::string name{};        // the queue or subscription; NAMESPACE/NAME in other namespaces
     std::uint64_t number = 0;  // identifies the lease within its queue
     std::chrono::milliseconds due_in{};
     std::uint64_t extensions = 0;
-    std::uint32_t consumer = 0;        // a ConsumerId
+    std::uint32_t consumer = 0;        // the ConsumerId of the lease's holder; 0 if unknown
     std::string program{}, address{};  // of the consumer, if the leader knows the consumer
     std::uint64_t queue = 0;           // the id of the queue; used only on the leader
 };
@@ -103,15 +103,15 @@ struct ActiveLease {
 struct Activity {
     std::vector<ActivityItem> items{};  // work in progress first, then by due time
     bool is_frozen = false;             // The broker's clock is stopped.
-    /// A number that changes when a message is received, or enters or leaves an outbox.
+    /// A number that changes when a message is received, or starts or ends a move between shards.
     std::uint64_t progress = 0;
     std::vector<Incident> incidents{};
-    bool is_held = false;  // A test holds the clock; clients then get `progress` and `incidents`.
-    /// Whether `leases` and `remarks` are set: the clock is held, and the broker is new enough.
+    bool is_held = false;  // A test controls the clock, so clients get `progress` and `incidents`.
+    /// Whether `leases` and `remarks` are set: a test controls the clock, and the broker has them.
     bool tracks_leases = false;
     std::vector<ActiveLease> leases{};
-    /// Further observations. They are not in `incidents`, because older clients fail a test for
-    /// every incident.
+    /// Observations for a test, such as messages received but never deleted. They are not in
+    /// `incidents`, because older clients fail a test for every incident.
     std::vector<Incident> remarks{};
 
     bool is_idle() const { return std::ranges::none_of(items, &ActivityItem::is_work); }

@@ -110,7 +110,7 @@ void fields(auto& visit, Extends<QueueCounts> auto& queue) {
     visit({18, Since{18}}, "consumerNum", queue.consumers);
 }
 
-/// Lists the fields of a topic. `queue` is separate, as the client keeps its fields in the topic.
+/// Visits a topic's fields. `queue` has those shared with queues; a client passes the topic itself.
 void topic_fields(auto& visit, auto& queue, auto& waiting, auto& topic) {
     visit("topicName", queue.name);
     visit("topicId", queue.id);
@@ -149,7 +149,7 @@ void fields(auto& visit, Extends<ScheduleView> auto& schedule) {
 
 // Subscriptions.
 
-/// Lists a subscription's fields. `queue` is separate, as the client keeps its fields in `view`.
+/// Visits a subscription's fields. `queue` has those shared with queues; a client passes `view`.
 void subscription_fields(auto& visit, auto& queue, auto& view) {
     visit(1, view.queue);
     visit(2, "subscriptionName", view.name);
@@ -200,7 +200,7 @@ void fields(auto& visit, Extends<SubscriptionCounts> auto& counts) {
     visit(3, "deadLetterMsgNum", counts.dead_lettered);
     visit(4, "droppedMsgNum", counts.dropped);
     visit(5, "failure", counts.failure, Shown::if_set | Shown::free_text);
-    // Between nodes, the next two fields come after the list item (cluster/route/call_codec.cpp).
+    // The next two fields are JSON-only here; cluster/route/call_codec.cpp sends them to nodes.
     visit("paused", counts.is_paused, Shown::if_set);
     visit("dropList", counts.drops, Shown::if_set);
 }
@@ -275,7 +275,7 @@ void fields(auto& visit, Extends<ConsumerList> auto& list) {
     visit({5, Since{18}}, "withholdingList", list.withholdings, Shown::if_set);
 }
 
-/// Lists the fields that a peeked message has after those that it shares with a received one.
+/// Visits the extra fields of a peeked message, which follow those of a received message.
 void peeked_fields(auto& visit, auto& message) {
     visit({11, Since{15}}, "blocked", message.is_blocked, Shown::if_set);
     visit({13, Since{15}}, "holder", message.holder, Shown::brief);
@@ -369,12 +369,12 @@ void fields(auto& visit, Extends<NodeHealth> auto& health) {
 
 void fields(auto& visit, Extends<NodeView> auto& node) {
     visit(1, "id", node.id);
-    visit.computed(node, node.id);  // the node's number and incarnation
+    visit.computed(node, node.id);  // the two parts of the id: node number and generation
     visit(2, "address", node.address);
     visit(3, "endpoint", node.endpoint);
     visit(4, "zone", node.zone);
     visit(5, node.role);
-    visit.computed(node);  // the node's role, or "spare"
+    visit.computed(node);  // the node's Raft role, or "spare" if it belongs to no shard
     visit(6, "state", node.state);
     visit(7, "lag", node.lag);
     visit(8, "in_sync", node.in_sync);

@@ -1,10 +1,10 @@
-// api/attribute_table.h: what a table of attributes is, and the operations that follow from it.
+// api/attribute_table.h: tables that describe attributes, and generic operations on such tables.
 // The tables themselves are in api/attributes.h.
 //
 // A table describes two structs: `Values` holds the attributes of one object, and `Changes` holds
 // those that a request names.
 //
-// Attributes up to `last_fixed_format` have fixed positions in rows, commands and answers. Newer
+// Attributes up to version 11 have fixed positions in stored rows, commands and answers. Newer
 // ones are tagged: a row, command or answer of a newer version has a list of them,
 //
 //     varint count | count times: varint tag | value        in ascending order of tags
@@ -43,7 +43,7 @@ template <class Values, class Changes>
 struct NumberRow {
     std::string_view name;    // the HTTP API's parameter; API 3.0 capitalizes its first letter
     std::string_view option;  // command-line option, and without dashes the JSON key; empty: none
-    std::string_view title;   // the label in the output of `show`; empty: no generic line
+    std::string_view title;   // the label in `show` output; empty: not printed from this table
     std::string_view help;
     Unit unit;
     Range range;
@@ -90,7 +90,7 @@ struct AttributeTable {
     using Values = ItsValues;
     using Changes = ItsChanges;
 
-    FormatVersion oldest;  // attributes of this version are in every stored row and answer
+    FormatVersion oldest;  // the first format version; its attributes are always encoded
     std::span<const NumberRow<Values, Changes>> numbers;
     std::span<const TextRow<Values, Changes>> texts;
     std::span<const BooleanRow<Values, Changes>> booleans;
@@ -101,7 +101,7 @@ struct AttributeTable {
         for (const auto& row : booleans) visit(row);
     }
     constexpr std::size_t size() const { return numbers.size() + texts.size() + booleans.size(); }
-    /// Returns the version of the newest attribute.
+    /// Returns the format version that introduced the newest attribute.
     constexpr FormatVersion newest() const {
         auto version = oldest;
         for_each([&version](const auto& row) { version = std::max(version, row.since); });
@@ -166,7 +166,7 @@ void decode_value(std::optional<Value>& change, Decoder& in) {
 
 // Below, `fields` are the table's Values or its Changes.
 
-/// Calls `visit(row, value)` for each value that is not the default, or each change that is named.
+/// Calls `visit(row, value)` for each attribute that `fields` changes, or sets to a non-default.
 template <class Table, class Fields>
 void for_each_set(const Table& table, const Fields& fields, auto visit) {
     table.for_each([&](const auto& row) {
@@ -191,7 +191,7 @@ std::vector<RiskTaken> risks_of(const Table& table, const typename Table::Values
     return taken;
 }
 
-/// Returns the oldest version that can express `fields`.
+/// Returns the oldest format version that can encode the attributes that are set in `fields`.
 FormatVersion version_in(const auto& table, const auto& fields) {
     auto version = table.oldest;
     for_each_set(table, fields, [&version](const auto& row, const auto&) {
@@ -200,7 +200,7 @@ FormatVersion version_in(const auto& table, const auto& fields) {
     return version;
 }
 
-/// Writes the list of tagged attributes, if a row or command of `version` has one.
+/// Writes the attributes set in `fields` as tag-value pairs; nothing before format version 12.
 void encode_tagged(const auto& table, const auto& fields, FormatVersion version, Encoder& out) {
     if (version <= last_fixed_format) return;
     std::map<unsigned, std::string> entries;
@@ -213,8 +213,8 @@ void encode_tagged(const auto& table, const auto& fields, FormatVersion version,
     for (const auto& [tag, bytes] : entries) out.varint(tag).raw(bytes);
 }
 
-/// Reads the list of tagged attributes into `fields`, where they must be at their defaults. Makes
-/// `in` fail at a tag that is out of order or that `version` does not have.
+/// Reads attributes, encoded as tag-value pairs, into `fields`, where they must be at their
+/// defaults. Makes `in` fail at a tag that is out of order or unknown in the format `version`.
 template <class Table, class Fields>
 void decode_tagged(const Table& table, Fields& fields, FormatVersion version, Decoder& in) {
     if (version <= last_fixed_format) return;
@@ -238,7 +238,7 @@ void decode_tagged(const Table& table, Fields& fields, FormatVersion version, De
 
 // Checks of a table, for static_assert.
 
-/// Whether no two rows have the same tag, API name, option or field.
+/// Returns whether all attributes of `table` differ in tag, API name, option and struct member.
 constexpr bool has_distinct_rows(const auto& table) {
     std::size_t matches = 0;
     table.for_each([&](const auto& one) {

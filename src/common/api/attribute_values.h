@@ -24,7 +24,7 @@ struct AttributeChanges {
     std::optional<std::int64_t> retention{};  // seconds
     std::optional<std::int64_t> rewind{};  // seconds that deleted messages are kept; 0: rewind off
     // Since version 3.
-    std::optional<std::int64_t> retry_delay{};  // seconds after the first failure; then it doubles
+    std::optional<std::int64_t> retry_delay{};  // seconds before the first retry; then it doubles
     std::optional<std::int64_t> max_retry_delay{};  // the longest retry delay, in seconds
     std::optional<std::int64_t> max_receives{};     // receives before a message is dead-lettered
     std::optional<std::int64_t> max_age{};  // seconds a message may be ready before dead-lettering
@@ -32,12 +32,12 @@ struct AttributeChanges {
     std::optional<bool> fifo{};  // delivers each message group in order; fixed at creation
     std::optional<bool> trace{};
     // Since version 7. For transactions that their producers neither commit nor roll back:
-    std::optional<std::int64_t> query_interval{};  // seconds between check-backs with the producer
-    std::optional<std::int64_t> max_queries{};     // check-backs before a drop or dead-lettering
+    std::optional<std::int64_t> query_interval{};  // seconds between transaction status checks
+    std::optional<std::int64_t> max_queries{};     // status checks before a transaction is given up
     // Since version 9.
     std::optional<std::int64_t> delay{};     // the default delay of messages, in seconds
-    std::optional<bool> dedup_by_content{};  // allows deduplication by content (DedupBy::content)
-    std::optional<bool> dedup_by_group{};    // a dedupId counts only within its group
+    std::optional<bool> dedup_by_content{};  // allows deduplication by message content
+    std::optional<bool> dedup_by_group{};    // deduplicates only within each message group
     /// The labels to change, by name; a label without a value is removed.
     std::vector<std::pair<std::string_view, std::optional<std::string_view>>> labels{};
     /// Validates the values by the rules of SQS: the visibility timeout may be 0, and any number of
@@ -45,24 +45,26 @@ struct AttributeChanges {
     bool sqs_ranges = false;
     // Since version 12. The next two attributes are fixed when the queue is created.
     std::optional<bool> priorities{};  // delivers the highest priority first
-    std::optional<bool> fair{};        // delivers from the group with the fewest messages in flight
+    std::optional<bool> fair{};        // prefers the message group with the fewest in flight
     /// Validates the values by this broker's own ranges instead of the CMQ API's (limits.h), and
     /// lets dead-letter queues be shared and chained. Since version 12.
     bool any_range = false;
-    std::optional<bool> sqs_redrive{};  // follows the redrive rules of SQS. Since version 13
-    /// Sets Attributes::sqs_sizes, which a new `max_message_bytes` alone clears. Since version 13.
+    std::optional<bool> sqs_redrive{};  // dead-letters as SQS does. Since format version 13
+    /// Lets SQS and SNS messages have 1 MiB, whatever `max_message_bytes` is. A request that sets
+    /// only `max_message_bytes` turns this off. Since format version 13.
     std::optional<bool> sqs_sizes{};
-    std::optional<bool> results{};  // senders may collect job results. Since version 16
-    std::optional<std::int64_t> max_in_flight{}, rate{}, pause{};  // since version 16
-    std::optional<std::int64_t> burst{};                           // since version 17
-    std::optional<std::string_view> accepted{};                    // since version 17
+    std::optional<bool> results{};  // senders may fetch workers' results. Since version 16
+    /// Limits on messages in flight and deliveries per hour; seconds to pause. Since version 16.
+    std::optional<std::int64_t> max_in_flight{}, rate{}, pause{};
+    std::optional<std::int64_t> burst{};  // deliveries `rate` allows at once. Since version 17
+    std::optional<std::string_view> accepted{};  // muted `cmq doctor` findings. Since version 17
 };
-/// The oldest version that can express `changes`.
+/// Returns the oldest format version that can encode `changes`.
 FormatVersion version_of(const AttributeChanges& changes);
-/// Labels in which the move tasks of SQS note their progress (amazon/moves.cpp).
+/// Names of the queue labels that record the progress of SQS message move tasks (amazon/moves.cpp).
 inline constexpr std::string_view move_task_label = "move:",
                                   cancelled_move_label = "cancelled move";
-/// Returns whether `changes` sets only the progress labels of a move task, as a redrive does.
+/// Returns whether `changes` sets only queue labels that track an SQS message move task.
 bool is_move_note(const AttributeChanges& changes);
 
 /// The attributes of a subscription that a request names; the others keep their value or default.
@@ -76,31 +78,35 @@ struct SubscriptionChanges {
     std::optional<bool> final_4xx{};  // a push that gets HTTP status 4xx is not retried
     std::optional<std::string_view> headers{}, basic_auth{}, content_type{};  // of HTTP pushes
     // Since version 13, for SNS.
-    std::optional<std::string_view> confirmation{};    // handshake state (catalog/confirmation.h)
-    std::optional<std::string_view> links{};           // parts of SNS URLs (amazon::Links)
+    std::optional<std::string_view> confirmation{};  // the state of SNS's confirmation handshake
+    /// The topic ARN, token and base URL for SNS's subscribe and unsubscribe links (amazon::Links).
+    std::optional<std::string_view> links{};
     std::optional<std::string_view> redrive_policy{};  // SNS's RedrivePolicy, stored verbatim
     /// The queue for messages that cannot be delivered to the subscribed queue. It need not exist.
     std::optional<std::string_view> redrive_queue{};
     /// The subscription follows the rules of SNS: no message waits for a queue that does not exist.
     std::optional<bool> sns_rules{};
-    std::optional<std::string_view> kept{};          // SNS attributes as JSON (amazon/kept.h)
-    std::optional<std::int64_t> retention{};         // seconds. Since version 16
-    std::optional<std::int64_t> rate{}, pause{};     // per hour; seconds paused. Since version 16
-    std::optional<std::string_view> retry_delays{};  // waits between pushes. Since version 16
+    /// SNS attributes that are stored and returned but mostly have no effect, as a JSON object.
+    std::optional<std::string_view> kept{};
+    std::optional<std::int64_t> retention{};  // seconds. Since version 16
+    /// The limit on deliveries per hour, and the seconds to pause deliveries for. Since version 16.
+    std::optional<std::int64_t> rate{}, pause{};
+    /// The seconds to wait before each retry of a push, from an SNS policy. Since version 16.
+    std::optional<std::string_view> retry_delays{};
     std::optional<std::int64_t> burst{};  // deliveries `rate` allows at once. Since version 17
     std::optional<std::string_view> accepted{};  // muted `cmq doctor` findings. Since version 17
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
 
-/// Asks what new settings of a queue or subscription would drop. Since version 17.
+/// Asks how many messages new queue or subscription settings would drop. Since format version 17.
 struct PeekLoss {
     std::string queue{};
     std::optional<std::int64_t> retention{}, rewind{}, pause{}, max_age{};  // seconds
-    std::optional<std::int64_t> max_messages{}, max_bytes{};                // of a subscription
+    std::optional<std::int64_t> max_messages{}, max_bytes{};  // a subscription's backlog limits
     std::optional<bool> has_dead_letters{};
 };
-/// Asks what a command would lose (broker/risks.h). Since version 18.
+/// Asks what data a command would lose, without running it (broker/risks.h). Since version 18.
 struct PeekChange {
     std::string queue{};    // the queue, topic or subscription that the command changes
     std::string command{};  // the command to assess, in its binary encoding
@@ -108,11 +114,11 @@ struct PeekChange {
 struct PredictedLoss {
     std::string kind{};       // one of `loss_names` (api/risk.h), or a name from a later release
     std::uint64_t count = 0;  // how many are lost; 0: only future messages are at risk
-    bool is_certain = false;  // The loss follows from the present state alone.
-    std::string text{};       // for people; follows "would drop" or "may drop"
+    bool is_certain = false;  // The loss does not depend on any future event.
+    std::string text{};       // describes the loss; printed after "would drop" or "may drop"
     std::vector<std::string> settings{};  // API names of the settings that can cause the loss
 };
-/// The answer to PeekLoss and PeekChange.
+/// A forecast of the messages that a change would drop; the answer to PeekLoss and PeekChange.
 struct LossPeeked {
     std::uint64_t stored = 0, dropped = 0;  // undeleted messages: all, and those to be dropped
     std::uint64_t rewindable = 0;  // deleted messages that no rewind could restore afterwards
@@ -121,7 +127,7 @@ struct LossPeeked {
     std::vector<PredictedLoss> losses{};  // only for PeekChange
 };
 
-/// Texts that a queue keeps for its clients, by name. They mean nothing to the broker.
+/// Name-value pairs that clients attach to a queue. The broker does not interpret them.
 using Labels = std::map<std::string, std::string, std::less<>>;
 
 /// The current settings of a queue or topic. AttributeChanges describes the fields.
@@ -141,15 +147,15 @@ struct Attributes {
     bool dedup_by_content = false, dedup_by_group = false;
     bool priorities = false, fair = false;
     std::shared_ptr<const Labels> labels{};  // null: none; shared, so that copies are cheap
-    /// The redrive policy follows the rules of SQS: a message that has reached `max_receives`
-    /// moves at the next receive. Since version 13.
+    /// Dead-lettering follows the rules of SQS: a message that has reached `max_receives` moves to
+    /// the dead-letter queue only at the next receive. Since format version 13.
     bool sqs_redrive = false;
     /// Messages from SQS and SNS may have 1 MiB, whatever `max_message_bytes` is. Since version 13.
     bool sqs_sizes = false;
-    bool results = false;  // senders may collect what workers report. Since version 16
-    std::int64_t max_in_flight = 0, rate = 0;  // `rate` is in messages per hour; 0: no limit
-    /// For how many seconds deliveries are paused, or `forever`. Answers have the remaining time;
-    /// the replicated state keeps the value that was last set, and acts on the queue's Throttle.
+    bool results = false;  // senders may fetch the results of their jobs. Since format version 16
+    std::int64_t max_in_flight = 0, rate = 0;  // limits; `rate` is deliveries per hour; 0: none
+    /// For how many seconds deliveries are paused, or `forever`. API answers give the time left;
+    /// the stored value is the one last set, and Throttle::paused_until is what takes effect.
     std::int64_t pause = 0;
     std::int64_t burst = 0;  // deliveries that `rate` allows at once; 0: one second's worth
     std::string accepted{};  // the kinds of finding that `cmq doctor` omits, comma-separated
@@ -170,20 +176,21 @@ struct SubscriptionAttributes {
     std::string kept{};
     /// The retention in seconds, as last set. Until it is set, the topic's retention applies.
     std::int64_t retention = backlog_retention.usual;
-    std::int64_t rate = 0, pause = 0;  // deliveries per hour (0: no limit); seconds paused
+    /// The limit on deliveries per hour (0: none), and the seconds for which deliveries are paused.
+    std::int64_t rate = 0, pause = 0;
     std::string retry_delays{};
     std::int64_t burst = 0;  // deliveries that `rate` allows at once; 0: one second's worth
     std::string accepted{};  // the kinds of finding that `cmq doctor` omits, comma-separated
 };
 
-/// The former secret of a webhook, which signs its pushes beside the present one.
+/// A webhook's previous signing secret. Until it expires, pushes are signed with both secrets.
 struct OldSecret {
     std::string value{};
     Stamp expires{};  // by the wall clock
     friend bool operator==(const OldSecret&, const OldSecret&) = default;
 };
 
-/// How producers are asked about transactions that they have not decided.
+/// How often the broker asks a producer about a transaction neither committed nor rolled back.
 struct TransactionPolicy {
     std::int64_t query_interval = 0;  // seconds
     std::int64_t max_queries = 0;
@@ -201,7 +208,7 @@ inline std::uint64_t total_of(const DropCounts& drops) {
 struct SubscriptionCounts {
     std::uint64_t waiting = 0, delivered = 0, dead_lettered = 0, dropped = 0;
     std::string failure{};
-    DropCounts drops{};  // `dropped` by reason; counted since format version 16
+    DropCounts drops{};  // dropped messages by reason; counted since format version 16
     bool is_paused = false;
 };
 

@@ -15,10 +15,10 @@ namespace cmq::broker {
 inline constexpr std::size_t consumer_label_bytes_max = 128;  // for each field of ConsumerLabel
 inline constexpr std::size_t queue_consumers_max = 1'000;
 
-/// A digest of a consumer's host, key and label; 0: the consumer is unknown.
+/// A hash of a consumer's host, access key and self-reported name; 0: the consumer is unknown.
 using ConsumerId = std::uint32_t;
 
-/// What a client says about itself. Nothing verifies it.
+/// The program and consumer name that a client reports for itself. The broker does not verify them.
 struct ConsumerLabel {
     std::string program{}, name{};
 };
@@ -52,8 +52,8 @@ using WorkerId = Id<struct WorkerTag>;
 enum class Standing : std::uint8_t {
     succeeding = 0,
     untried = 1,
-    failing = 2,  // The worker has had only failures, or three different messages failed in a row.
-    broken = 6,   // Both conditions of `failing` hold.
+    failing = 2,  // The worker has had only failures, or failed three different messages in a row.
+    broken = 6,   // The worker has had only failures, and failed three different messages in a row.
 };
 
 struct Worker {
@@ -61,27 +61,27 @@ struct Worker {
     Standing standing = Standing::untried;
 };
 
-/// An active worker that is succeeding or untried.
+/// An active worker (a consumer that runs jobs) whose jobs succeed, or that has not run any yet.
 struct HealthyWorker {
     std::uint64_t id = 0;
     bool is_busy = false;  // The worker holds a message, or has just finished one.
 };
 
-/// Counts the ready messages that are withheld from a worker and kept for a healthier one.
+/// Counts the ready messages that the broker reserves for healthier workers than `worker`.
 struct Withholding {
     std::uint64_t worker = 0, messages = 0;
-    /// Why the messages are withheld. True: three different jobs in a row have failed at this
-    /// worker. False: the messages have only one attempt left.
+    /// Why the worker does not get the messages. True: it has failed three different jobs in a row.
+    /// False: the messages have only one attempt left.
     bool is_failing = false;
 };
 
-/// The consumers of a queue. The state machine fills in `id` and `held`; the leader adds all else.
+/// A queue's consumers. The state machine supplies ids and in-flight counts, the leader the rest.
 struct ConsumerList {
     std::vector<ConsumerView> consumers{};  // sorted by messages in flight, the most first
     std::uint64_t unattributed = 0;         // messages in flight that no listed consumer holds
-    bool tracks_workers = false;            // true since version 18
+    bool tracks_workers = false;            // reports worker health; since format version 18
     std::vector<HealthyWorker> healthy_workers{};
-    std::vector<Withholding> withholdings{};  // since version 19
+    std::vector<Withholding> withholdings{};  // messages denied to unhealthy workers (version 19)
 };
 
 }  // namespace cmq::broker

@@ -14,7 +14,7 @@
 
 namespace cmq::api {
 
-/// Names the API errors that have no broker::Reason, or that share one reason with other errors.
+/// Identifies the API errors that a broker::Reason does not: they have none, or share one.
 enum class Row : std::uint8_t {
     parameter_format,
     not_repeatable,
@@ -50,7 +50,7 @@ enum class Row : std::uint8_t {
     none_deleted,
 };
 
-/// Identifies a row of the error table, by a broker::Reason or by a Row.
+/// Identifies an API error by the broker's refusal reason or, if that does not suffice, by a Row.
 struct ErrorId {
     constexpr ErrorId(broker::Reason reason) : value(static_cast<int>(reason)), is_reason(true) {}
     constexpr ErrorId(Row row) : value(static_cast<int>(row)) {}
@@ -62,16 +62,16 @@ struct ErrorId {
 /// Describes one error of the API: its numbers, and its texts for each audience.
 struct ErrorRow {
     ErrorId id;
-    int code, number;  // Numbers from 11000 on are not part of the CMQ contract.
+    int code, number;  // Numbers from 11000 on are our extensions to Tencent's CMQ API.
     Code status;
     std::string_view text;  // the text on the wire, which never changes; %s stands for a parameter
-    std::string_view sentence{};  // for people; empty if `text` is clear
+    std::string_view sentence{};  // a clearer wording for users; empty if `text` is clear
     std::string_view remedy{};    // advice on the command line; KIND and NAME are placeholders
-    std::string_view console{};   // replaces `sentence` in the console
+    std::string_view console{};   // replaces `sentence` in the web console
 };
 std::span<const ErrorRow> error_table();
-/// Returns the table's row for `id`. The reasons out_of_range, batch_size and too_many_filters are
-/// not valid here: their row depends on Refusal::field.
+/// Returns the description of the API error `id`. The reasons out_of_range, batch_size and
+/// too_many_filters are not valid here: each maps to several errors, depending on Refusal::field.
 const ErrorRow& error_row(ErrorId id);
 /// Returns whether `error` is the broker's refusal `id`, judged by its error number.
 bool is(const Error& error, ErrorId id);
@@ -80,22 +80,22 @@ std::string kind_of(Error::Subject subject);
 /// Adds the queue or topic that `error` concerns, since a broker's answer does not name it.
 Error about(Error error, Error::Subject subject, std::string_view name);
 
-/// A prefix for the action name of a request that has the parameter `namespace`. An earlier release
-/// then refuses the action, instead of carrying it out in the namespace of the key.
+/// A prefix for the action name of a request that has the parameter `namespace`. An older broker
+/// then refuses the action, instead of ignoring the parameter and acting in the key's namespace.
 inline constexpr std::string_view namespace_guard = "namespace:";
-/// The prefix of a schedule's failure text when the planning failed, rather than a run.
+/// The prefix of a schedule's failure text if its next run time could not be computed.
 inline constexpr std::string_view plan_failure = "cannot compute the next run: ";
 
 /// Converts a broker's refusal to an Error: 4440 and "(10100)queue is not existed, or deleted" give
 /// the message "queue does not exist (10100)".
 Error error_of(int code, std::string_view message);
-/// Returns whether a broker's `message` begins with the number of `id`.
+/// Returns whether a broker's error `message` begins with the number of `id`, as in "(10100)".
 bool has_number(std::string_view message, ErrorId id);
-/// Returns whether the number of `id` occurs in an answer, which is cheaper than to parse it.
+/// Returns whether the error number of `id` occurs in a raw `answer`; a cheap test before parsing.
 bool may_have_number(std::string_view answer, ErrorId id);
 bool says_majority_lost(std::string_view answer);
 bool says_console_off(std::string_view answer);
-/// Returns whether another cluster's error `message` refuses a pushed message for a bad value.
+/// Returns whether another cluster's error `message` says that a push to it had an invalid value.
 bool says_bad_value(std::string_view message);
 
 /// The cause of a failure, parsed from the failure text of a schedule, subscription or outbox.
@@ -105,12 +105,12 @@ struct Obstacle {
 };
 Obstacle obstacle_in(std::string_view failure);
 bool is_plan_failure(std::string_view failure);
-/// Returns whether the refusal text of a ConfirmOutbox says that the message's body is damaged.
+/// Returns whether `refusal`, from a delivery to another shard, says that the body is damaged.
 bool says_damaged(std::string_view refusal);
 bool says_expired(std::string_view refusal);
-/// Returns the reason that a dead letter keeps for this error of the HTTP client.
+/// Returns the failure reason to record on a dead letter whose HTTP push failed with `error`.
 std::string connection_failure(const Error& error);
-/// Returns whether the message suggests a command that acts in the current namespace.
+/// Returns whether the text of `error` suggests a cmq command that acts in the current namespace.
 bool suggests_namespaced_command(const Error& error);
 
 }  // namespace cmq::api

@@ -20,8 +20,8 @@
 
 namespace cmq::broker {
 
-/// The first version of the encoding between nodes (cluster/route/call_codec.h) that has a field. A
-/// client accepts JSON without such a field.
+/// The version of the node-to-node encoding (cluster/route/call_codec.h) that introduced a field.
+/// Clients treat such a field as optional in JSON, since older brokers omit it.
 enum class Since : std::uint8_t {};
 
 /// The position of a field in the binary encoding between nodes, from 1. It never changes.
@@ -40,22 +40,22 @@ struct Shown {
         seconds = 1U << 2,    // The time is in seconds.
         digits = 1U << 3,     // The number is written as a JSON string.
         free_text = 1U << 4,  // The text may have control characters.
-        any_bytes = 1U << 5,  // As free_text, and invalid UTF-8 is replaced.
-        required = 1U << 6,   // The field is required even with a Since or a std::optional.
-        // The field lists of nested structs test the next two flags with `within`.
+        any_bytes = 1U << 5,  // Control characters are allowed; invalid UTF-8 is replaced.
+        required = 1U << 6,   // JSON must have the field, even if it is new or a std::optional.
+        // The next two flags affect nested structs: omit details; use the field names of topics.
         brief = 1U << 7,
         topics = 1U << 8,
     };
 };
 
-/// Matches a struct, and the client's struct that extends it.
+/// Matches `Base` and types derived from it, so that one field list serves broker and client.
 template <class T, class Base>
 concept Extends = std::is_base_of_v<Base, T>;
 
 /// The base of the JSON visitors: calls `Visitor::field` for each field that has a JSON name.
 template <class Visitor>
 struct JsonFieldVisitor {
-    unsigned context = 0;  // the Shown flags of the enclosing fields
+    unsigned context = 0;  // the JSON format flags (Shown) of the enclosing fields
     bool within(unsigned flag) const { return (context & flag) != 0; }
 
     void operator()(FieldPosition, const auto&) {}

@@ -19,16 +19,16 @@ inline constexpr std::size_t flow_rows_max = 10'000, flow_text_bytes_max = 400;
 /// a published message matched only a webhook that had not confirmed its subscription.
 inline constexpr std::string_view flow_lookup = "lookup", flow_unconfirmed = "unconfirmed";
 
-/// The latest event of one kind that kept a message from its consumer.
+/// Counts one kind of event that kept messages from their consumers, and describes the latest.
 struct FlowError {
     std::string kind{};       // "attempt", "delete", "duplicate", "drop", "filter", "refusal ..."
-    std::string text{};       // for people
-    std::uint64_t count = 0;  // rises with each such event
+    std::string text{};       // describes the latest such event to users
+    std::uint64_t count = 0;  // how many events of this kind have occurred
 };
 
 /// The running message totals of one queue, topic or subscription.
 struct FlowCounts {
-    /// The log index at which counting began. Totals compare only within one epoch.
+    /// The Raft log index at which counting began. Totals are comparable only if this is the same.
     std::uint64_t epoch = 0;
     bool is_whole = false;  // counting began at creation or reset, so the totals are complete
     std::uint64_t arrived = 0, filtered = 0, deduplicated = 0, received = 0, deleted = 0, dead = 0;

@@ -12,14 +12,14 @@ namespace outcomes {
 inline constexpr auto extended = "extended";
 inline constexpr auto retry = "retry";
 inline constexpr auto dead_lettered = "deadLettered";
-inline constexpr auto in_transit = "deadLetterInTransit";  // on its way to another shard
+inline constexpr auto in_transit = "deadLetterInTransit";  // It is on its way to another shard.
 inline constexpr auto at_next_receive = "deadLetterAtNextReceive";
 /// The dead-letter queue has no room for the message, which is retried meanwhile.
 inline constexpr auto waiting_for_room = "waitingForRoom";
-inline constexpr auto failed = "failed";        // A job ended without a dead letter.
-inline constexpr auto cancelled = "cancelled";  // The job's ticket (batch of jobs) has halted.
+inline constexpr auto failed = "failed";  // The job failed for good, and is not dead-lettered.
+inline constexpr auto cancelled = "cancelled";  // The job's batch was halted, so it is not retried.
 inline constexpr auto gone = "gone";            // The message left its queue during the lease.
-inline constexpr auto not_held = "notHeld";     // No such lease is held; no more is known.
+inline constexpr auto not_held = "notHeld";     // The lease is not active; its outcome is unknown.
 }  // namespace outcomes
 
 namespace lease_ends {
@@ -29,14 +29,14 @@ inline constexpr auto take_back = "takeBack";  // The receive was undone.
 }  // namespace lease_ends
 
 struct LeaseOutcome {
-    std::string outcome{};       // one of `outcomes`; empty before version 18
+    std::string outcome{};       // a constant from `outcomes`; empty before format version 18
     std::int64_t delay = 0;      // seconds from the end of the lease until the message is ready
     std::string dead_letters{};  // the dead-letter queue to which the message went, or will go
-    std::string ended_by{};      // one of `lease_ends`, if the lease had ended before the request
+    std::string ended_by{};      // what ended the lease (`lease_ends`), if it had already ended
     friend bool operator==(const LeaseOutcome&, const LeaseOutcome&) = default;
 };
 
-/// The Origin::reason of a message whose transaction was never decided. Since version 18.
+/// The dead-letter reason of a transaction never committed or rolled back. Since format version 18.
 inline constexpr auto uncommitted_reason = "uncommitted transaction";
 
 }  // namespace cmq::broker

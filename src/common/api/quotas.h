@@ -7,13 +7,14 @@
 
 namespace cmq::broker {
 
-/// The Refusal::field of a refusal by a quota, whose reason is that of the most similar API limit.
+/// Marks, in Refusal::field, that a quota was exceeded. Such a refusal has no reason code of its
+/// own, and borrows that of the most similar API limit.
 inline constexpr std::string_view quota_field = "quota";
-/// Appended to Refusal::field when space is short and the shard keeps deleted messages for rewind.
+/// A hint appended to an out-of-space refusal if the shard keeps deleted messages for rewind.
 inline constexpr std::string_view rewind_note =
     "; deleted messages take up space until their queue's rewind time is over";
 
-/// Returns how many bytes one message counts for, in each queue that holds it.
+/// Returns the bytes that a message counts against the storage quota, in each queue that holds it.
 inline std::uint32_t stored_size(std::string_view body, const Properties& properties) {
     auto bytes = body.size();
     for (const auto& [name, value] : properties.attributes) bytes += name.size() + value.size();

@@ -11,7 +11,7 @@ namespace cmq::broker {
 /// Why a command changed nothing. Each enumerator is one wire error; api/error_table.cpp has the
 /// numbers and texts.
 enum class Reason : std::uint8_t {
-    queue_name_format,  // Refusal::field is "queueName".
+    queue_name_format,  // The queue name is malformed; Refusal::field is "queueName".
     queue_missing,
     queue_exists,
     too_many_queues,
@@ -21,18 +21,18 @@ enum class Reason : std::uint8_t {
     body_too_large,
     batch_size,       // A batch must have 1 to 16 items; Refusal::field names the parameter.
     batch_too_large,  // The bodies of a batch are too large in total.
-    /// A delay is out of range. Refusal::field has the cause, or the number of delayed messages
-    /// that a new retention would cut off.
+    /// A delay is out of range. Refusal::field names the parameter at fault, or gives the number of
+    /// delayed messages that would expire before delivery under a new retention.
     delay_out_of_range,
     queue_full,     // The queue holds its maximum number of messages.
     too_many_held,  // too many messages are in flight or delayed
     no_message,
     handle_invalid,
-    cannot_rewind,  // rewindSeconds is 0
-    rewind_time,    // outside the rewindable range
+    cannot_rewind,  // Rewind is off for the queue: its rewindSeconds is 0.
+    rewind_time,    // The requested time is outside the range that the queue can rewind to.
     too_many_rewinds,
     message_missing,  // The message is gone, or was never in this queue.
-    dedup_id_used,    // the id was recently used for different content
+    dedup_id_used,    // The deduplication id was recently used for different content.
     not_pushed,       // the subscription has no endpoint to which messages are pushed
     topic_name_format,
     topic_missing,
@@ -47,13 +47,13 @@ enum class Reason : std::uint8_t {
     nothing_matches,   // no subscription wants the message's tags or routing key
     too_many_streams,  // Too many other clusters push to one queue.
     dead_letters,      // The dead-letter settings break the rule that Refusal::field states.
-    not_delayed,       // the message cannot be cancelled: it was delivered, or never was there
+    not_delayed,       // The message to cancel is no longer delayed, or never existed.
     too_many_groups,
     schedule_missing,
     schedule_exists,
     too_many_schedules,
-    too_many_filters,  // Refusal::field is msgTag, filterTag or bindingKey.
-    too_many_words,    // A routing key or binding key has too many words.
+    too_many_filters,  // Too many tags or binding keys; Refusal::field names the parameter.
+    too_many_words,    // A routing key or binding key has too many dot-separated words.
     no_routing_key,    // The topic routes by routing key, and the message has none.
     no_binding,
     node_missing,  // The node is not in the node registry, or the registry does not exist yet.
@@ -69,18 +69,18 @@ enum class Reason : std::uint8_t {
     last_voter,        // the change would remove the last voter
     one_zone,          // all remaining replicas would be in one zone
     not_caught_up,     // The node lags too far behind for the request, or is not a voter.
-    no_successor,      // The node is the leader, and no other node can take over.
+    no_successor,      // The node must give up leadership, but no other node can take over.
     throttled,         // too many bytes or requests at once
     disk_low,          // Free disk space is down to the reserve, so sends are refused.
     not_leader,        // This node is not the leader; Refusal::leader may name the leader.
-    copies_missing,    // every replica must confirm, and one is missing
+    copies_missing,    // Writes must reach every replica, and one is unavailable.
     unknown_outcome,   // The command was proposed, and then the node lost its leadership.
     stopping,
-    too_frequent,     // too many control actions in a short time
+    too_frequent,     // The rate limit on management requests is exceeded.
     key_refused,      // the key is unknown to the leader, disabled, or of another namespace
     no_transactions,  // transactions would break the order of a FIFO queue's groups
-    watch_gap,      // Messages left the queue before a watcher read them; Refusal::field says why.
-    not_permitted,  // The key lacks a right, which Refusal::field may name.
+    watch_gap,        // A client tailing the queue has missed messages; Refusal::field says why.
+    not_permitted,    // The key lacks a right, which Refusal::field may name.
     // The next reasons come from the state machine.
     namespace_missing,
     namespace_exists,
@@ -88,22 +88,22 @@ enum class Reason : std::uint8_t {
     too_many_namespaces,
     key_missing,
     key_exists,
-    too_many_keys,  // Refusal::field has the limit.
+    too_many_keys,  // The limit on access keys, given in Refusal::field, is reached.
     rotation,       // The cluster's secret rotation cannot continue; Refusal::field says why.
     // Reasons about shards. `moved` and `moving` never reach a client, and mean that nothing was
     // done.
-    moved,      // The queue or topic belongs to the shard Refusal::shard.
-    moving,     // The queue or topic is frozen for a split, or its shard is not serving yet.
-    no_spares,  // There are too few spare nodes; Refusal::field may say how many are needed.
+    moved,      // The queue or topic belongs to another shard, which Refusal::shard names.
+    moving,     // A shard split is moving the queue or topic, or its shard is not serving yet.
+    no_spares,  // Too few nodes are free for a shard; Refusal::field may say how many it needs.
     shard_missing,
     cannot_split,       // The shard cannot be split; Refusal::field says why.
-    shard_unavailable,  // Refusal::field names the shard.
-    last_operator,      // no operator's key would be left
+    shard_unavailable,  // The shard that Refusal::field names is unavailable.
+    last_operator,      // The change would leave no access key with the operator role.
     ticket_missing,
     too_many_tickets,
     cannot_remove,    // The shard cannot be removed; Refusal::field says why.
     removal_waits,    // The shard cannot be removed yet; Refusal::field says why.
-    ticket_conflict,  // The request conflicts with the ticket's state; Refusal::field says why.
+    ticket_conflict,  // The job batch's state forbids the request; Refusal::field says why.
     cannot_edit,      // The message cannot be edited; Refusal::field says why.
 };
 /// The highest Reason. Nodes exchange the numbers, so add a new reason at the end and name it here.
