@@ -18,11 +18,11 @@ namespace cmq::broker {
 
 enum class QueueRole : std::uint8_t {
     queue,         // what clients call a queue
-    topic,         // holds the name and settings of a topic
-    subscription,  // the backlog of TOPIC.SUBSCRIPTION
-    outbox,        // messages for another shard; in the namespace of subscriptions
+    topic,         // a message-less queue that stores the name and settings of a topic
+    subscription,  // a subscription's undelivered messages; named TOPIC.SUBSCRIPTION
+    outbox,        // holds messages bound for another shard; in the namespace of subscriptions
     transactions,  // the uncommitted transactional messages of the queue with the same name
-    ticket,        // the results of jobs; named QUEUE#TICKET, in the namespace of transactions
+    ticket,  // the results of a batch of jobs; named QUEUE#TICKET, in the transactions namespace
 };
 inline constexpr char ticket_separator = '#';
 
@@ -32,9 +32,9 @@ enum class OutboxSource : char {
     queue = 'q',
     subscription = 't',
     schedule = 'n',
-    // Before format 16, the next two kinds shared the outboxes of `queue` and `subscription`.
-    transactions = 'x',  // the dead letters among a queue's undecided transactions
-    move = 'm',          // a drain or redrive of a queue or subscription
+    // Before format version 16, these two sources used the outboxes of `queue` and `subscription`.
+    transactions = 'x',  // transactional messages that were never committed, and are dead-lettered
+    move = 'm',          // messages that a drain or redrive moves out of a queue or subscription
 };
 
 struct OutboxName {
@@ -45,7 +45,7 @@ struct OutboxName {
     Kind source_kind() const;  // must not be called if the source is a schedule
 };
 
-/// Splits an outbox's name into views of its source and target. Returns nothing for other names.
+/// Parses the name of an outbox (a queue of messages for another shard); nothing for other names.
 std::optional<OutboxName> parse_outbox_name(Namespace space, std::string_view name);
 
 }  // namespace cmq::broker

@@ -1,4 +1,4 @@
-// broker/reply_fields.h: lists the fields of the broker's own reply types, for api/answer_fields.h.
+// broker/reply_fields.h: lists the fields of broker replies, for api/answer_fields.h to encode.
 #pragma once
 
 #include "api/answer_fields.h"

@@ -40,14 +40,15 @@ inline constexpr std::array other_subscription_settings{
     OtherSetting{"filterPolicy", filter_risk},
     OtherSetting{"filterBody", filter_risk},
 };
-// The 3 other fields are the two names and the attributes. api/attributes.cpp checks queues.
+// The 3 other fields are the topic name, the subscription name and the attributes.
+// api/attributes.cpp has the same check for queues.
 static_assert(field_count<SetSubscription>() == other_subscription_settings.size() + 3,
               "a setting does not declare what it can lose");
 
 template <class T, class... Commands>
 concept AmongCommands = (std::same_as<T, Commands> || ...);
 
-/// The commands whose losses the query PeekChange can predict.
+/// The commands for which a dry run (the query PeekChange) can predict the loss of data.
 template <class T>
 concept Judged =
     AmongCommands<T, SetQueueAttributes, SetSubscription, DeleteQueue, ClearQueue, Unsubscribe>;
@@ -63,7 +64,7 @@ constexpr Risk risk_of(const ClearQueue& command) {
 }
 constexpr Risk risk_of(const Unsubscribe&) { return Risk(Loss::removal); }
 
-/// These commands remove only the messages, bodies, results, runs or records that they name.
+/// These commands remove only the data that they name, such as messages, job results or schedules.
 constexpr Risk risk_of(
     const AmongCommands<DeleteMessages, DeleteSelected, CancelMessage, EditMessage, DeleteResults,
                         ChangeTicket, EndTransactions, RemoveSchedule, SetAuditRetention> auto&) {
@@ -130,7 +131,7 @@ constexpr bool declare_risks(const std::variant<Requests...>*) {
 }
 static_assert(declare_risks(static_cast<AnyAction*>(nullptr)), "declare what the command can lose");
 
-/// Builds the query that predicts what `command` would lose; nothing if the command is not Judged.
+/// Builds the dry-run query that predicts what data `command` would lose; nothing if there is none.
 /// `declared` has encoded SetQueueAttributes commands to assume as applied first.
 inline std::optional<Query> peek_change(const Command& command,
                                         const std::vector<std::string>& declared = {}) {

@@ -41,28 +41,29 @@ enum class SecretKind : std::uint8_t {
 /// A secret of an access key or of a subscription, as the replicated state stores it.
 struct StoredSecret {
     SecretKind kind = SecretKind::key_secret;
-    std::string key{};  // the id of the access key that owns the secret
+    std::string key{};  // the id of the access key that owns the secret, if any
     /// The queue id of the subscription that owns the secret, if any.
     std::uint64_t subscription = 0;
     std::uint64_t space = 0;  // the namespace of `subscription`
-    std::string value{};      // encrypted, unless it predates `tenant_format`
+    std::string value{};      // the secret; encrypted, unless stored before format version 14
 };
 
 /// The progress of the rotation of secrets, according to this node's replica of the state.
 struct SecretsView {
     RotationState rotation{};
     std::vector<NodeId> members{};
-    /// Up to reseal_max secrets that are unencrypted, or encrypted under the queried root key.
+    /// Up to reseal_max secrets to re-encrypt: those in plain text or under the queried root key.
     std::vector<StoredSecret> stale{};
     std::vector<NodeId> following{};  // nodes of `cmq backup --follow`; no rotation waits for them
 };
-/// The most secrets in one Reseal command. With the longest headers, they fill half a log entry.
+/// The most secrets that one Reseal command re-encrypts; at worst they fill half a log entry.
 inline constexpr std::size_t reseal_max = 50;
 
 // Only nodes propose AdvanceRotation and Reseal; no client API offers them.
 
-/// Moves the rotation of secrets to `next`, unless another step came first. The phases `switched`
-/// and `done` need all members in `ready`; `done` also needs all secrets under the new root key.
+/// Advances the rotation of the cluster secrets; refused unless `next` directly follows the current
+/// state. To enter `switched` or `done`, `ready` must list all members. To enter `done`, no stored
+/// secret may still be encrypted under the old root key.
 struct AdvanceRotation {
     RotationState next{};
     std::vector<NodeId> ready{};
@@ -95,7 +96,7 @@ struct Rotated {
     RotationPhase phase = RotationPhase::done;
     std::string root_key{};                  // the id of the new root key
     std::string authorities{};               // PEM: the CAs that clients must trust now
-    std::vector<NodeId> nodes{}, lacking{};  // members with and without the new secrets
+    std::vector<NodeId> nodes{}, lacking{};  // the members that have, and lack, the new secrets
 };
 
 }  // namespace cmq::broker

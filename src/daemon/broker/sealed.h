@@ -3,7 +3,7 @@
 //     marker | id of the root key | nonce | ciphertext | tag        (auth/root_keys.h)
 //     8        8                    12                   16
 //
-// A subscription's secret ends with one more byte: SecretFact flags for the state machine to check.
+// A subscription's secret ends with one more byte: unencrypted SecretFact flags, for validation.
 #pragma once
 
 #include <cstddef>
@@ -29,7 +29,7 @@ constexpr std::string_view root_key_of(std::string_view value) {
                             : std::string_view();
 }
 
-/// Unencrypted flags about a subscription's secret. Values are bits, and part of the stored format.
+/// Unencrypted flags that let the state machine validate a subscription's secret. Stored as bits.
 enum class SecretFact : std::uint8_t { bad_webhook_key = 1, has_authorization = 2 };
 
 constexpr bool has_fact(std::string_view sealed, SecretFact fact) {

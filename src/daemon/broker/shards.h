@@ -1,4 +1,4 @@
-// broker/shards.h: shards, the names that they own, and their commands. Since format 15.
+// broker/shards.h: shards, the queues and topics they own, and their commands (format version 15).
 //
 // A shard is a Raft group on its own nodes. The first shard also holds the cluster directory:
 // nodes, their assignments, namespaces and keys. Every other shard copies ("adopts") the directory
@@ -25,15 +25,15 @@
 namespace cmq::broker {
 
 inline constexpr int shard_shift = 53;  // bit position of the shard number in message and queue ids
-inline constexpr ShardEpoch shard_epoch_max{32'767};  // keeps directory versions within 63 bits
+inline constexpr ShardEpoch shard_epoch_max{32'767};  // keeps directory_version() within 63 bits
 
 /// Returns a message id or queue id without the shard number in its high bits.
 constexpr std::uint64_t counter_in(std::uint64_t id) {
     return id & ((std::uint64_t{1} << shard_shift) - 1);
 }
 
-/// Returns the version of a cluster directory that changed at `index` of the first shard's log.
-/// Versions rise even across a repair. DirectoryView and TenantsView have them as `as_of`.
+/// Returns the version that the cluster's registry gets by a change at `index` of the first shard's
+/// log. A repair may shorten that log, but raises `epoch`. Views have the version as `as_of`.
 constexpr LogIndex directory_version(ShardEpoch epoch, LogIndex index) {
     return LogIndex{epoch.value << 48 | index.value};
 }
@@ -43,34 +43,34 @@ constexpr LogIndex directory_version(ShardEpoch epoch, LogIndex index) {
 /// The unit that a shard owns: a queue with its transactions, a topic with its subscriptions, or
 /// the rest of a namespace, meaning its schedules and all names without an entry of their own.
 struct OwnedName {
-    Namespace space{};   // of Kind::queue or Kind::topic; Kind::queue if `name` is empty
-    std::string name{};  // in lower case; empty: the rest of the namespace
+    Namespace space{};   // the namespace, tagged as Kind::queue or Kind::topic; queue if no `name`
+    std::string name{};  // a lower-case queue or topic name; empty: the rest of the namespace
     friend auto operator<=>(const OwnedName&, const OwnedName&) = default;
 };
 
-/// Maps names to their owning shards. A name without an entry belongs to its namespace's shard,
-/// else to the first shard. A shard's table is exact about that shard; other entries may name an
-/// earlier owner, which knows a later one. Names move only to higher shard numbers, so the higher
-/// of two entries wins. An entry may name a removed shard; see heir_of in shards/owners.h.
+/// Maps queue and topic names to their owning shards. A name without an entry belongs to its
+/// namespace's shard, else to the first shard. A shard knows exactly which names it owns; for other
+/// names it may list an earlier owner, which knows a later one. Names move only to higher shard
+/// numbers, so the higher of two entries wins. The first shard stands in for a removed shard.
 using Owners = std::map<OwnedName, ShardId>;
 
 // The cluster directory.
 
 /// A node's assignment to a shard and a role. A node without one is a replica of the first shard.
 struct NodePost {
-    ShardId shard = first_shard;  // 0: the node is a spare
+    ShardId shard = first_shard;  // the node's shard; 0: the node is idle, and in no shard
     Duty duty = Duty::replica;
     NodeId relieves{};  // the replica that this node is to replace; 0: none
     friend bool operator==(const NodePost&, const NodePost&) = default;
 };
 
-/// The cluster directory's record of one shard.
+/// The record of one shard in the cluster's registry of nodes and shards.
 struct ShardEntry {
     ShardStage stage = ShardStage::live;
     ShardEpoch epoch{};
-    ShardId parent{};                // the shard that it splits from; 0: it starts empty
+    ShardId parent{};                // the shard that this one splits from; 0: it starts empty
     std::vector<NodeId> founders{};  // the shard's initial voters, sorted
-    std::vector<OwnedName> names{};  // the names to take over; empty: the parent shard chooses
+    std::vector<OwnedName> names{};  // queues and topics to take over; empty: the parent chooses
     friend bool operator==(const ShardEntry&, const ShardEntry&) = default;
 };
 
@@ -78,17 +78,17 @@ struct ShardEntry {
 struct ShardLayout {
     ScaleSettings settings{};
     std::map<NodeId, NodePost> posts{};
-    std::map<ShardId, ShardEntry> shards{};  // lacks the first shard until that is repaired
+    std::map<ShardId, ShardEntry> shards{};  // by id; has the first shard only if it was repaired
     std::vector<Namespace> closing{};  // namespaces being deleted; nothing can be created in them
     ShardId reserved{};  // new shard ids start above this, as a repair may have lost some entries
     friend bool operator==(const ShardLayout&, const ShardLayout&) = default;
 };
 
-/// The small parts of the cluster directory, which are always sent in full and not as a delta.
+/// The small parts of the cluster's registry, which are always sent in full and not as a delta.
 struct DirectoryHead {
-    LogIndex version{};  // see directory_version; 0: there is no directory yet
+    LogIndex version{};  // rises with each change of the cluster's registry; 0: no registry yet
     FormatVersion format{};
-    std::string secret{};  // the cluster's secret, as in FoundCluster
+    std::string secret{};  // the random secret that was generated when the cluster was created
     std::vector<NodeEntry> nodes{};
     std::uint64_t next_node_number = 0;
     ShardLayout layout{};
@@ -96,21 +96,21 @@ struct DirectoryHead {
     AuditLimits audit_limits{};
 };
 
-/// The whole cluster directory (nodes, shards, name owners, keys), as each node stores it on disk.
+/// The cluster's whole registry (nodes, shards, queue owners, keys), as each node stores it.
 struct DirectoryCopy {
     DirectoryHead head{};
     Owners owners{};
     TenantsView tenants{};
-    /// Deleted namespace numbers are never reused. A DirectoryChange has `dropped_namespaces`.
+    /// The numbers of deleted namespaces, never reused. Updates carry them as `dropped_namespaces`.
     std::set<Namespace> deleted_namespaces{};
 };
 
-/// A delta that takes the cluster directory from version `from` to `head.version`; sent and logged.
+/// A delta of the cluster's registry from version `from` to `head.version`; sent and logged.
 struct DirectoryChange {
-    LogIndex from{};  // 0: a full copy, which replaces any older one
+    LogIndex from{};  // the version that this delta applies to; 0: a full copy that replaces any
     DirectoryHead head{};
-    Owners owners{};        // only the entries that are new, or name a higher shard
-    TenantsView tenants{};  // with only the namespaces and keys that are new or changed
+    Owners owners{};        // only the queues and topics whose owning shard is new or changed
+    TenantsView tenants{};  // only the namespaces and access keys that are new or changed
     std::vector<Namespace> dropped_namespaces{};
     std::vector<std::string> dropped_keys{};
 };
@@ -123,8 +123,8 @@ struct SplitRecord {
     std::vector<NodeId> nodes{};
     std::vector<OwnedName> names{};
     LogIndex index{};                   // the log index of the BeginSplit command
-    std::uint64_t term = 0, chain = 0;  // term and chain hash at `index`; set once finished
-    Stamp stamp{};                      // the timestamp of the log entry at `index`
+    std::uint64_t term = 0, chain = 0;  // BeginSplit's Raft term and log hash; set once finished
+    Stamp stamp{};                      // the timestamp of the log entry that began the split
 };
 
 // Status reports of nodes and shard leaders.
@@ -132,9 +132,9 @@ struct SplitRecord {
 /// The status of one replica, as its shard's leader reports it.
 struct ReplicaReport {
     NodeView view{};
-    std::int64_t silent_ms = 0;  // time without contact, counted only since the election
+    std::int64_t silent_ms = 0;  // time since the leader heard this replica, or was elected
     bool is_incoming = false;
-    unsigned copied_percent = 0;  // for a node that copies this shard for a split
+    unsigned copied_percent = 0;  // the progress of a node that copies this shard for a split
 };
 
 /// A leader's status report on its shard, made after a majority has confirmed the leadership.
@@ -143,23 +143,23 @@ struct ShardReport {
     ShardEpoch epoch{};
     NodeId leader{};
     std::uint64_t term = 0, commit = 0;
-    LogIndex adopted{};  // the cluster directory version that the shard has applied
+    LogIndex adopted{};  // the version of the cluster's registry that the shard has applied
     std::vector<ReplicaReport> members{};   // the members in a committed Raft configuration
     std::optional<SplitRecord> split{};     // the shard's latest split
     std::vector<Namespace> still_in_use{};  // namespaces being deleted that still have data here
     std::uint64_t queues = 0, messages = 0, stored_bytes = 0, outbox_messages = 0;
-    unsigned busy_percent = 0;       // how busy the leader was in the last ten seconds
-    bool can_split = false;          // the shard has names both to give away and to keep
+    unsigned busy_percent = 0;       // the leader's utilisation over the last ten seconds
+    bool can_split = false;          // a split could move some queues or topics, and leave others
     bool has_stale_secrets = false;  // some secrets are still encrypted under the old root key
     bool is_recovering = false;
-    std::vector<ShardId> known_owners{};  // all shards named in this shard's Owners, ascending
+    std::vector<ShardId> known_owners{};  // shards known to own queues or topics, ascending
 };
 
 /// The status report that each node sends to the first shard's leader once a second.
 struct NodeReport {
     NodeEntry self{};
-    FormatVersion knows{};  // the newest format that the node supports
-    LogIndex version{};     // the version of the node's copy of the cluster directory
+    FormatVersion knows{};  // the newest format version that the node supports
+    LogIndex version{};     // the version of the node's copy of the cluster's registry
     std::uint64_t disk_bytes = 0, used_bytes = 0;
     std::optional<ShardReport> shard{};  // set if the node leads a shard
 };
@@ -178,21 +178,21 @@ inline Traits node_traits() {
                   {}, no_payload, Role::cluster_operator);
 }
 
-/// Changes node assignments and shards; only this command of the first shard does so. Refused with
-/// change_under_way if the layout or the nodes have changed since directory version `seen`.
+/// Changes the shards and the assignment of nodes to them; no other command of the first shard
+/// does. Refused (change_under_way) if shards or nodes have changed since registry version `seen`.
 struct ChangeLayout {
     LogIndex seen{};
     std::map<NodeId, NodePost> posts{};
     std::map<ShardId, ShardEntry> shards{};
-    Owners owners{};                   // entries to merge into the directory's table of owners
-    std::vector<NodeId> dropped{};     // nodes to remove from the directory for good
+    Owners owners{};                   // new owning shards of queues and topics, to merge in
+    std::vector<NodeId> dropped{};     // nodes to remove from the cluster for good
     std::vector<Namespace> deleted{};  // namespaces to delete; each is closed, and empty everywhere
     std::vector<Namespace> reopened{};
     Traits traits() const { return leader_traits(); }
 };
 
-/// Copies a change of the cluster directory into a shard's own state. A long change takes several
-/// commands, which are stored until the last one applies them all.
+/// Copies a change of the cluster's registry (nodes, shards, keys) into a shard's own state. A long
+/// change takes several commands, which are stored until the last one applies them all.
 struct AdoptDirectory {
     DirectoryChange change{};
     bool is_last = true;
@@ -200,8 +200,8 @@ struct AdoptDirectory {
     Traits traits() const { return leader_traits(); }
 };
 
-/// Starts a shard split by freezing `names`. The command is alone in its log entry. A name that
-/// stands for the rest of a namespace includes all that this shard owns of the namespace.
+/// Starts a shard split, and suspends requests for the queues and topics in `names`; an empty name
+/// means all that this shard owns of its namespace. The command is alone in its log entry.
 struct BeginSplit {
     ShardId child{};
     std::vector<NodeId> nodes{};
@@ -213,16 +213,16 @@ struct BeginSplit {
 struct DecideSplit {
     LogIndex index{};
     bool finishes = false;
-    std::uint64_t term = 0, chain = 0;  // the Raft term and chain hash of the entry at `index`
+    std::uint64_t term = 0, chain = 0;  // the Raft term and log hash at the BeginSplit entry
     Traits traits() const { return leader_traits(); }
 };
 
-/// Turns this state into the state of the new `shard`, as the first command of that shard's own
-/// log. No leader proposes it: each initial voter appends it (engine/core/fork.h). Since version
-/// 17, a restore from an ancestor shard's backup appends it too, after BeginEpoch.
+/// Turns a copy of the parent shard's state into the state of the new `shard`. No leader proposes
+/// it: each initial voter appends it as the new log's first command (engine/core/fork.h). Since
+/// format version 17, a restore from an ancestor shard's backup appends it too, after BeginEpoch.
 struct BecomeShard {
     ShardId shard{};
-    std::uint64_t term = 0, chain = 0;  // the Raft term and chain hash of the BeginSplit entry
+    std::uint64_t term = 0, chain = 0;  // the Raft term and log hash at the BeginSplit entry
     Traits traits() const {
         auto its = leader_traits();
         its.effect = Effect::uses_ids;  // The new shard allocates ids from another range.
@@ -236,22 +236,22 @@ struct TrimShard {
     Traits traits() const { return leader_traits(); }
 };
 
-/// Starts a new epoch of a repaired shard, which then serves nothing until EndRecovery.
+/// Raises a repaired shard's count of repairs (`epoch`). It serves nothing until EndRecovery.
 struct BeginEpoch {
     ShardEpoch epoch{};
     Traits traits() const { return leader_traits(); }
 };
 
-/// Lets a repaired shard serve again, after merging in `owners`, the names that other shards own.
-/// An undecided split counts as finished if `owners` includes its child. The first shard also skips
-/// the node and shard numbers that lost log entries may have allocated.
+/// Lets a repaired shard serve again, after merging in `owners`, the queues and topics that other
+/// shards own. An undecided split counts as finished if `owners` includes its new shard. The first
+/// shard also skips the node and shard numbers that lost log entries may have allocated.
 struct EndRecovery {
     Owners owners{};
     Traits traits() const { return leader_traits(); }
 };
 
-/// Makes an empty shard serve nothing, for good. Refused while it has a queue, a topic, a schedule,
-/// or a message in an outbox.
+/// Takes an empty shard out of service for good. Refused while it has a queue, a topic, a schedule,
+/// or a message waiting for delivery to another shard.
 struct RetireShard {
     ShardId shard{};
     Traits traits() const {
@@ -260,11 +260,11 @@ struct RetireShard {
     }
 };
 
-/// Removes `shard` from the directory. The first shard, which applies this command, takes over the
-/// names of `shard` and abandons any child that was planned for it.
+/// Removes `shard` from the cluster's registry. The first shard, which applies this command, takes
+/// over the queue and topic names of `shard`, and cancels any planned split of it.
 struct DropShard {
     ShardId shard{};
-    bool is_lost = false;  // true: the shard's nodes are removed; false: they become spares
+    bool is_lost = false;  // true: its nodes leave the cluster; false: they become unassigned
     Traits traits() const {
         return Traits(ledger_format, Repetition::harmful, Issuer::internal, Cost::control,
                       Effect::other, {}, no_payload, Role::cluster_operator);
@@ -286,8 +286,8 @@ struct NoteUsage {
 
 inline constexpr std::int64_t backup_pause_seconds = 20;
 
-/// Pauses outbox deliveries, outbox removals and new splits for backup_pause_seconds, for a backup.
-/// Refused while a split is frozen; before version 17, until the split is trimmed.
+/// Pauses message transfers between shards, and new splits, for backup_pause_seconds during a
+/// backup. Refused while a split is undecided or, before format version 17, not yet cleaned up.
 struct PauseShard {
     std::uint64_t token = 0;  // identifies the pause; random, and equal in all shards
     bool ends = false;
@@ -296,49 +296,50 @@ struct PauseShard {
 
 // Outboxes.
 
-/// The metadata that accompanies a message's body from an outbox to another shard.
+/// The metadata sent with a message's body when one shard delivers the message to another.
 struct OutboxMessage {
-    std::uint64_t position = 0;  // the message's id within the outbox
+    std::uint64_t position = 0;  // the message's sequence in the sending shard's outgoing queue
     std::uint64_t id = 0;        // the message id that clients see
-    std::uint16_t copy = 0;      // tells apart the copies of a published message
+    std::uint16_t copy = 0;      // tells apart the copies of a message that a topic fans out
     std::string origin_queue{};  // a dead letter's source queue (see Origin); otherwise empty
     Stamp origin_born{};         // when the dead letter was enqueued in its source, in wall time
     std::uint32_t origin_receives = 0;
     std::string origin_reason{};
-    std::string origin_errors{};  // since version 16
+    std::string origin_errors{};  // a dead letter's past errors; since format version 16
 };
 
-/// The free capacity of a queue in another shard, as the router saw it before a drain or redrive.
+/// The free capacity of a queue in another shard, as queried before messages are moved to it.
 struct TargetCapacity {
     bool exists = false;
     std::int64_t messages = 0, message_bytes = 0;
 };
-/// The capacity of each target queue, by name. A move that lacks a needed entry moves nothing, and
-/// answers with a QueueList of the missing names (cluster/route/moves.h). Since version 16.
+/// The free capacity of each target queue of a drain or redrive (cluster/route/moves.h), by name.
+/// If an entry is missing, the command moves nothing, and answers with a QueueList of the missing
+/// names. Since format version 16.
 using TargetCapacities = std::optional<std::map<std::string, TargetCapacity>>;
 
-/// The admission rules that a target queue applies to outbox messages. Dead letters are `moved`.
+/// The rules by which a queue admits messages from another shard. Dead letters count as `moved`.
 enum class Intake : std::uint8_t {
-    moved = 0,        // the target only needs room for the message
+    moved = 0,        // an existing message changes queues: the target only needs room for it
     new_message = 1,  // published or scheduled: the target's delay and size limit apply
-    envelope = 2,     // like new_message, but the size of the wrapped message is unknown
+    envelope = 2,     // like new_message, but wrapped, so the original body's size is unknown
 };
 
-/// Appends outbox messages, all with equal properties, to their target queue, and skips those
-/// delivered before. The answer is Moved, whose `next` is the first position not accepted. A
-/// refusal by the state means that the target has all earlier messages and rejects `messages[0]`.
+/// Appends messages from another shard's outgoing queue (outbox) to `queue`, and skips duplicates.
+/// All have equal properties. The answer is Moved, whose `next` is the first outbox position not
+/// accepted. If `queue` refuses, it has all earlier messages and rejects `messages[0]`.
 struct DeliverOutbox {
     std::string_view queue{};
-    std::uint64_t outbox = 0;  // the queue id of the outbox
+    std::uint64_t outbox = 0;  // the id of the sending shard's outgoing queue
     std::vector<OutboxMessage> messages{};
     std::vector<std::string_view> bodies{};
     std::string_view block{};  // the messages' properties, encoded as in the log
-    bool ends = false;         // the outbox is deleted, so the target may later forget its position
-    /// Accept nothing unless this position was accepted before; 0: no check.
+    bool ends = false;  // the sending queue is deleted, so its deduplication state may expire
+    /// The target accepts nothing unless it already has the message at this position; 0: no check.
     std::uint64_t after = 0;
-    std::string_view source{};  // the name of the messages' source, for the message trace
+    std::string_view source{};  // the sending queue, subscription or schedule, for the trace
     Intake intake = Intake::moved;
-    bool is_probe = false;  // only compute the answer, and append nothing; since version 16
+    bool is_probe = false;  // a dry run, which appends nothing; since format version 16
     Traits traits() const {
         const bool has_errors = std::ranges::any_of(
             messages, [](const OutboxMessage& one) { return !one.origin_errors.empty(); });
@@ -348,14 +349,14 @@ struct DeliverOutbox {
     }
 };
 
-/// Removes from an outbox the messages below position `next`, which the target has accepted.
+/// Removes the delivered messages, those below `next`, from an outbox (a queue for another shard).
 struct ConfirmOutbox {
     std::uint64_t outbox = 0;
-    std::uint64_t next = 0;          // 0: the target's shard did not answer
-    bool is_target_missing = false;  // if true, messages are dropped as they would be in one shard
+    std::uint64_t next = 0;  // the first position not delivered; 0: the target did not answer
+    bool is_target_missing = false;  // the target queue is gone; messages drop as without sharding
     bool is_target_full = false;
-    std::uint64_t last_read = 0;  // the last position read for this attempt; no later is dropped
-    std::string refusal{};        // why the target rejects the message at `next` for good; or empty
+    std::uint64_t last_read = 0;  // the last position tried; later messages are never dropped
+    std::string refusal{};        // why the target rejects the first undelivered message for good
     Traits traits() const {
         auto its = leader_traits();
         its.effect = Effect::uses_ids;
@@ -365,30 +366,31 @@ struct ConfirmOutbox {
 
 // Queries and requests, with their answers.
 
-/// Reads the first messages of an outbox. The answer is Peeked, with positions as `sequence`. A
-/// message in phase `delayed` must not be delivered, but only used to probe the target.
+/// Reads the head of an outbox (a queue for another shard). The answer is Peeked, with positions as
+/// `sequence`. A `delayed` message must not be delivered, but only used to probe the target.
 struct ReadOutbox {
     std::uint64_t outbox = 0;
 };
 
 struct OutboxView {
     std::uint64_t id = 0;
-    Namespace space{};  // the namespace of the target
+    Namespace space{};  // the namespace of the queue that receives the messages
     std::string source{}, target{};
     std::uint64_t waiting = 0;
-    bool is_orphan = false;  // the outbox's source has been deleted
+    bool is_orphan = false;  // the sending queue, subscription or schedule has been deleted
     Intake intake = Intake::moved;
 };
 
-// Nodes forward the next three queries to other shards only since format 16 (`ledger_format`).
+// Nodes forward the next three queries to other shards only since format version 16.
 
-/// Lists the non-empty outboxes of all namespaces. The answer is OutboxList.
+/// Lists all namespaces' non-empty outboxes (queues for other shards). The answer is OutboxList.
 struct ListOutboxes {};
 
-/// Lists the links in one shard that `key` created. The answer is KeyChanged, with only `links`.
+/// Lists one shard's subscriptions, schedules and dead-letter settings that access key `key` set
+/// up. The answer is KeyChanged, with only `links`.
 struct ListKeyLinks {
     std::string key{};
-    bool is_operator = false;  // if true, links in other namespaces are listed, too
+    bool is_operator = false;  // `key` is an operator key, so the list covers all namespaces
 };
 
 /// Asks a shard which of `queues` are missing or receive dead letters. See TargetsProbed.
@@ -396,31 +398,31 @@ struct ProbeTargets {
     std::vector<std::string> queues{};
 };
 struct TargetsProbed {
-    std::vector<std::string> missing{};  // The shard owns these names, and has no such queues.
-    std::vector<std::string> taking_dead_letters{};  // dead-letter queues of this shard's sources
+    std::vector<std::string> missing{};  // queues that would be in this shard, but do not exist
+    std::vector<std::string> taking_dead_letters{};  // queues that this shard dead-letters to
 };
 
-/// The size and traffic of a name, by which choose_departure picks the names that a split moves.
+/// The size and traffic of a queue, topic or namespace, used to choose what a shard split moves.
 struct NameLoad {
     OwnedName name{};
     std::uint64_t stored_bytes = 0;
     std::uint64_t recent_messages = 0;
-    std::vector<OwnedName> links{};  // the names that this queue or topic sends messages to
+    std::vector<OwnedName> links{};  // the queues that this queue or topic sends messages to
 };
 
 /// Asks for a new shard, as `cmq cluster add-shard` and `cmq cluster split` do. The first shard's
 /// leader answers with ShardPlan.
 struct PlanShard {
-    ShardId parent{};  // the shard to split; 0: the owner of `names`, or none if that is empty
+    ShardId parent{};  // the shard to split; 0: the owner of the queues to move, if any
     std::vector<OwnedName> names{};
     bool is_dry_run = false;
-    ShardId cancels{};  // if set, cancels this planned shard instead; since version 16
+    ShardId cancels{};  // if set, a planned shard to cancel instead; since format version 16
 };
 
 struct ShardPlan {
     ShardId shard{};
     std::vector<NodeId> nodes{};
-    std::vector<NameLoad> departing{};  // the names that the split would move if it ran now
+    std::vector<NameLoad> departing{};  // the queues and topics that the split would move now
     std::uint64_t bytes_to_copy = 0;
 };
 
@@ -431,8 +433,8 @@ struct DescribeShard {
 
 struct ShardState {
     ShardReport report{};
-    Owners owners{};                // filled only if DescribeShard::with_names is set
-    std::vector<NameLoad> loads{};  // filled only if DescribeShard::with_names is set
+    Owners owners{};                // the shard that owns each queue or topic; only `with_names`
+    std::vector<NameLoad> loads{};  // size and traffic of each queue or topic; only `with_names`
     SharedUsage usage{};
 };
 

@@ -1,5 +1,5 @@
 // broker/tenant_commands.h: the commands and queries about namespaces, keys and the audit log. They
-// extend the CMQ API, since format 14 (`tenant_format`). They are rare, so they own their strings.
+// extend the CMQ API, since format version 14. They are rare, so they own their strings.
 //
 // A client's command is never repeated after a failover: it could undo a later change, and would be
 // recorded twice.
@@ -33,9 +33,10 @@ struct DeleteNamespace {
 /// secret, unless the client gave them, and encrypts the secret.
 struct CreateKey {
     std::string space{};
-    /// Applying sets the namespace and parent. A temporary key without rights gets the caller's.
+    /// The new key; the state machine sets its namespace and parent. A temporary key that lists no
+    /// rights gets the caller's.
     KeyDefinition key{};
-    std::int64_t lifetime = 0;  // seconds; unless 0, the key is temporary, a child of the caller's
+    std::int64_t lifetime = 0;  // seconds; if not 0, makes a temporary child of the caller's key
 
     Traits traits() const {
         const bool is_new = key.rights.has_grant_of(Verb::browse) || !key.name.empty();
@@ -48,9 +49,9 @@ struct CreateKey {
 /// Creates a key with the name and rights of key `id`, and lets the old key expire after `grace`.
 struct RotateKey {
     std::string id{};
-    std::int64_t grace = 0;  // seconds
+    std::int64_t grace = 0;  // how long the old key stays valid, in seconds
     std::string new_id{}, sealed_secret{};
-    std::string digest{};  // hash of the old key's secret; see DeleteKey::digest
+    std::string digest{};  // hash of the old key's secret, to recognise it later as revoked
 
     Traits traits() const {
         return Traits(digest.empty() ? tenant_format : successor_format, Repetition::harmful,
@@ -60,8 +61,8 @@ struct RotateKey {
 };
 struct DeleteKey {
     std::string id{};
-    bool force = false;    // see SetKey::force
-    std::string digest{};  // hash of the key's secret, added by the node; since version 17
+    bool force = false;    // delete the key even if no usable operator key would remain
+    std::string digest{};  // the secret's hash, added by the node; since format version 17
 
     Traits traits() const {
         const auto format = force ? ledger_format : tenant_format;
@@ -82,7 +83,7 @@ struct DeclaredKey {
     bool enabled = true;
     bool allow_sha1 = true, allow_unsigned_at = true;
 };
-/// Reports all keys in the key file that a node has read (broker/tenants/key_files.h). No API
+/// Reports the access keys in a node's key file, so that the cluster can import changes. No API
 /// offers this command, but each node sends it to the leader as a client would.
 struct DeclareKeys {
     NodeId node{};
@@ -104,7 +105,7 @@ struct ListNamespaces {
     std::uint64_t limit = tenant_page_max;
 };
 /// Lists access keys. The answer is a KeyList, even for one key. With `space`, `id` is the key's
-/// name. With `id`, a `limit` of 0 asks for the key's history (KeyView::was_removed).
+/// name. With `id`, a `limit` of 0 asks whether such a key was removed (KeyView::was_removed).
 struct ListKeys {
     /// A namespace to filter by; unset: all visible to the caller.
     std::optional<std::string> space{};
@@ -118,8 +119,8 @@ struct ListKeys {
 struct RecordCall {
     std::string action{}, target{}, detail{};
 
-    /// The action that records an operator reading messages of the command's namespace. The detail
-    /// names the hour, and the state machine drops duplicates. Since version 17.
+    /// The audit action for an operator reading a namespace's messages. The record's detail names
+    /// the hour, and duplicates within the hour are dropped. Since format version 17.
     static constexpr std::string_view read_action = "ReadMessages";
     bool is_read() const { return action == read_action; }
 

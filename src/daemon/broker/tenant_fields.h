@@ -88,7 +88,7 @@ auto members(MaybeConst<StoredSecret> auto& v) {
 auto members(MaybeConst<ResealedSecret> auto& v) { return std::tie(v.secret, v.replaces); }
 auto members(MaybeConst<Reseal> auto& v) { return std::tie(v.secrets); }
 
-// The structs below are encoded since format 15 (`shard_format`).
+// The structs below are encoded since format version 15 (`shard_format`).
 auto members(MaybeConst<NodeEntry> auto& v) {
     return std::tie(v.node, v.peer_address, v.endpoint, v.zone, v.key, v.name);
 }
@@ -173,7 +173,7 @@ auto members(MaybeConst<PlanShard> auto& v) { return std::tie(v.parent, v.names,
 auto members(MaybeConst<DescribeShard> auto& v) { return std::tie(v.with_names); }
 auto members(MaybeConst<ShardState> auto& v) { return std::tie(v.report, v.owners, v.loads); }
 
-// The structs below are encoded since format 16 (`ledger_format`).
+// The structs below are encoded since format version 16 (`ledger_format`).
 auto members(MaybeConst<NoteUsage> auto& v) { return std::tie(v.shard, v.usage); }
 auto members(MaybeConst<RetireShard> auto& v) { return std::tie(v.shard); }
 auto members(MaybeConst<DropShard> auto& v) { return std::tie(v.shard, v.is_lost); }
@@ -193,8 +193,8 @@ auto outcome_members(MaybeConst<JobResult> auto& v) {
 }
 auto members(MaybeConst<Worker> auto& v) { return std::tie(v.id, v.standing); }
 
-// `ledger_members` lists the fields that `ledger_format` added to older structs. Unless all have
-// their defaults, they are encoded first, after this marker, with which no such struct can begin.
+// This marker precedes the fields that format version 16 added to a struct (`ledger_members`). They
+// are encoded first, unless all have their defaults. No older encoding can begin with it.
 inline constexpr std::uint64_t ledger_members_mark = 0xfedc'ba98'7654'3210U;
 auto ledger_members(MaybeConst<Quotas> auto& v) {
     return std::tie(v.subscriptions, v.schedules, v.delayed, v.scope, v.suspended);
@@ -203,11 +203,11 @@ auto ledger_members(MaybeConst<Usage> auto& v) {
     return std::tie(v.subscriptions, v.schedules, v.delayed);
 }
 
-// The markers that precede `successor_members` and `outcome_members`. Newer fields come first.
+// These markers precede the fields that later format versions added. Newer fields come first.
 inline constexpr std::uint64_t successor_members_mark = ledger_members_mark + 1;
 inline constexpr std::uint64_t outcome_members_mark = ledger_members_mark + 2;
 
-/// Encodes numbers, texts, containers, and structs that have `members`.
+/// Encodes numbers, strings, containers, and structs whose fields a `members` function lists.
 struct FieldWriter {
     Encoder& out;
 

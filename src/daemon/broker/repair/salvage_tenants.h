@@ -10,12 +10,12 @@
 
 namespace cmq::broker {
 
-/// Checks the namespaces and keys. errors  corrupt: a key lacks its namespace or its parent.
+/// Checks the namespaces and access keys. errors  corrupt: a key lacks its namespace or parent key.
 Status audit_tenants(const Tenants& tenants);
 
-/// Drops the damaged rows of namespaces and keys, and makes the remaining rows consistent. A lost
-/// key that a file declares returns when the broker reads that file. `core` has the state's own
-/// row; `in_use` are the namespaces with queues or topics. Returns the losses (Mended::forgotten).
+/// Drops the damaged checkpoint rows of namespaces and access keys, and makes the others
+/// consistent. A lost key returns when the broker reads a key file that declares it. `core` has the
+/// state's root row; `in_use` are the namespaces with queues or topics. Describes each loss.
 std::vector<std::string> salvage_tenants(RowMap& rows, const Core& core,
                                          std::set<Namespace> in_use);
 

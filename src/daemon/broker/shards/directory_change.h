@@ -1,4 +1,4 @@
-// broker/shards/directory_change.h: computes and applies deltas of the cluster directory. Pure.
+// broker/shards/directory_change.h: computes and applies deltas of the cluster's registry. Pure.
 #pragma once
 
 #include <cstddef>
@@ -11,15 +11,15 @@ namespace cmq::broker {
 
 DirectoryChange change_between(const DirectoryCopy& older, const DirectoryCopy& newer);
 
-/// Returns whether `change` applies to a directory at `version`, and yields a newer version.
+/// Returns whether `change` applies to the cluster's registry at `version`, and yields a newer one.
 bool follows(const DirectoryChange& change, LogIndex version);
 
-/// Applies `change`. errors  invalid: it starts from another version, or yields no newer one.
+/// Updates `copy`. errors  invalid: `change` starts from another version, or yields no newer one.
 Status apply_change(DirectoryCopy& copy, const DirectoryChange& change);
 
-/// Divides a change into commands of about `bytes_max`.
+/// Divides a change of the cluster's registry into log commands of about `bytes_max` bytes each.
 std::vector<AdoptDirectory> adoption_of(const DirectoryChange& change, std::size_t bytes_max);
-/// Appends `next` to `change`, to reassemble a change that adoption_of has divided.
+/// Appends `next` to `change`, to reassemble a change that was divided into several log commands.
 void join_change(DirectoryChange& change, const DirectoryChange& next);
 
 }  // namespace cmq::broker

@@ -17,7 +17,7 @@
 
 namespace cmq::broker {
 
-/// Records how far a target queue has accepted the messages of one outbox, whose id is the key.
+/// Records how far a queue has accepted the messages of another shard's outgoing queue (outbox).
 class OutboxPosition final : public Record {
 public:
     explicit OutboxPosition(Key key_) : Record(Table::outbox, key_) {}
@@ -27,9 +27,9 @@ public:
 
     Namespace space{};  // the namespace of the target queue
     std::string target{};
-    std::uint64_t last = 0;  // the outbox position of the last message that the target accepted
+    std::uint64_t last = 0;  // the sender's sequence number of the last message accepted from it
     Stamp used{};
-    bool has_ended = false;  // the outbox has been deleted
+    bool has_ended = false;  // the sending shard has deleted its outgoing queue
 };
 
 class Outboxes {
@@ -38,17 +38,17 @@ public:
 
     explicit Outboxes(Flush& flush) : flush_(flush) {}
 
-    // The sending side. Its index is not checkpointed, but rebuilt from the queues at start-up.
+    // This shard's outgoing queues. The index is not checkpointed, but rebuilt at start-up.
     const Index& all() const { return index_; }
     void add(Namespace space, const std::string& name, QueueId id);
     void remove(Namespace space, const std::string& name);
-    /// Raises `revision`. Call it when an outbox may have become busy or idle.
+    /// Raises `revision`. Call it when an outgoing queue may have gained or run out of work.
     void note_change() { revision_ += index_.empty() ? 0U : 1U; }
     std::uint64_t revision() const { return revision_; }
 
-    // The receiving side: the last position accepted from each outbox of another shard.
+    // The last position that this shard has accepted from each outgoing queue of other shards.
     const std::map<std::uint64_t, OutboxPosition>& positions() const { return positions_; }
-    std::uint64_t last_taken(std::uint64_t outbox) const;  // the last accepted position; 0: none
+    std::uint64_t last_taken(std::uint64_t outbox) const;  // last position received; 0: none
     void advance(std::uint64_t outbox, Namespace space, std::string_view target, std::uint64_t to,
                  Stamp now);
     void mark_ended(std::uint64_t outbox, Stamp now);

@@ -1,4 +1,4 @@
-// broker/shards/shard_view.h: read access to the sharding data of a state, through State::shard.
+// broker/shards/shard_view.h: read access to the replicated sharding data, through State::shard.
 #pragma once
 
 #include <optional>
@@ -20,19 +20,19 @@ public:
 
     ShardId id() const;
     ShardEpoch epoch() const;
-    LogIndex version() const;  // the version of the cluster directory
+    LogIndex version() const;  // the version of the cluster's registry of nodes, shards and keys
     const ShardLayout& layout() const;
     const Owners& owners() const;
     const std::optional<SplitRecord>& split() const;
     bool is_recovering() const;
-    std::optional<std::uint64_t> pause() const;  // the token of the PauseShard in force
+    std::optional<std::uint64_t> pause() const;  // the id of the current pause for a backup, if any
 
-    bool serves_all() const;  // true if no name can be refused as `moved` or `moving`
-    /// Returns a `moved` or `moving` refusal unless this shard currently serves the name.
+    bool serves_all() const;  // true if no request can be refused as being for another shard
+    /// Refuses a queue or topic that another shard owns (`moved`) or that is in transit (`moving`).
     std::optional<Refusal> objection_to(Namespace space, std::string_view name) const;
 
-    /// Returns the outboxes of this shard that need work: their source is deleted, or they have
-    /// messages that no pause or rate limit holds back.
+    /// Returns this shard's queues for other shards (outboxes) that need work: their source is
+    /// deleted, or they have messages that no pause or rate limit holds back.
     std::vector<OutboxView> busy_outboxes() const;
 
     bool is_leased(QueueId queue, Handle handle) const;
@@ -40,7 +40,7 @@ public:
 
     // The functions below scan every key or every queue.
     DirectoryCopy directory() const;
-    std::vector<QueueTraffic> traffic() const;  // sorted by id; includes queues frozen by a split
+    std::vector<QueueTraffic> traffic() const;  // by id; includes queues that a split is moving
     std::vector<NameLoad> loads() const;
     SharedUsage shared_usage() const;
     std::vector<QueueLedger> ledgers(std::size_t most) const;  // queues with the most drops first

@@ -1,6 +1,6 @@
-// broker/shards/shards_state.h: the replicated state about sharding: this shard's id, the layout,
-// and the owners of names. Nothing is checkpointed until `cluster.replicas` is set. The commands
-// are implemented in apply/apply_shards.h.
+// broker/shards/shards_state.h: the replicated state about sharding: this shard's id, all shards
+// and their nodes, and who owns each queue and topic. Nothing is checkpointed until
+// `cluster.replicas` is set. The commands are implemented in apply/apply_shards.h.
 #pragma once
 
 #include <cstdint>
@@ -19,13 +19,13 @@ namespace cmq::broker {
 struct ShardRow {
     ShardId id = first_shard;
     ShardEpoch epoch{};
-    LogIndex version{};         // the version of the cluster directory
-    LogIndex layout_version{};  // version of the last layout or node change; first shard only
+    LogIndex version{};         // the version of the cluster's registry of nodes, shards and keys
+    LogIndex layout_version{};  // registry version of last node or shard change; first shard only
     std::optional<SplitRecord> split{};
     bool is_recovering = false;
-    std::uint64_t pause_token = 0;  // the token of the latest PauseShard command
+    std::uint64_t pause_token = 0;  // the random id of the latest pause for a backup
     Stamp pause_ends{};             // when the pause for a backup ends; 0: it has ended
-    std::uint64_t owner_rows = 0;   // the number of OwnerRows, to detect a lost row
+    std::uint64_t owner_rows = 0;   // the number of stored OwnerRows, to detect a lost row
 };
 
 struct OwnerRow {
@@ -39,7 +39,7 @@ auto members(MaybeConst<ShardRow> auto& v) {
 }
 auto members(MaybeConst<OwnerRow> auto& v) { return std::tie(v.name, v.shard); }
 
-/// The replicated state about sharding: this shard's identity, the layout, and the name owners.
+/// The replicated state about sharding: this shard's id, all shards, and the owner of each queue.
 class Shards {
 public:
     Shards(std::uint64_t its_group, Flush& flush);
@@ -51,9 +51,9 @@ public:
     ShardRow& edit_own() { return own_.edit(0); }
     ShardId id() const { return own().id; }
     bool is_first() const { return id() == first_shard; }
-    /// Returns whether commands may change the cluster directory here, and not only copy it.
+    /// Returns whether this shard may change the cluster's registry, rather than only copy it.
     bool keeps_directory() const { return is_first() && !own().is_recovering; }
-    /// Returns the version that the directory gets if the log entry at `index` changes it.
+    /// Returns the version that the cluster's registry gets if the log entry at `index` changes it.
     LogIndex version_at(LogIndex index) const { return directory_version(own().epoch, index); }
     bool is_paused(Stamp now) const { return now < own().pause_ends; }
     bool is_frozen() const;  // true while a split has begun and is not finished or cancelled
@@ -73,36 +73,36 @@ public:
     ShardLayout& edit_layout();
     bool is_scaled() const { return layout().settings.replicas != 0; }
     bool is_live(ShardId shard) const;
-    /// True if the node has left its shard; nothing waits for it.
+    /// Returns whether the node has been removed from its shard, so that nothing need wait for it.
     bool is_released(NodeId node) const;
     bool has_several() const;  // true if there are several shards, planned ones included
 
     const Owners& owners() const { return owners_; }
-    bool merge(const Owners& others);  // see merge_owners
+    bool merge(const Owners& others);  // adds newer owners of queues; returns whether any changed
 
-    /// Returns whether this shard serves every name, so that none is `moved` or `moving`.
+    /// Returns whether this shard serves every queue and topic, so that it redirects no request.
     bool serves_all() const { return owners_.empty() && keeps_directory() && !is_frozen(); }
-    /// Returns a `moved` or `moving` refusal unless this shard currently serves the name.
+    /// Refuses a queue or topic that another shard owns (`moved`) or that is in transit (`moving`).
     std::optional<Refusal> objection_to(const OwnedName& name) const;
     std::optional<Refusal> objection_to(Namespace space, std::string_view name) const;
     bool serves(Namespace space, std::string_view name) const { return !objection_to(space, name); }
-    /// Returns a refusal if this shard cannot list its part of `space` now (`moving`), or knows an
-    /// owner of the namespace that is not among the shards `asked` (`moved`).
+    /// Returns a refusal if this shard cannot list its part of `space` now (`moving`), or knows
+    /// that a shard other than those `asked` owns a part of the namespace (`moved`).
     std::optional<Refusal> objection_to_list(Namespace space,
                                              const std::vector<ShardId>& asked) const;
-    /// Returns whether names of `space` are in a split that is frozen, or finished but untrimmed.
+    /// Returns whether a split of `space` is undecided, or has yet to delete the data it moved.
     bool is_splitting(Namespace space) const;
 
     /// errors  corrupt: a row is damaged or missing.
     Status load(Rows& rows);
     std::uint64_t hash(std::uint64_t seed) const;
 
-    const std::uint64_t group;  // the log's Raft group, as stored in the checkpoint
-    RowTable<DirectoryChange, shard_format> adopting;  // parts of an unfinished AdoptDirectory
-    RowTable<std::string, shard_format> closers;       // who asked to delete each closing namespace
-    RowTable<SharedUsage, ledger_format> usage_elsewhere;  // other shards' usage, by shard id
-    Outboxes outboxes;  // `load` skips the outboxes, so that a repair can do without their rows
-    std::uint64_t layout_changes = 0, owner_changes = 0;  // counted since this state was loaded
+    const std::uint64_t group;  // the id of the log's Raft group, as stored in the checkpoint
+    RowTable<DirectoryChange, shard_format> adopting;  // a partly received registry update
+    RowTable<std::string, shard_format> closers;  // who requested each pending namespace deletion
+    RowTable<SharedUsage, ledger_format> usage_elsewhere;  // each other shard's quota usage
+    Outboxes outboxes;  // queues for other shards; loaded separately, so a repair can skip them
+    std::uint64_t layout_changes = 0, owner_changes = 0;  // change counters since this state loaded
 
 private:
     bool is_waiting() const;

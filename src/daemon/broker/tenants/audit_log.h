@@ -29,18 +29,17 @@ public:
     AuditLimits limits() const { return head_ ? head_->limits : AuditLimits{}; }
     void set_limits(AuditLimits limits);  // also drops the records that exceed the new limit
 
-    /// Returns the newest record with a number below `before`, of `space` if that is given; null:
-    /// there is none.
+    /// Returns the newest record numbered below `before`, in namespace `space` if given; or null.
     const AuditRecord* previous(std::optional<Namespace> space, std::uint64_t before) const;
 
-    /// Queues a copy of a new record for the process log. The copies are not replicated state.
+    /// Buffers a new record, to be printed in the node's own log. The buffer is not replicated.
     void announce(AuditRecord record) { announced_.push_back(std::move(record)); }
     std::vector<AuditRecord> take_announced();
 
     /// errors  corrupt: a row is damaged.
     Status load(Rows& rows);
     static bool can_load(const Row& row);
-    std::uint64_t hash(std::uint64_t seed) const;  // constant time; returns `seed` if never used
+    std::uint64_t hash(std::uint64_t seed) const;  // constant time; `seed` if the log is unused
 
 private:
     struct Head final : Record {
@@ -66,11 +65,12 @@ private:
     void trim(Namespace space);
 
     Flush& flush_;
-    std::optional<Head> head_;  // the limits and the next number; unset until first needed
+    std::optional<Head> head_;  // retention limits and next record number; unset until needed
     std::map<std::uint64_t, Entry> entries_;  // by record number, and so in order of time
-    std::map<Namespace, std::deque<std::uint64_t>> by_space_;  // record numbers, rising; not empty
-    std::map<Namespace, std::deque<std::uint64_t>> of_producers_;  // cancels, transaction ends
-    std::map<Namespace, std::deque<std::uint64_t>> of_reads_;      // only records of message reads
+    std::map<Namespace, std::deque<std::uint64_t>> by_space_;  // record numbers, oldest first
+    /// The numbers of each namespace's CancelMessage and ConfirmTransaction records.
+    std::map<Namespace, std::deque<std::uint64_t>> of_producers_;
+    std::map<Namespace, std::deque<std::uint64_t>> of_reads_;  // numbers of ReadMessages records
     std::uint64_t hashes_ = 0;  // the sum of the hashes of all entries
     std::vector<AuditRecord> announced_;
 };

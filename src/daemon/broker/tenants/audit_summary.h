@@ -22,7 +22,7 @@ struct AuditSummary {
 std::optional<AuditSummary> summary_of(const Command& command, const Reply& reply,
                                        FormatVersion format);
 
-/// Returns the rights and the expiry of a key, as in the summary of its creation.
+/// Describes the rights and expiry of an access key, as the audit record of its creation does.
 std::string terms_of(const KeyDefinition& key, FormatVersion format);
 
 /// Truncates `text` to `bytes_max` at a character boundary, and marks the truncation.

@@ -28,9 +28,9 @@ void declare_keys(Tenants& tenants, const DeclareKeys& command, const std::vecto
 /// keys still contradict.
 std::vector<std::string> ignored_entries(const Tenants& tenants, NodeId node);
 
-/// Returns up to a page of warnings about keys that only some nodes' files had at the upgrade,
-/// because the omission may have been meant to revoke the key. A warning lasts until the files
-/// agree or a command changes the key.
+/// Returns up to 200 warnings about access keys that only some nodes' key files had at the upgrade
+/// to replicated keys: the omission may have been meant to revoke the key. A warning lasts until
+/// the files agree or a command changes the key.
 std::vector<std::string> ignored_omissions(const Tenants& tenants);
 
 }  // namespace cmq::broker

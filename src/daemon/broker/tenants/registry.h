@@ -29,7 +29,7 @@ struct NamespaceRow {
 struct KeyRow {
     KeyDefinition key{};
     Stamp created{};
-    std::string fingerprint{};  // see DeclaredKey::fingerprint; empty: a command made the key
+    std::string fingerprint{};  // digest of the secret in the key file; empty: a command made it
     NodeId source{};  // the node whose key file defines the key; 0 once a command has changed it
 };
 
@@ -42,8 +42,8 @@ struct DeletedKey {
     std::string origin{}, successor{};
 };
 
-/// Returns the id of the DeletedKey that records a former key name or, without `key`, a former
-/// namespace name. No real key has such an id.
+/// Returns the id of the tombstone (DeletedKey) that records a former access key name or, without
+/// `key`, a former namespace name. No real key has such an id.
 std::string id_of_name(std::string_view space, std::string_view key = {});
 
 /// The settings that a node's key file gives to one access key.
@@ -60,7 +60,7 @@ enum class Ignored : std::uint8_t {
     by_other_file,
     bad_namespace,
     joined,
-    omitted_elsewhere,  // the entry applies, but another node's file lacked the key at the upgrade
+    omitted_elsewhere,  // not ignored, but another node's file lacked the key at the upgrade
 };
 struct FileEntry {
     Declaration declared{};
@@ -69,7 +69,7 @@ struct FileEntry {
 };
 /// A node's key file, as the node last read it.
 struct KeyFile {
-    bool is_read = false;  // false: a member since before the upgrade has yet to import its file
+    bool is_read = false;  // false: the node predates replicated keys, and its file awaits import
     std::map<std::string, FileEntry> entries{};
     friend bool operator==(const KeyFile&, const KeyFile&) = default;
 };
@@ -111,8 +111,8 @@ public:
     bool is_deleted(Namespace space) const;
     std::set<Namespace> deleted_namespaces() const;
     Namespace unused_namespace() const;             // the lowest number that was never used
-    std::vector<NamespaceView> namespaces() const;  // leaves NamespaceView::usage unset
-    /// Returns the quotas of `space`, which may be of any Kind. An unknown namespace has no limits.
+    std::vector<NamespaceView> namespaces() const;  // all namespaces, without their usage
+    /// Returns the quotas of `space`, ignoring its Kind tag. An unknown namespace has no limits.
     const Quotas& quotas_of(Namespace space) const;
     void put(Namespace space, NamespaceRow row);
     /// Creates an unnamed namespace with the number `space`, unless it exists or was deleted.
@@ -135,24 +135,25 @@ public:
     void remove_key(const std::string& id, bool by_file = false);
     const DeletedKey* find_deleted(const std::string& id) const;
     void remember(DeletedKey deleted);  // adds or replaces a tombstone
-    /// Copies the tombstones of key names from the namespace name `from` to the name `to`.
+    /// Copies the records of former key names from a namespace's old name `from` to its name `to`.
     void copy_history(std::string_view from, std::string_view to);
-    void keep_deleted(const std::string& id);  // makes the tombstone permanent
+    void keep_deleted(const std::string& id);  // makes the deleted key's tombstone permanent
     void remove_expired(Stamp now);  // removes expired temporary keys; permanent keys stay listed
     void move(std::chrono::milliseconds by);  // makes all keys expire earlier, by `by`
 
-    const RowTable<KeyFile>& files() const { return files_; }  // by node id
+    const RowTable<KeyFile>& files() const { return files_; }  // each node's key file, by node id
     void put(NodeId node, KeyFile file);
     void drop_file(NodeId node);
 
-    /// Returns the ids of the links created by `key`, or by keys that it replaced by rotation.
+    /// Returns the ids of the subscriptions, schedules and dead-lettering queues that were set up
+    /// by `key`, or by keys that it replaced by rotation.
     std::vector<std::uint64_t> links_of(std::string_view key) const;
 
-    /// Sets `as_of` to `index` if namespaces, keys or key files changed. Call after each command.
+    /// Call after each command: if namespaces, keys or key files changed, `index` is their version.
     void finish(LogIndex index) {
         if (std::exchange(has_changed_, false)) head_.edit(0) = index;
     }
-    /// Sets `as_of` after adopting changes that another shard has made and given this `version`.
+    /// Sets the version of the namespaces and keys, after copying them from the first shard.
     void set_as_of(LogIndex version) {
         has_changed_ = false;
         head_.edit(0) = version;
@@ -164,9 +165,9 @@ public:
     bool load(const Row& row);  // returns false if the row is damaged
     std::uint64_t hash(std::uint64_t seed) const;
 
-    RowTable<RotationState> rotation;          // one row, number 0; empty before the first rotation
+    RowTable<RotationState> rotation;  // the cluster secrets' rotation, in row 0; empty before any
     RowTable<Quotas, ledger_format> defaults;  // one row, number 0: quotas for new namespaces
-    /// The key that made a link, by the id of the link's queue, subscription or schedule.
+    /// The access key that set up each subscription, schedule or dead-lettering queue, by their id.
     RowTable<std::string> links;
 
 private:
@@ -185,7 +186,7 @@ private:
     bool has_changed_ = false;
 
     std::map<std::string, std::uint64_t, std::less<>> keys_by_id_, deleted_by_id_;
-    /// Each key's lower-case name and id. Names can collide while a directory update is applied.
+    /// Each key's namespace, lower-case name and id. Names can collide during a registry update.
     std::set<std::tuple<Namespace, std::string, std::string>> key_names_;
     std::set<std::uint64_t> forgettable_;  // tombstones of keys that no file declared, oldest first
     std::set<std::uint64_t> declared_;     // tombstones of keys that a key file declared

@@ -11,7 +11,7 @@
 
 namespace cmq::broker {
 
-/// A map from numbers to values, each of which is one row of the checkpoint, with the key
+/// A map from numbers to values, each stored as one row of the state's checkpoint under the key
 /// (`section`, number). `Value` needs a `members` function (broker/tenant_fields.h).
 template <class Value, FormatVersion since = tenant_format>
 class RowTable {
@@ -38,7 +38,7 @@ public:
     /// Returns a number above all that are in use.
     std::uint64_t next_number() const { return items_.empty() ? 1 : items_.rbegin()->first + 1; }
 
-    /// Marks a value as dirty, adding it if missing, and returns it. Change the value at once.
+    /// Returns a value, added if missing, and marks it for the next checkpoint. Change it at once.
     Value& edit(std::uint64_t number) {
         const auto [at, is_new] = items_.try_emplace(number, table_, Key{section_, number});
         is_new ? flush_.add(at->second) : flush_.touch(at->second);

@@ -31,7 +31,7 @@ inline constexpr std::size_t seeds_max = 9;
 /// How long all seeds must report no data before a cluster is created. Members that are not seeds
 /// have that long to contact a seed.
 inline constexpr std::chrono::seconds quiet_time{10};
-/// A node counts as unreachable once its last greeting is older than this.
+/// A node counts as unreachable once its last greeting (a periodic status message) is this old.
 inline constexpr std::chrono::seconds greeting_lifetime{4};
 /// How long a joining node waits for unreachable seeds, which may belong to another cluster.
 inline constexpr std::chrono::seconds conflict_time{2};
@@ -41,7 +41,7 @@ static_assert(greeting_lifetime < quiet_time);
 struct Greeting {
     enum class Standing : std::uint8_t { empty, joining, member };
 
-    std::uint64_t process = 0;  // random for each run; lets a node recognise its own greeting
+    std::uint64_t process = 0;  // random per process start; lets a node recognise its own greeting
     std::string name{};
     std::vector<std::string> seeds{};  // the sender's configured seed addresses
     Standing standing = Standing::empty;
@@ -49,7 +49,7 @@ struct Greeting {
     std::string cluster{};
     std::string peer_address{};
     bool has_replica = false;
-    bool is_formed = false;  // a majority of the seeds has held replicas; see Formation
+    bool is_formed = false;  // a majority of the seed nodes has had replicas of this cluster
 
     friend bool operator==(const Greeting&, const Greeting&) = default;
 };
@@ -77,17 +77,17 @@ public:
     };
     using Decision = std::variant<Wait, Found, Join>;
 
-    /// `self` must list a seed. Its standing is `joining` if an earlier run has heard a member.
+    /// `self` must list a seed node. Its standing is `joining` if a member has ever been in touch.
     explicit Bootstrap(Greeting self, Planted planted = Planted::none,
                        std::chrono::seconds quiet = quiet_time);
 
-    /// Returns this node's greeting. Once its standing is `joining`, the caller must persist that.
+    /// Returns this node's status message. The caller must persist a standing of `joining`.
     const Greeting& self() const { return self_; }
 
     /// Records the answer of a seed node. `seed` is an index into the list of seeds.
     void answered(std::size_t seed, Greeting answer, Steady now);
     void lost(std::size_t seed);               // records that the connection to the seed has ended
-    void called(Greeting caller, Steady now);  // records a greeting that another node sent
+    void called(Greeting caller, Steady now);  // records a greeting sent to this node
 
     Decision decide(Steady now);
 
@@ -96,7 +96,7 @@ private:
         Greeting greeting;
         Steady at;
     };
-    using Members = std::map<std::string, const Greeting*>;  // by peer address
+    using Members = std::map<std::string, const Greeting*>;  // members' greetings, by peer address
 
     void forget_old(Steady now);
     void hear_member(Steady now);
@@ -109,7 +109,7 @@ private:
     std::chrono::seconds quiet_time_;
     std::vector<std::optional<Heard>> answers_;  // the latest answer of each seed
     std::map<std::string, Heard> callers_;       // greetings sent by members, by peer address
-    std::optional<Steady> member_since_;         // since when this node has been hearing a member
+    std::optional<Steady> member_since_;         // since when a cluster member has been in contact
     std::optional<Steady> quiet_since_;  // since when all conditions for creating a cluster hold
 };
 
@@ -132,13 +132,13 @@ private:
     std::size_t replicas() const;
 
     std::string cluster_;
-    /// Each seed's process id if it has a replica.
+    /// For each seed node that has a replica, the random id of its process.
     std::vector<std::optional<std::uint64_t>> holders_;
     bool is_formed_;
 };
 
-/// Returns the member that an empty node replaces: an unreachable one with the same peer address
-/// and name, or the same address if the member has not told its name. Returns 0 if there is none.
+/// Returns the member that a node without data replaces, or 0: an unreachable one with the same
+/// peer address and name, or the same address if the member's name is unknown.
 /// errors  unavailable: a member at that address still counts as up.
 Result<broker::NodeId> member_to_replace(const broker::ClusterView& cluster, std::string_view name,
                                          std::string_view peer_address);

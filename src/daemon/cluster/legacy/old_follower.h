@@ -1,6 +1,6 @@
-// cluster/legacy/old_follower.h: serves the HTTP requests that a follower relays for its clients
-// during an upgrade, until broker::call_format is in force (cluster/legacy/relay.h). The router
-// calls this code through Router::Options::on_legacy.
+// cluster/legacy/old_follower.h: serves the HTTP requests that a follower of an older release
+// relays for its clients, until the cluster reaches format version broker::call_format
+// (cluster/legacy/relay.h). The router calls this code through Router::Options::on_legacy.
 #pragma once
 
 #include <functional>
@@ -18,7 +18,7 @@
 
 namespace cmq::cluster {
 
-/// The handlers, one for each API, of client requests that an older follower relays.
+/// The handlers, one for each API, of client requests that a follower of an older release relays.
 struct RelayTargets {
     std::function<void(RelayedRequest relayed, const Responder& reply)> http;
     std::function<void(const net::Request& request, const std::function<void(net::Response)>& send)>
@@ -28,8 +28,8 @@ struct RelayTargets {
 /// Decodes a relayed request and passes it to its API. `reply` fails if it cannot be decoded.
 void serve_relayed(std::string_view bytes, const Responder& reply, const RelayTargets& targets);
 
-/// A client request that an older follower has relayed. The base `Exchange`, of the HTTP API,
-/// authenticates the request and builds the response; this class sends that to the follower.
+/// A client request relayed by a follower of an older release. The base `Exchange`, of the HTTP
+/// API, authenticates the request and builds the response; this class sends that to the follower.
 template <class Exchange>
 class RelayedExchange final : public Exchange {
 public:

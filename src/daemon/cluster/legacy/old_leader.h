@@ -1,6 +1,6 @@
-// cluster/legacy/old_leader.h: forwarding to a leader that may be older than broker::call_format.
+// cluster/legacy/old_leader.h: forwards requests to an older release's leader (before call_format).
 //
-// Such a leader cannot decode routed calls. It takes the client's original HTTP request, and
+// Such a leader cannot read decoded requests. It takes the client's original HTTP request, and
 // returns the response (cluster/legacy/relay.h). The router calls this code through Router::relay.
 #pragma once
 
@@ -12,12 +12,12 @@
 
 namespace cmq::cluster {
 
-/// A mix-in for routed calls that began as signed HTTP requests. Only such calls can be relayed to
-/// an older leader; any other call is refused as not_leader.
+/// A mix-in for calls that began as signed HTTP requests. Only such calls can be relayed to a
+/// leader of an older release; any other call is refused as not_leader.
 class Relayable {
 public:
     virtual const net::Request& signed_request() const = 0;
-    /// Takes the leader's response, in place of Errand::answered. `written` learns if it was sent.
+    /// Sends the leader's HTTP response on to the client, and tells `written` whether it was sent.
     virtual void pass_on(net::Response response, std::function<void(bool)> written) = 0;
 
 protected:

@@ -5,10 +5,13 @@
 //     outboxes, a key's links     merged likewise; the answer names the shards that are missing
 //     the view of a queue         gains the queue's dead-letter sources in other shards
 //     the view of a subscription  says whether its queue in another shard is missing
-//     a link to another queue     is checked by queries before its command is sent
-//     the removal of a node       first from its shard, then from the directory
+//     a reference to a queue      is checked by queries before its command is sent
+//     the removal of a node       first from its shard, then from the cluster's registry
 //     activity                    is read twice, to find a moment at which all shards were idle
 //     a move of the clock         is applied in every shard
+//
+// A key's links are the subscriptions, schedules and dead-letter settings that the key has set up.
+// An outbox is a queue of messages for another shard.
 //
 // The shards are read one by one, so the result is not a consistent snapshot.
 #pragma once
@@ -32,8 +35,8 @@ struct FanOutPorts {
     const Clock* clock = nullptr;
     /// Sends a call to a single shard. The continuation runs once, on any thread.
     std::function<void(Call, engine::Continuation)> ask{};
-    /// Receives the client's answer, once. No answer means that the checks have passed, and the
-    /// call itself must now be sent. This callback keeps alive the data that the call points into.
+    /// Called once, with the client's answer. No answer means that the cross-shard checks passed,
+    /// and the call must now go to its shard. This callback keeps the call's data alive.
     std::function<void(const std::optional<broker::Answer>&)> done{};
 };
 

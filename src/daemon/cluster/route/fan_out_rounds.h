@@ -12,11 +12,11 @@ namespace cmq::cluster {
 using Reason = broker::Reason;
 using PartAnswers = std::vector<broker::Answer>;
 
-inline constexpr std::uint64_t whole_list = UINT32_MAX;  // as a limit
-/// How long the view of a queue waits for other shards to list the sources that feed the queue.
-/// The view omits the sources of a shard that is down, instead of failing.
+inline constexpr std::uint64_t whole_list = UINT32_MAX;  // a page size that means "no limit"
+/// How long a request to describe a queue waits for other shards to list what sends messages to it.
+/// The answer omits the senders in a shard that is down, instead of failing.
 inline constexpr std::chrono::seconds sources_timeout{1};
-/// The timeout for one shard's part of an answer that may be partial and names the missing shards.
+/// How long to wait for each shard when the merged answer may omit, and name, unresponsive shards.
 inline constexpr std::chrono::seconds optional_part_timeout{5};
 
 template <class Asked>
@@ -51,7 +51,7 @@ inline bool lacks_queue(const broker::Answer& answer) {
            is_refused_for(answer, Reason::queue_name_format);
 }
 
-/// Moves one list out of each answer.
+/// Moves the list `member` out of each shard's reply. A refusal yields an empty list.
 template <class Wanted, class Item>
 std::vector<std::vector<Item>> lists_in(PartAnswers& answers, std::vector<Item> Wanted::*member) {
     std::vector<std::vector<Item>> lists(answers.size());
@@ -60,7 +60,7 @@ std::vector<std::vector<Item>> lists_in(PartAnswers& answers, std::vector<Item> 
     return lists;
 }
 
-/// The page that a list asks for, in the order of the queues of `space`.
+/// The page that a list request asks for, out of the merged lists of all shards of `space`.
 struct WantedPage {
     broker::Namespace space{};
     std::string_view search{};
@@ -69,33 +69,33 @@ struct WantedPage {
 
 /// A second queue that a command refers to, such as a dead-letter queue.
 struct NamedLink {
-    broker::Namespace space{};  // the customer's
+    broker::Namespace space{};  // the customer's namespace, which contains both queues
     std::string_view target{};
-    std::string_view field{};  // that names `target`; empty for a dead-letter queue
-    /// Only for the dead-letter queue of a queue:
+    std::string_view field{};  // the API parameter naming `target`; empty for a dead-letter queue
+    /// The queue that dead-letters to `target`, and its new settings; unset for other references.
     std::string_view source{};
     const broker::AttributeChanges* changes = nullptr;
 };
 
-/// Whether `call` asks for a list to which each shard of its namespace contributes.
+/// Returns whether `call` asks for a list to which each shard of its namespace contributes.
 bool is_list_of_shards(const Call& call);
-/// Merges pages of the audit log; the first answer is that of the first shard. A shard's page is
-/// complete down to its `next`, so the merged page ends at the highest of these.
+/// Merges the shards' pages of the audit log, newest first; the first answer is the first shard's.
+/// A page is complete only down to its cursor `next`, so the result ends at the highest cursor.
 broker::AuditPage merged_audit(PartAnswers& answers, std::uint64_t limit);
-/// Merges traces and drops duplicates: a shard's first nodes may have recorded its parent's events.
+/// Merges the shards' message traces, and drops the duplicates of events from before a shard split.
 broker::TrackFound merged_trace(PartAnswers& answers, std::uint64_t limit);
 
-/// Returns the second queue that the command of `call` refers to, if there is one.
+/// Returns the second queue, such as a dead-letter queue, that the command in `call` refers to.
 std::optional<NamedLink> link_named_by(const Call& call);
-/// Returns whether one shard serves `call`, but the answer shows links to queues or topics that
-/// may be in other shards.
+/// Returns whether one shard serves `call`, but the answer refers to queues or topics that may be
+/// in other shards, such as the sources of a dead-letter queue.
 bool shows_links(const Call& call);
 /// Returns the command of `call` if it deletes a queue, else null. DeleteQueue also deletes topics.
 const broker::DeleteQueue* queue_deletion_in(const Call& call);
-/// Returns the node's own call for the view of a queue.
+/// Builds an internal call that describes `queue`, exempt from the client's rate limit.
 Call look_up_call(broker::Namespace space, std::string_view queue);
 
-/// Serves one call in rounds of parallel requests. Only one round is under way at a time.
+/// Serves one call by asking several shards in rounds of parallel requests, one round at a time.
 class FanOut : public std::enable_shared_from_this<FanOut> {
 public:
     FanOut(FanOutPorts ports, std::shared_ptr<const Call> call)
@@ -107,30 +107,31 @@ private:
     using Then = std::function<void(PartAnswers&)>;
 
     const broker::Query& query() const { return std::get<broker::Query>(call_->what); }
-    /// Returns the client's call, for one shard.
+    /// Returns a copy of the client's call, addressed to `shard`.
     Call part_for(ShardId shard) const;
     Call part_for(ShardId shard, broker::Query part) const;
     std::vector<Call> parts_for_all_shards() const;
-    /// Returns a call to each of `asked_` for its part of a list.
+    /// Builds a call to each shard that owns a part of `space`, for its part of a list.
     std::vector<Call> parts_of_list(broker::Namespace space,
                                     const broker::Question& question) const;
-    /// Returns the node's own call to each of `shards`.
+    /// Builds an internal call with the query `part` for each of `shards`, exempt from rate limits.
     std::vector<Call> own_calls(const std::vector<ShardId>& shards, broker::Query part,
                                 std::chrono::seconds timeout) const;
-    /// Sends the client's call to the owning shard. A refusal ends the call; a reply sets `reply_`.
+    /// Sends the client's call to its shard. A refusal ends the call; a reply is stored for `then`.
     void ask_owner(std::function<void()> then);
     /// Sends `calls` in parallel, and passes all answers, including refusals, to `then`.
     void ask_each(const std::vector<Call>& calls, Then then);
-    /// Like `ask_each`, but a refusal ends the call, or restarts the listing with one more shard.
+    /// Sends `calls` in parallel. A refusal ends the client's call, or restarts the listing if it
+    /// reveals another shard to ask. Otherwise `then` gets all replies.
     void ask_all(const std::vector<Call>& calls, Then then);
-    /// Updates `asked_` if a refusal shows that it is out of date, and returns whether it did.
+    /// Updates the set of shards to ask if a refusal shows it to be stale; returns whether it did.
     bool widen(const broker::Answer& answer);
     void finish(broker::Reply reply) const { ports_.done(broker::Answer{std::move(reply), {}}); }
     void refuse(Reason reason, std::string field) const;
     void refuse_without(ShardId shard) const {
         refuse(Reason::shard_unavailable, "shard " + std::to_string(shard.value));
     }
-    /// Ends a check: without a refusal, the client's call goes on to its shard.
+    /// Ends the cross-shard validation: refuses the client's call, or lets it go on to its shard.
     void conclude(std::optional<broker::Refusal> refusal) const;
 
     void list();
@@ -157,15 +158,15 @@ private:
     void follow_chain(const NamedLink& link, std::string next);
     void check_link(const NamedLink& link, broker::DeadLetterLink facts);
     void check_deletion(const broker::DeleteQueue& deletion);
-    /// Ends the call and returns true if a look-up did not tell whether the queue exists.
+    /// If a queue look-up failed to tell whether the queue exists, ends the call and returns true.
     bool has_failed(const broker::Answer& answer) const;
 
     const FanOutPorts ports_;
     const std::shared_ptr<const Call> call_;
     std::vector<ShardId> asked_{};                // the shards asked for a list, ascending
     broker::Reply reply_{};                       // the reply that later rounds add to
-    broker::QueueView source_{}, target_{};       // of a dead-letter link
-    std::set<std::string, std::less<>> chain_{};  // the dead-letter chain after `target_`
+    broker::QueueView source_{}, target_{};       // a queue, and its proposed dead-letter queue
+    std::set<std::string, std::less<>> chain_{};  // the proposed target's dead-letter chain
 };
 
 }  // namespace cmq::cluster

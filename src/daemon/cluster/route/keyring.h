@@ -11,15 +11,15 @@
 
 namespace cmq::cluster {
 
-/// Holds a node's current access keys. Thread-safe. A request keeps its own key, not the table.
+/// Holds a node's table of access keys. Thread-safe. A request pins only its key, not the table.
 class Keyring {
 public:
     std::shared_ptr<const auth::Credentials> table() const;
-    /// Returns the keys most recently removed since this node started, all disabled and outdated.
-    /// They only serve to tell a client with a revoked key from an unknown client.
+    /// Returns the keys most recently removed since this node started, all flagged as disabled and
+    /// outdated. They only serve to tell a client with a revoked key from an unknown client.
     std::shared_ptr<const auth::Credentials> former() const;
     broker::Quotas quotas_of(broker::Namespace space) const;
-    /// Puts `table` in force. Keys that it does not share with the previous one become outdated.
+    /// Installs `table`, and flags changed or removed keys as outdated for requests that hold them.
     void replace(auth::Credentials table);
 
     /// Returns the current version of `key`, with a look-up only if it has changed. Returns null if

@@ -1,9 +1,9 @@
-// cluster/route/moves.h: a drain or redrive whose targets may be in other shards.
+// cluster/route/moves.h: moves messages (a drain or redrive) to queues that may be in other shards.
 //
 //     ask the targets for capacity ──► move that many into outboxes ──► wait until they arrive
 //
-// So the client gets the same answer as without shards, and messages that do not fit stay in the
-// source, in order. If a target fills up meanwhile, the last step returns the refused messages.
+// The client gets the same answer as without shards, and messages that do not fit stay in the
+// source, in order. If a target fills up meanwhile, the refused messages return to the source.
 #pragma once
 
 #include <chrono>

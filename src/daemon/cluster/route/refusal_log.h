@@ -19,14 +19,14 @@ namespace cmq::cluster {
 /// Counts the client requests that this node has refused recently, for diagnosis. Thread-safe.
 class RefusalLog {
 public:
-    /// Returns whether `reason` is worth counting; an empty queue or a new leader or shard is not.
+    /// Returns whether to count `reason`; routine ones (empty queue, new leader or shard) are not.
     static bool keeps(broker::Reason reason);
     /// Counts a refusal by the router or the broker. `quotas` are those of the call's namespace.
     void add(const Call& call, const broker::Refusal& refusal, const broker::Quotas& quotas,
              Steady now);
     /// Counts a send, publish, receive or delete that an API refused before routing it.
     void add(std::string_view action, broker::RecentRefusal refusal, Steady now);
-    /// Returns whether `action` is a send, publish or receive, whose refusals are reported by name.
+    /// Returns whether `action` is a send, publish or receive, counted per queue or topic name.
     static bool is_counted_by_name(std::string_view action);
     void count(broker::RecentRefusal refusal, Steady now);
     enum class Requests : std::uint8_t { deletes, others };

@@ -3,10 +3,10 @@
 //
 //     begin ──own shard──► this node's engine, then the leader that it names
 //       ▲  └─other shard─► the leader as far as known, else the shard's nodes in turn
-//       └── Again: the name has moved, or is frozen, or that node does not lead
+//       └── Again: the queue has moved, or a split is moving it, or that node is not the leader
 //
-// A node's own shard is the one in which its copy of the cluster directory lists it as a replica. A
-// node without such a copy belongs to the first shard, and sends all calls there.
+// A node's own shard is the one in which its copy of the cluster's registry lists it as a replica.
+// A node without such a copy belongs to the first shard, and sends all calls there.
 #pragma once
 
 #include <atomic>
@@ -28,32 +28,32 @@ class ShardRoutes {
 public:
     explicit ShardRoutes(NodeId self) : self_(self) {}
 
-    void know(SharedDirectory directory);  // ignores an outdated directory
+    void know(SharedDirectory directory);  // takes the cluster's registry, unless it is outdated
     /// Records the leader of `shard`, as reported by the first shard's leader. Returns the previous
-    /// leader if this shows that another shard's leader was replaced; otherwise 0.
+    /// leader if the leader has changed and `shard` is not this node's own; otherwise 0.
     NodeId hint_leader(ShardId shard, NodeId leader);
 
-    bool is_scaled() const { return is_scaled_; }  // `cluster.replicas` is set
+    bool is_scaled() const { return is_scaled_; }  // sharding is on: `cluster.replicas` is set
     bool has_several_shards() const { return has_several_; }
     ShardId shard_of(const Call& call) const;
     std::vector<ShardId> shards_of(broker::Namespace space) const;
     std::vector<ShardId> live_shards() const;
     ShardReach reach_of(ShardId shard, const std::set<NodeId>& connected) const;
     bool is_removed(ShardId shard) const;
-    /// Returns the hash of a command's queue or topic that selects its ordered stream (Lanes::Key).
+    /// Hashes the call's queue or topic. A connection's calls with equal hashes stay in order.
     std::uint32_t lane_of(const Call& call) const;
     /// Returns the last known leader of the call's shard, or 0 if none is known. `own_leader` is
     /// the leader of this node's own shard.
     NodeId leader_for(const Call& call, NodeId own_leader) const;
 
-    /// Chooses the node for the first attempt, or for one after Routing::Again.
+    /// Chooses the node to send `call` to, for the first attempt or for a retry.
     Routing::Next begin(const Call& call, Routing& routing, NodeId tried, Steady now);
-    /// Begins an attempt like `begin`, but at the given `node`, a result of `leader_for`.
+    /// Begins an attempt to send `call` to `node`, the presumed leader that `leader_for` returned.
     void begin_at(const Call& call, Routing& routing, NodeId node, Steady now) const;
 
     enum class Source : std::uint8_t { here, there };  // who answered: this node, or another node
-    /// Returns the next routing step after `answer`, or nothing if the answer is final. A `moved`
-    /// refusal is final for a call that names its shard.
+    /// Returns where or when to retry after `answer`, or nothing if the answer is final. A redirect
+    /// to another shard (`moved`) is final for a call addressed to a specific shard.
     std::optional<Routing::Next> after(const Call& call, Routing& routing,
                                        const broker::Answer& answer, Source source, Steady now);
 
@@ -69,7 +69,7 @@ private:
 
     mutable std::mutex mutex_;
     ShardMap map_;
-    std::map<ShardId, NodeId> hinted_;  // each shard's leader, as last passed to `hint_leader`
+    std::map<ShardId, NodeId> hinted_;  // each shard's leader, as the first shard last reported it
 };
 
 }  // namespace cmq::cluster

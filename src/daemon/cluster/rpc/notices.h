@@ -17,13 +17,13 @@
 namespace cmq::cluster {
 
 inline constexpr char give_back_mark = 2;
-inline constexpr char check_back_mark = 3;   // marks the requests of server/check_backs.h
-inline constexpr char tcp_address_mark = 4;  // marks the requests of node/tcp_routes.h
-/// The first byte of a message between nodes gives its kind. Values up to 4 are taken, and higher
-/// ones are versions of calls. So the markers below are 0 and a letter; these get an answer.
-inline constexpr std::string_view keys_mark{"\0k", 2};     // used by node/key_calls.h
-inline constexpr std::string_view secrets_mark{"\0s", 2};  // used by node/rotation.h
-inline constexpr std::string_view health_mark{"\0h", 2};   // used by node/health_survey.h
+inline constexpr char check_back_mark = 3;   // starts a transaction check (server/check_backs.h)
+inline constexpr char tcp_address_mark = 4;  // starts a TCP address request (node/tcp_routes.h)
+/// The first byte of a request between nodes gives its kind: 1 to 4 are taken, and higher values
+/// are versions of forwarded calls. So further kinds, which get an answer, use 0 and a letter.
+inline constexpr std::string_view keys_mark{"\0k", 2};     // access key requests (node/key_calls.h)
+inline constexpr std::string_view secrets_mark{"\0s", 2};  // secret rotation (node/rotation.h)
+inline constexpr std::string_view health_mark{"\0h", 2};   // health checks (node/health_survey.h)
 // "\0d" is taken by cluster/shards/surroundings.h.
 
 std::string encode(const engine::GiveBack& given);

@@ -1,12 +1,12 @@
 // cluster/shards/agent.h: the shard agent, which does a node's sharding work outside the engine. It
 // has no thread and does no I/O.
 //
-//     every node                  reports its status, and updates its copy of the directory
-//     each shard's leader         commits that copy; relays outboxes (Courier); runs a Recovery
+//     every node                  reports its status, and updates its copy of the cluster registry
+//     each shard's leader         commits that copy; relays messages to other shards; runs Recovery
 //     the first shard's leader    runs the Coordinator, which collects the reports
 //
-// The agent is idle until the node's state has a cluster directory, or the first shard's leader
-// asks for a report.
+// The agent is idle until the node's state has the registry (nodes, shards, keys), or the first
+// shard's leader asks for a report.
 #pragma once
 
 #include <functional>
@@ -21,12 +21,12 @@ namespace cmq::cluster {
 
 class ShardAgent {
 public:
-    /// `known` is the copy of the cluster directory that is on disk, or null if there is none.
+    /// `known` is the cluster's registry of nodes and shards as stored on disk, or null if none is.
     ShardAgent(Surroundings& surroundings, SharedDirectory known);
     ~ShardAgent();
 
-    /// Does the work that is due. Call it after each callback, after a change of
-    /// Surroundings::local, and at `next_wake`.
+    /// Does the sharding work that is due. Call it after each callback into the agent, after a
+    /// change of this node's own status (Surroundings::local), and at `next_wake`.
     void advance();
     std::optional<Steady> next_wake() const;
 
@@ -38,15 +38,16 @@ public:
     /// Removes a shard. Refused with not_leader unless this node leads the first shard.
     void remove(const broker::RemoveShard& wish, const engine::Continuation& done);
 
-    const SharedDirectory& directory() const;  // the newest known; its version never decreases
-    const Reports& reports() const;            // empty unless this node leads the first shard
-    std::vector<NodeId> awaited() const;       // the nodes that a Recovery waits for
+    /// Returns the newest known copy of the cluster's registry. Its version never decreases.
+    const SharedDirectory& directory() const;
+    const Reports& reports() const;       // nodes' status reports; only on the first shard's leader
+    std::vector<NodeId> awaited() const;  // the nodes that a repaired shard must hear from
 
     /// This node's contact with shard leaders, judged by the answers to its status reports.
     struct Contact {
         bool reaches_leader = false;  // a leader of any shard has answered recently
         bool misses_first = false;    // the first shard's leader has not answered for seconds
-        bool is_replicated = false;   // the first shard has had a majority in sync; stays true
+        bool is_replicated = false;   // a majority of the first shard was in sync at some time
     };
     Contact contact() const;
 
