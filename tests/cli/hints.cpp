@@ -188,6 +188,7 @@ TEST_SUITE("cli") {
         CHECK(hint_in(server.cmq({"queue", "show", "name=stays"})) == "QUEUE");
         CHECK(server.cmq({"queue", "show", "stays"}).status == 0);
         CHECK(hint_in(server.cmq({"send", "missing", "delay=5"})).empty());
+        CHECK(hint_in(server.cmq({"send", "stays", "n=1", "--delay", "5"})).empty());
     }
 
     TEST_CASE("hints: a hint destroys no more than the guess") {

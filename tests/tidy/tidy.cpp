@@ -284,8 +284,9 @@ TEST_SUITE("tidy") {
     TEST_CASE("the text of an error is searched in one place only") {
         const auto scope = product({"src/daemon/console/*.js", "!src/common/api/error_texts.cpp",
                                     "!src/daemon/console/data/errors.js"});
-        // These find a path or a parameter in order to insert or replace it, and decide nothing.
-        const auto* edits = R"((message|text)\.find\(("%s"|name|folder_\.string\(\))\))";
+        // These find a path, a parameter or the user's own word, and only edit the text.
+        const auto* edits =
+            R"((message|text)\.find\(("%s"|name|folder_\.string\(\)|in_quotes\(word\))\))";
         const std::string text =
             R"((message|failure|refusal|reason|why|[eE]rror|error\.text|what\(\)|explain\(\w+\))_?)";
         forbid(scope, text + R"((\.|->)(r?find|(starts|ends)(_with|With)|compare)\(([^']|$))",

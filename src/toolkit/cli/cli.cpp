@@ -147,7 +147,7 @@ Error with_hint(const Context& context, const Command& command, const Arguments&
         const bool is_unknown = error.cause == Error::Cause::unknown_option &&
                                 word.starts_with('-') && !find_option(arguments, word);
         // rabbitmqadmin writes its options as NAME=VALUE.
-        const bool is_pair = error.code == Code::invalid && name != word && !word.starts_with('-');
+        const bool is_pair = name != word && error.message.find(in_quotes(word)) != word.npos;
         if (!is_unknown && !is_pair) continue;
         const auto hint = hint_for_option(command.path, arguments, name).text();
         if (hint.empty()) break;

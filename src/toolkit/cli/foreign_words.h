@@ -75,7 +75,7 @@ inline constexpr ForeignWord foreign_commands[]{
     {"replay|seek", "rewind"},
     {"dump|save", "export"},
     {"load", "import"},
-    {"status", "queue list"},
+    {"status", "cluster status"},
     {"message purge", "queue purge"},
 
     {"new|make|mk|declare|init|generate|gen|issue", "create"},
