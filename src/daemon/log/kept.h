@@ -1,13 +1,13 @@
-// log/kept.h: reads a sealed log segment that is retained in place, not compacted (D3).
+// log/kept.h: reads a full log segment that is retained in place, not compacted.
 //
-// SQLite reads a whole WAL before it returns the first row. But one transaction writes all pages of
-// a row, so a row can be read from that transaction's part of the WAL alone. The index file
-// `N.kept` records where the transactions end:
+// A segment is a SQLite database whose rows, each a batch of log entries, stay in its write-ahead
+// log (WAL). SQLite scans a whole WAL before it returns a row. This code reads only the transaction
+// that wrote the row, which it finds through an index file, `<segment number>.kept`:
 //
-//     u8 version | header of the WAL | last row | ends of the transactions | ranges | u32 CRC32C
+//     u8 version | WAL header | last row number | transaction ends | log index ranges | u32 CRC32C
 //
-// `N.kept` is only an optimisation, and is never synced. If it is missing or damaged, the segment
-// is treated as an ordinary sealed segment, as older releases treat it.
+// The index file is only an optimisation, and is never synced. If it is missing or damaged, the
+// segment is treated like any other full segment, as older releases treat it.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,8 @@
 
 namespace cmq::log {
 
-/// Locates the rows in a log segment's SQLite WAL. Each transaction has one; the first, up to two.
+/// Locates the rows of a log segment, a SQLite database, in its WAL. Each transaction inserts one
+/// row, except that the first may insert two.
 struct WalLayout {
     Journal last_row;
     std::vector<std::uint64_t> transaction_ends;  // byte offsets in the WAL, ascending
@@ -30,7 +31,7 @@ struct WalLayout {
 /// Reads entries straight from the SQLite WAL of a full log segment that is left uncompacted.
 class KeptSegment {
 public:
-    /// Opens a sealed segment that lacks its index file `N.kept`. errors  io, disk_full, not_found.
+    /// Opens a full segment whose index file is not written yet. Fails if its WAL cannot be read.
     static Result<KeptSegment> of_sealed(store::Files& files, const Directory& directory,
                                          std::uint64_t number, WalLayout layout, Ranges ranges);
     /// Opens a segment by its index file `N.kept`; nothing if that is missing, damaged or stale.
@@ -38,25 +39,25 @@ public:
     static Result<std::optional<KeptSegment>> open(store::Files& files, const Directory& directory,
                                                    std::uint64_t number);
 
-    /// Returns whether the segment's first and last rows are at the expected offsets. errors  io.
+    /// Returns whether the segment's first and last records can be read. Fails on an I/O error.
     Result<bool> is_readable();
-    /// Writes the index file `N.kept`, which `open` reads. errors  io, disk_full.
+    /// Writes the segment's index file, which `open` reads. Fails on an I/O error or a full disk.
     Status save(store::Files& files, const Directory& directory) const;
 
-    /// Reads and verifies the log entry at `located`. errors  corrupt, with the file name; io.
+    /// Reads the log entry at `located`. Fails on an I/O error, or if the entry is corrupt.
     Result<raft::Entry> entry(raft::Group group, const Located& located);
-    /// Reads the segment's index of log entries from its last row. errors  corrupt, io.
+    /// Reads the list of log entries that ends the segment. Fails on an I/O error or corruption.
     Result<FileIndex> index();
-    /// Frees the cached database row, which is the one that was read last.
+    /// Frees the cached batch of log entries that was read last.
     void drop_cache();
 
     const Ranges& ranges() const { return ranges_; }
-    /// The WAL's size, including unused space.
+    /// Returns the size of the file that holds the segment's entries, including unused space.
     std::uint64_t file_bytes() const { return file_bytes_; }
 
 private:
     KeptSegment() = default;
-    /// Returns the content of `row`. The result is valid until the next call.
+    /// Returns the payload of the segment's record number `row`; it is valid until the next call.
     Result<std::string_view> body_of(std::uint64_t row);
     Status load(std::uint64_t row);
 

@@ -1,4 +1,4 @@
-// log/orderings.h: the switch for assertions on the order of writes, syncs and replies (D14e).
+// log/orderings.h: a flag that enables assertions on the order of writes, fsyncs and replies.
 #pragma once
 
 namespace cmq::log {

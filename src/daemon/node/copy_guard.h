@@ -1,5 +1,5 @@
-// node/copy_guard.h: holds back Raft traffic that would make the continuous backup of `cmq backup
-// --follow` unfit for a restore (D13h). Thread-safe.
+// node/copy_guard.h: keeps a backup node (`cmq backup --follow`) restorable. It holds back Raft
+// entries and snapshots that refer to data which the backup does not have yet. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -16,19 +16,19 @@ namespace cmq::node {
 /// Holds back Raft traffic that would leave a continuous backup unfit for a restore.
 class CopyGuard {
 public:
-    /// `is_whole` says that the backup is complete. An incomplete backup accepts all traffic.
+    /// `is_whole`: this backup node has finished its initial copy. If not, nothing is held back.
     explicit CopyGuard(bool is_whole) : is_whole_(is_whole) {}
 
-    /// Truncates an incoming Raft append before the first entry that the backup must not store yet.
+    /// Truncates a Raft append before the first entry that needs data which this backup node lacks.
     void filter(raft::Message& message);
-    /// Returns whether the node may send `message`. The node stays silent while an entry is held
-    /// back, because a reply would make the leader resend that entry endlessly.
+    /// Returns whether this backup node may send `message`. It stays silent while it rejects a log
+    /// entry about a shard not yet backed up, because each reply makes the leader resend the entry.
     bool may_send(const raft::Message& message);
-    /// Returns whether to accept a peer's request. A complete backup refuses a snapshot, which
-    /// would replace its state long before the message bodies have arrived.
+    /// Returns false for a Raft snapshot once this backup node has its initial copy. Snapshots omit
+    /// message bodies, so installing one would leave the backup unusable until they are fetched.
     bool may_take(std::string_view bulk_request);
 
-    /// Lets the backup store log entries up to `index` that change nodes, shards or queue owners.
+    /// Allows this backup node to store changes of the cluster's topology up to log index `index`.
     void allow(std::uint64_t index) {
         allowed_ = index;
         is_waiting_ = false;
@@ -38,12 +38,12 @@ public:
     bool needs_snapshot() const { return needs_snapshot_; }
     std::uint64_t durable() const { return durable_; }  // the last log index on this node's disk
 
-    /// Records that the restorable backup has all writes acknowledged before `time`; 0: no backup.
+    /// Records that this node's backup has all writes acknowledged before `time`; 0: no backup yet.
     void set_current_as_of(Stamp time) { current_as_of_ = time; }
-    /// Adds the status of this backup to the node's health report.
+    /// Adds this backup node's state (copying, paused or following) and its lag to `health`.
     void describe(broker::NodeHealth& health, Stamp now) const;
 
-    /// Returns whether the node lacks the root key of a secrets rotation. It is set at start-up.
+    /// A callback, set at start-up, that returns whether this node lacks a key rotation's new key.
     std::function<bool(const broker::RotationState&)> lacks_secrets;
 
 private:

@@ -11,11 +11,11 @@
 
 namespace cmq::node {
 
-/// Waits until an empty node has joined a cluster or is to create one, then returns true:
-/// Node::open can follow. Returns true at once if there are no seeds or the node has data. `pause`
-/// is called repeatedly to sleep briefly; if it returns false, this function does too.
-/// errors  busy: the data directory or a port is taken; invalid: the secrets or the certificate;
-///         exists: an earlier node has left its state there; io.
+/// Waits until a node without data has joined a cluster or has decided to create one, then returns
+/// true. Returns true at once if there are no seed nodes or the node has data. `pause` is called
+/// repeatedly to sleep briefly; if it returns false, this function does too.
+/// Fails on an I/O error, if the data directory or a port is in use, if the cluster secrets or the
+/// certificate are invalid, or if the data directory holds an earlier node's state.
 Result<bool> find_cluster(const Options& options, const std::function<bool()>& pause);
 
 }  // namespace cmq::node

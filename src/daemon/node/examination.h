@@ -35,7 +35,7 @@ public:
     /// Returns true if a new diagnosis is due; the caller then runs one and passes it to `set`.
     bool begin(Steady now);
     void set(const broker::Diagnosis& result);
-    void hide();  // hides the metric until the next `begin`, while another node exports it
+    void hide();  // stops exporting cmq_findings until the next `begin`; only one node exports it
 
 private:
     std::vector<metrics::Registry::Sample> samples();

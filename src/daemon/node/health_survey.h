@@ -1,13 +1,11 @@
 // node/health_survey.h: adds to the cluster's status what only each node knows: its free disk
 // space, when its certificates expire, and the requests that it has refused.
 //
-//     question   cluster::health_mark
-//     answer     free bytes | reserve bytes | u8 disk low | ms of expiry; 0: no certificate
-//                from format version 16: u8 clock stopped | u8 lacks files | pending faults |
-//                count | the fields of each RecentRefusal
+// The request is one marker byte. The reply has the fields of broker::NodeHealth, encoded as in
+// base/bytes.h; `health_answer` defines their order. It begins with the disk space and the expiry
+// time, and each later release may append fields.
 //
-// Numbers are encoded as in base/bytes.h. A later release may append to the answer. A node of an
-// earlier release fails the call, and is shown without its health.
+// A node whose release does not know the request fails the call, and is shown without its health.
 #pragma once
 
 #include <string_view>

@@ -1,16 +1,15 @@
-// node/key_calls.h: the work that the client's node adds to calls about access keys and namespaces.
+// node/key_calls.h: what a node does when a client calls it about access keys or namespaces.
 //
 // Before forwarding a new key to the leader, this node generates and encrypts its secret. After a
 // change, this node waits until every reachable node has it. For a listing, it asks all nodes when
-// the keys were last used. One request between nodes serves both purposes:
+// the keys were last used.
 //
-//     question   cluster::keys_mark | index | count, {id}
-//     answer     {second of the last use; 0: none}, once the node's keys are as of `index`
+// Waiting and listing use the same request between nodes: a marker byte, a log index and a list of
+// key ids, encoded as in base/bytes.h. A peer replies once its keys are current up to that index,
+// with the time of each key's last use in seconds, or 0 if it was never used.
 //
-// The leader of a shard other than the first answers only once its replicated state has the change,
+// The leader of a shard other than the first replies only once its replicated state has the change,
 // too, because the state machine would refuse a new key until then.
-//
-// Numbers and texts are encoded as in base/bytes.h.
 #pragma once
 
 #include <chrono>
@@ -39,8 +38,8 @@ public:
           sharding_(sharding),
           clock_(clock) {}
 
-    /// Carries out a call about access keys or namespaces. An imported key's `sealed_secret` is
-    /// still plain text here. `done` must own the memory that `call` points into.
+    /// Carries out a call about access keys or namespaces. Pass an imported key's secret as plain
+    /// text. `call` holds views, so `done` must capture the buffer that they point into.
     void serve(cluster::Call call, engine::Continuation done) const;
     /// Answers a peer's query about access keys. Returns false if `request` is something else.
     bool hear(std::string_view request, const cluster::Responder& reply) const;

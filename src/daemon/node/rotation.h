@@ -1,16 +1,16 @@
 // node/rotation.h: rotates the cluster secrets (broker/rotation.h), on a thread of its own.
 //
 // Every node acts on its own replica of the state: it fetches new secrets from any member that has
-// them, switches to them, and retires the old ones. The client's node proposes each step once all
-// members report that they are ready. That node keeps no state, so any other node can continue.
+// them, switches to them, and retires the old ones. The node that a client asked to rotate proposes
+// each step once all members are ready. That node keeps no state, so any other node can continue.
 //
 // The leader also encrypts subscription secrets from before format version 14 (`tenant_format`).
 //
 // With shards, a node acts on its copy of the node registry instead. Each shard's leader
 // re-encrypts its subscriptions' secrets. Access keys are re-encrypted in the first shard only.
 //
-//     question   cluster::secrets_mark | id of a root key, or empty
-//     answer     u8 is_elsewhere | step | applied | count, {id} | the secrets asked for, or empty
+// Nodes poll each other. A request may name a root key by its id. The reply has the peer's progress
+// in the rotation, the ids of its root keys, and the secrets that belong to the named key.
 #pragma once
 
 #include <atomic>
@@ -93,7 +93,7 @@ private:
     Result<broker::Rotated> report();
 
     const Ports ports_;
-    std::atomic<std::uint64_t> followed_ = 0;  // the rotation stage whose secrets this node uses
+    std::atomic<std::uint64_t> followed_ = 0;  // how many rotation steps this node has carried out
 
     // Only the rotation thread uses the fields below.
     std::stop_token stop_;

@@ -31,21 +31,21 @@ public:
     Secrets(store::Files& files, const Options& options, const Clock& clock)
         : files_(files), options_(options), clock_(clock) {}
 
-    /// Loads the cluster secrets. A node without a root key gets a random one if it creates the
-    /// cluster, and otherwise derives the key from the CA's private key, which all members have.
-    /// errors  as read_held_secrets.
+    /// Loads the cluster secrets; fails if their files are unreadable or invalid. If there is no
+    /// root encryption key yet, a node that creates a cluster generates one. Any other node derives
+    /// it from the CA's private key, because every member has that private key.
     Status open(const cluster::Identity& identity);
 
     /// Returns the root keys (at least one), including the last retired key, for decrypting data.
     std::shared_ptr<const auth::RootKeys> root_keys() const;
     std::shared_ptr<const HeldSecrets> held() const;
     Issuing issuing() const;
-    /// Returns the CA that issues certificates. errors  as node::authority.
+    /// Returns the CA that issues certificates. Fails if its files are missing or unreadable.
     Result<net::Identity> authority() const { return node::authority(files_, issuing()); }
     /// Returns when the CA's certificate expires; nothing if this node has no CA.
     std::optional<Stamp> authority_expires() const;
-    /// Renews the server certificate `tls.certificate` with the same key and names, if the
-    /// cluster's CA issued it and `needs_renewal` is true. Thread-safe. errors  io, forbidden.
+    /// Renews the server certificate with the same key and names, if the cluster's CA issued it and
+    /// it is due for renewal. Fails if its files cannot be read or written. Thread-safe.
     Status renew_listener() const;
 
     /// Returns the versions of the cluster secrets that give access, newest first. Once a rotation
@@ -60,12 +60,12 @@ public:
     std::string owner_secret() const;
 
     Result<bool> reread();  // reloads the file `cluster.secrets`; true if the secrets changed
-    /// Stores a rotation's new secrets over any of an abandoned rotation; true if they changed.
+    /// Stores a rotation's new secrets, replacing any unused ones. Returns whether it stored them.
     Result<bool> accept(const Generation& next);
     /// Activates or retires secrets as `rotation` advances. Returns whether the secrets changed.
     Result<bool> follow(const broker::RotationState& rotation);
-    /// From format version 14 on, records on disk which root key is in use, so that its loss is
-    /// noticed, and sets an expiry time for the join tokens of earlier format versions.
+    /// From format version 14 on, saves the id of the active encryption key, so that a missing key
+    /// is detected at start-up. Also sets an expiry time for join tokens of earlier versions.
     Status note_format(broker::FormatVersion format);
 
 private:

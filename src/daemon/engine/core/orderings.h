@@ -1,4 +1,4 @@
-// engine/core/orderings.h: decides if a Raft group asserts the order of writes and replies (D14e).
+// engine/core/orderings.h: enables test-only assertions, such as that a reply follows its fsync.
 #pragma once
 
 #include "engine/core/context.h"

@@ -1,5 +1,5 @@
-// engine/core/positions.h: the log indexes that the parts of a Raft group have reached, and the
-// invariants that hold whenever the group has handled an event. Pure.
+// engine/core/positions.h: a Raft node's positions in its log, and the invariants that hold between
+// events. `released` is the last entry that Raft has handed to the state machine.
 //
 //     checkpoint, acknowledged to clients   <=  applied  =  released  <=  committed  <=  last
 //     checkpoint, acknowledged to the leader  <=  durable  <=  last
@@ -20,7 +20,7 @@ struct LogPositions {
     raft::Index committed;         // the commit index, as far as this node knows
     raft::Index durable;           // the entries up to here are synced to this node's disk
     raft::Index last;              // the end of this node's log
-    raft::Index acked_to_clients;  // clients are answered up to here (D9); 0 unless this node leads
+    raft::Index acked_to_clients;  // clients are answered up to this index; 0 unless the leader
     raft::Index acked_to_leader;   // the last index confirmed to the leader; 0 unless a follower
 };
 

@@ -54,12 +54,12 @@ private:
     GroupContext& group_;
     const Consensus& consensus_;
     std::vector<broker::Digest> own_;  // this node's recent digests, by ascending log index
-    std::int64_t period_;              // the replicated clock, in units of `digest_interval`
+    std::int64_t period_;  // the last applied entry's timestamp, divided by `digest_interval`
     Steady take_again_;
 
     // The fields below are used only while this node is the leader.
     Steady compare_at_;
-    std::set<raft::NodeId> awaited_;  // the nodes that have yet to send their digests
+    std::set<raft::NodeId> awaited_;  // the nodes that have yet to send a hash of their state
     DigestsByNode answers_;
     std::set<raft::NodeId> compared_, differing_;
 };

@@ -20,11 +20,12 @@ const broker::NodeEntry* successor_of(const std::vector<broker::NodeEntry>& node
 Postings postings_of(const broker::ShardLayout& layout, const std::vector<broker::NodeEntry>& nodes,
                      ShardId shard, const std::vector<Member>& members);
 
-/// Returns whether `layout` records the shard's repair number `epoch`; if not, it lists lost nodes.
+/// Returns whether `layout` is current for the shard, whose `epoch` rises when it is repaired after
+/// losing nodes. An outdated layout still lists the lost nodes.
 bool knows_epoch(const broker::ShardLayout& layout, ShardId shard, ShardEpoch epoch);
 
-/// Returns the request with which a node that left its shard asks to rejoin under a new id. The
-/// request is deterministic, so it may be repeated. The node keeps its key and its addresses.
+/// Returns the request that registers `self` under a new node id, so that it can join another
+/// shard. The node keeps its addresses and its public key. The request is safe to repeat.
 AddNode renewal_request(const broker::NodeEntry& self, Stamp now);
 
 /// Returns the new id under which `self` has asked to rejoin, once `nodes` lists it; otherwise 0.

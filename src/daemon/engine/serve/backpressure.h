@@ -1,4 +1,4 @@
-// engine/serve/backpressure.h: slows producers by acknowledging their sends late (D4b). Pure.
+// engine/serve/backpressure.h: slows producers by acknowledging their sends late.
 //
 // Under overload, a client's throughput depends on how many log commits it gets. A producer needs
 // one commit per message and a consumer up to two, so a backlog grows although consumers are idle.
@@ -11,11 +11,11 @@
 //     quick consumers   Consumers hold a message for little longer than a receive takes.
 //     busy producers    Producers send a large share of the number of messages received.
 //
-// The backlog must also exceed two rounds of receives, yet be short enough for the consumers to
-// clear in half a second. A longer backlog is normal buffering, and slows no producer.
+// The backlog must also exceed twice what the waiting receives will take, yet be short enough for
+// the consumers to clear in half a second. A longer one is normal buffering, and slows no producer.
 //
-// A delay of one commit is too short where parsing and answering a request take longer than a
-// commit, as with SQS. So sends get the longest delay if the backlog outlasts that delay.
+// The delay is one commit. That is too short where handling a request takes longer, as with SQS.
+// So if consumers need more than the maximum delay to clear the excess, sends get that maximum.
 #pragma once
 
 #include <chrono>
@@ -29,7 +29,7 @@
 
 namespace cmq::engine {
 
-/// Delays the acknowledgement of sends to a queue whose consumers get too few of the log's commits.
+/// Slows a queue's producers by acknowledging sends late, when they crowd out its consumers.
 class Backpressure {
 public:
     /// `state` must outlive this object.
@@ -47,8 +47,8 @@ public:
 private:
     /// The traffic of a queue in the present interval.
     struct Traffic {
-        std::uint64_t sent = 0, received = 0;  // numbers of messages
-        /// The latency of receives, summed once per request and once per message.
+        std::uint64_t sent = 0, received = 0;  // messages sent and received in this interval
+        /// The total latency of all receives, and that total weighted by each one's message count.
         Steady::duration requests_took{0}, messages_took{0};
     };
     struct Backlog {

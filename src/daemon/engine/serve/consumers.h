@@ -1,4 +1,4 @@
-// engine/serve/consumers.h: the clients that have received messages from this leader (M23).
+// engine/serve/consumers.h: the clients that have received messages from this leader.
 //
 // This is soft state: it is neither logged nor replicated. An in-flight message stores only its
 // consumer's id (broker::Held::holder), and this table maps that id to the client's details.
@@ -15,7 +15,7 @@ namespace cmq::engine {
 /// The leader's in-memory table of the clients that have received messages from each queue.
 class ConsumerTable {
 public:
-    /// Whether a request gives its consumer in-flight messages, ends them, or does neither.
+    /// Whether a request makes its consumer start or stop holding unacknowledged messages.
     enum class Holding { unchanged, begins, ends };
 
     /// Records a receive request, and returns its consumer's id; 0 if no client awaits the answer.
@@ -23,7 +23,7 @@ public:
     /// Records a consumer's request other than a receive. Ignores an unknown consumer.
     void note(broker::QueueId queue, broker::ConsumerId id, Holding holding, Stamp now);
 
-    // These idempotent functions add consumer details to an answer from the state machine.
+    // These add each consumer's program name and address to a reply. Repeating a call is harmless.
     void name_holders(broker::Activity& activity) const;
     void name_holders(broker::QueueId queue, broker::Peeked& page) const;
     void complete(broker::QueueId queue, broker::ConsumerList& list, const Waiting& waiting,

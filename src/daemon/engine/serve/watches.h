@@ -34,7 +34,7 @@ public:
     Watches(GroupContext& group, Consensus& consensus, Commands& commands, Bodies& bodies)
         : group_(group), consensus_(consensus), commands_(commands), bodies_(bodies) {}
 
-    /// Returns a page of a watched queue to `done`, once a majority has confirmed this leader.
+    /// Passes a queue's next messages to `done` without consuming them, after verifying leadership.
     void submit(Look look, Continuation done);
     /// Saves the messages that a log entry removed from watched queues. Call it after each entry.
     void applied();

@@ -1,8 +1,8 @@
-// engine/serve/workers.h: tracks the health of a queue's workers, the consumers with an id (M23a).
+// engine/serve/workers.h: tracks whether workers (consumers with an id) succeed or fail at jobs.
 //
 // This is soft state, timed by the local clock. Every replica derives it from the commands that it
-// applies, so a new leader knows which workers are busy. The leader adds the workers' health to
-// each receive that it proposes.
+// applies, so a new leader knows which workers are busy. The leader adds this information to each
+// receive that it proposes.
 #pragma once
 
 #include <cstdint>
@@ -24,17 +24,18 @@ public:
         : state_(state), waiting_(waiting) {}
 
     bool empty() const { return queues_.empty(); }
-    /// Records that the consumer behind a receive is alive, if it or another there has a worker id.
+    /// Records that a receive's sender is alive. Ignores queues where no consumer has a worker id.
     void note_poll(const Waiter& waiter, Steady now);
     void note_applied(const broker::Command& command, const broker::Reply& reply, Steady now);
 
-    /// Adds to `receive` its worker's health, the other workers, and the messages that just failed.
+    /// Adds the recent successes and failures of the queue's workers to `receive`, so that the
+    /// state machine can save a retried message for a worker that is more likely to succeed.
     void complete(broker::QueueId queue, broker::Receive& receive, Steady now) const;
     /// Returns the workers that are denied ready messages, because those wait for a healthier
     /// worker. A brief delay after a failure does not count.
     std::vector<broker::Withholding> withholdings(broker::QueueId queue, Steady now) const;
-    /// Returns the queue's active workers that are not failing. All consumers without a worker id
-    /// count as one worker with the id 0 and no history, which is never listed in Receive::peers.
+    /// Returns the queue's active workers whose jobs are not failing. Consumers without a worker id
+    /// appear as a single worker with id 0, which always counts as healthy.
     std::vector<broker::HealthyWorker> healthy(broker::QueueId queue, Steady now,
                                                std::uint64_t in_flight = 0) const;
 

@@ -1,11 +1,10 @@
-// engine/split/founder.h: a node's part in starting a new shard. Once the split is finished, the
-// node continues ("forks") its copy of the parent's log as the new log, and tells the other voters.
+// engine/split/founder.h: a node's part in starting a new shard by splitting a parent shard.
 //
-//     copying  ──ForkOrder──► forked ──a leader, all in sync──► both shards delete unowned data
-//        │                      ▲
-//        └─► fenced ────────────┘ only by order of the repaired parent
+// The node copies the parent's log. When told that the split is finished, it continues ("forks")
+// that copy as the new shard's log, and tells the other voters. Merely applying or replaying the
+// split never forks a log. Once the new shard is in sync, each shard deletes the other's data.
 //
-// Only a ForkOrder forks a log; applying or replaying a split never does.
+// If the parent loses its majority and is repaired, only its new leader can order the fork.
 #pragma once
 
 #include <optional>
@@ -21,15 +20,15 @@ public:
     Founder(GroupContext& group, Consensus& consensus) : group_(group), consensus_(consensus) {}
 
     void answer(raft::NodeId from, const ForkOrder& order, const BulkReply& reply);
-    /// Starts a new shard from nothing, if this node's log is empty. An `order` without voters
-    /// instead reports a finished split: the new shard then continues this node's log, if that ends
-    /// with the split and is not from before a repair of the split shard.
+    /// Starts a new shard with the voters in `order`, if this node's log is empty. An `order`
+    /// without voters means that a split has finished: the new shard then takes over this node's
+    /// log, if that ends with the split. An order from an outdated epoch of the parent is ignored.
     void found(const ForkOrder& order);
 
-    /// Records a shard's repair. If this node was copying that shard for a split, it stops obeying
-    /// leaders from before the repair, so that its answer on whether the new shard began is final.
+    /// Records that a shard was rebuilt after losing its majority. If this node is copying that
+    /// shard for a split, it ignores the former leaders from now on, so they cannot finish it.
     void hear_of_repair(ShardLabel repaired);
-    /// Returns whether the node's decision to start or refuse a new shard, if any, is on disk.
+    /// Returns false while the node has started or refused a new shard, but not yet synced that.
     bool is_certain() const;
 
     void advance();

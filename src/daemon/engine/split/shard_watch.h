@@ -26,7 +26,8 @@ public:
           founder_(founder),
           view_of_(std::move(view_of)) {}
 
-    /// Asks for this replica's current status, after recording any shard repair that `event` names.
+    /// Queues a request for this replica's status, which `advance` answers. If `event` reports that
+    /// a shard was rebuilt after losing its majority, that is recorded first.
     void look(LookAtShard event);
     /// Answers with broker::ShardState, once a majority has confirmed that this node is the leader.
     void describe(broker::DescribeShard request, Continuation done);
@@ -60,9 +61,9 @@ private:
     Founder& founder_;
     const ViewOf view_of_;
     std::optional<Marks> told_{};
-    std::shared_ptr<const broker::DirectoryCopy> directory_{};  // the last node registry reported
+    std::shared_ptr<const broker::DirectoryCopy> directory_{};  // the node registry, cached
     std::vector<LookAtShard> looks_{};
-    bool is_timed_ = false;  // busy time is measured; only on a leader, and if sharding is on
+    bool is_timed_ = false;  // time spent handling events is measured; only on a leader with shards
     std::optional<Steady> turn_began_{};
     Steady period_began_{};
     Steady::duration busy_{0};   // the time spent on events in the current period

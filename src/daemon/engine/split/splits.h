@@ -10,7 +10,7 @@
 namespace cmq::engine {
 
 /// How long requests for a queue or topic stay refused after its move to a new shard is cancelled.
-/// By then a refused connection has stopped sending, so no later command overtakes the refused one.
+/// Commands pipelined behind a refused one are thus refused too, and cannot overtake its retry.
 inline constexpr std::chrono::milliseconds thaw_delay{100};
 
 /// Carries out the split of a shard on its leader.
@@ -21,7 +21,8 @@ public:
         entry_applied();  // The checkpoint may contain a split that is still in progress.
     }
 
-    /// Returns a refusal if a split is moving the request's queue or topic, or was just cancelled.
+    /// Refuses a request whose queue or topic is moving to a new shard. To keep requests in order,
+    /// refusals continue for `thaw_delay` after a move is cancelled.
     std::optional<broker::Refusal> objection_to(const Request& request) const;
 
     void entry_applied();

@@ -1,9 +1,9 @@
 // engine/split/splitter.h: decides a leader's next step in splitting its shard. Pure. Each step
 // follows from replicated state, so a new leader can continue the split.
 //
-//     copy ──all keep up──► BeginSplit ──all have it──► DecideSplit ──► ForkOrder ──► TrimShard
-//       ▲                       │ 2 s
-//       └────── cancelled ◄─────┘
+// The new shard's nodes first copy the log. Once they have caught up, the leader blocks the queues
+// that move. If all those nodes store that log entry within 2 s, the leader commits the split and
+// tells them to start the new shard. Otherwise it cancels the attempt, and retries later.
 #pragma once
 
 #include <chrono>
@@ -60,13 +60,13 @@ public:
     struct Admit {
         std::vector<raft::NodeId> nodes{};
     };
-    /// The leader's next action in a split. The caller picks the queues and topics for a BeginSplit
-    /// without any, and gives a DecideSplit the term and hash of the BeginSplit's log entry.
+    /// The leader's next action: a command to propose, a message to a node, or a membership change.
+    /// The caller fills in a BeginSplit's `names`, if empty, and a DecideSplit's term and log hash.
     using Step =
         std::variant<broker::BeginSplit, broker::DecideSplit, Order, broker::TrimShard, Admit>;
 
-    /// Returns the split's next action, if any. Call it every few milliseconds, and at once after
-    /// it has returned a request to a node to start the new shard (Order).
+    /// Returns the split's next action, if any. Call it every few milliseconds. If the action is to
+    /// send a message to a node, call it again at once.
     std::optional<Step> next(const SplitSituation& situation);
 
     void command_ended();  // call it when a proposed command has succeeded or failed

@@ -1,6 +1,6 @@
 // engine/storage/needed_files.h: checks that the files needed for a restart still exist.
 //
-// Writes to a deleted file still succeed, so the broker must look for the files (D14d).
+// Writes to a deleted file still succeed, so the broker must look for the files.
 // Preallocated log files, traces, snapshots and segment index files (`N.kept`) are not needed.
 #pragma once
 

@@ -1,8 +1,8 @@
 // node/identity/backup_secrets.h: removes the cluster secrets from a backup, and adds secrets again
 // at a restore.
 //
-// A backup without secrets keeps the files with client keys, encrypted under the root key. So a
-// restore that is given the cluster secrets works like any other restore.
+// Such a backup still contains the clients' access keys, but encrypted under the root key, one of
+// the cluster secrets. A restore that is given those secrets decrypts the access keys again.
 #pragma once
 
 #include <filesystem>
@@ -21,7 +21,8 @@ Result<bool> lacks_secrets(store::Files& files, const std::filesystem::path& dat
 /// errors  invalid: they are not those of the backup; corrupt, not_found, io.
 Status restore_secrets(store::Files& files, const std::filesystem::path& data,
                        const std::filesystem::path& file);
-/// Gives a backup a new CA, root key and first access key. Old encrypted secrets stay unreadable.
+/// Writes a new CA, root encryption key and initial access key into the backup directory `data`.
+/// Whatever the old root key encrypted cannot be decrypted with the new one.
 Status replace_secrets(store::Files& files, const std::filesystem::path& data);
 /// Copies the cluster secrets from the restored data directory `first` to the data directory
 /// `data`, because all shards of a cluster need the same secrets.

@@ -21,8 +21,8 @@ Result<std::vector<std::string>> former_clusters(store::Files& files,
 Status add_former_cluster(store::Files& files, const std::filesystem::path& data,
                           const std::string& cluster);
 
-/// The file beside cmq.yaml that records which cluster this configuration last ran. Failures are
-/// only logged, because a broker must also run with a configuration that is mounted read-only.
+/// A file beside cmq.yaml that holds the id of the cluster last started with that configuration.
+/// I/O errors on it are only logged, because the configuration may be mounted read-only.
 class ClusterRecord {
 public:
     explicit ClusterRecord(const std::filesystem::path& configuration);
@@ -35,7 +35,7 @@ public:
                  const std::string& cluster);
     /// Records that the cluster has more than one node, not counting backup nodes. Thread-safe.
     void note_second_node(store::Files& files);
-    /// Records the running cluster's id if the operator has deleted the file. Call it regularly.
+    /// Recreates the file that records the cluster's id, if it was deleted. Call it regularly.
     void refresh(store::Files& files);
 
     /// Describes how the running cluster differs from the recorded one; empty if not. Thread-safe.

@@ -16,8 +16,8 @@
 
 namespace cmq::node {
 
-/// Saves the cluster-wide settings and the host names in all nodes' certificates to the backup in
-/// `data`. No name is dropped while some node has not reported its names. errors  io, disk_full.
+/// Writes the cluster's settings and its TLS host names to the backup directory `data`. If a node
+/// has not reported its host names, all names saved earlier are kept. Fails if a write fails.
 Status save_names_and_settings(store::Files& files, const std::filesystem::path& data,
                                const broker::ClusterView& cluster);
 
@@ -26,8 +26,8 @@ Status save_names_and_settings(store::Files& files, const std::filesystem::path&
 Result<std::vector<std::string>> saved_names(store::Files& files,
                                              const std::filesystem::path& data);
 
-/// Returns the secret of the cluster owner's fallback access key, if the initial access key of the
-/// node in `data` has since been revoked, changed or restricted; otherwise nothing.
+/// Returns the secret of the built-in admin access key, if the key that was generated at setup (in
+/// the directory `data`) has been revoked, changed or restricted; otherwise nothing.
 Result<std::optional<std::string>> owner_secret_if_needed(store::Files& files,
                                                           const std::filesystem::path& data,
                                                           const broker::TenantsView& tenants,

@@ -62,7 +62,7 @@ private:
     Stamp built_at_{};
     std::map<std::string, Ids> children_;  // the ids of temporary keys, by their parent key's id
     std::map<Stamp, Ids> expiries_;
-    Ids provisional_;  // keys only in the key file or not decrypted; every build rechecks them
+    Ids provisional_;  // keys to recheck at each `build`: not yet replicated, or failed to decrypt
 };
 
 }  // namespace cmq::node

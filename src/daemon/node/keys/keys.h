@@ -1,11 +1,8 @@
-// node/keys/keys.h: keeps a node's table of access keys current, and reports ("declares") the
-// node's key file to the cluster.
+// node/keys/keys.h: keeps a node's table of access keys current, for the APIs and the router.
 //
-//     the state ──on_tenants──┐                       ┌──► the APIs and the router
-//                             ├──► cluster::Keyring ──┤
-//     keys.yaml ──until it────┘                       └──► on_change: disconnects revoked keys
-//         │       is imported
-//         └──► DeclareKeys, at the start and at each reload ──► the state
+// The table follows the replicated state. At start-up and at each reload, the node submits
+// ("declares") the keys in its file keys.yaml to the leader. Until they are first replicated, the
+// table takes them straight from the file. Clients whose keys are revoked are disconnected.
 #pragma once
 
 #include <chrono>
@@ -43,13 +40,13 @@ public:
     };
     Keys(Options options, const Clock& clock);
 
-    /// Activates the access keys in `tenants` before returning, unless newer ones are active: while
-    /// the node replays its log, the replayed keys lag behind its saved node registry.
+    /// Activates the access keys in `tenants` before returning, unless newer ones are active. That
+    /// can happen at start-up, when the node replays old log entries.
     void know(broker::TenantsView tenants);
     /// Rebuilds the table of access keys after the root keys, which encrypt them, have changed.
     void refresh();
-    /// Starts reporting this node's key file to the cluster. If this node is already the first
-    /// shard's leader, the call waits until any edit of the file has taken effect.
+    /// Starts replicating the access keys in this node's key file. If this node is already the
+    /// leader of the first shard, which stores all keys, it waits until the file's keys are active.
     void start(cluster::Router& router, engine::Engine& engine, bool is_in_first_shard);
     void stop();
     /// Reports a reloaded key file to the cluster, and waits a limited time for it to take effect.
@@ -70,21 +67,21 @@ public:
     /// Calls `then` once the access key changes up to log index `index` have taken effect on this
     /// node, and the connections and long polls of revoked keys have ended.
     void when_current(LogIndex index, Then then);
-    /// Calls `then` once any pending report of this node's key file is in the replicated state.
+    /// Calls `then` once the leader has processed the access keys in this node's key file.
     void when_declared(Then then);
 
 private:
     struct Waiter {
         LogIndex index{};
-        std::uint64_t reading = 0;  // the key file load that must first be reported to the leader
+        std::uint64_t reading = 0;  // the key file version that the leader must process; 0: none
         Steady deadline{};
         Then then{};
     };
-    /// The progress of reporting the key file to the leader. Loads of the file are numbered from 1.
+    /// The progress of submitting this node's file of access keys to the leader for replication.
     struct Declaration {
-        std::uint64_t reading = 1;   // the number of the latest load of the key file
-        std::uint64_t answered = 0;  // the latest key file load that a leader accepted or refused
-        LogIndex index{};  // the log index at which the key table reflects the leader's answer
+        std::uint64_t reading = 1;   // the key file's version: 1 at start-up, plus 1 per reload
+        std::uint64_t answered = 0;  // the last key file version that a leader accepted or refused
+        LogIndex index{};  // the log index from which the submitted access keys are in effect
         bool is_due = true, is_under_way = false;
         Steady next_try{};
         std::chrono::milliseconds pause{1};  // the backoff before the next try
