@@ -1,7 +1,7 @@
 // node/health_survey.h: adds to the cluster's status what only each node knows: its free disk
 // space, when its certificates expire, and the requests that it has refused.
 //
-// The request is one marker byte. The reply has the fields of broker::NodeHealth, encoded as in
+// The request is a fixed marker. The reply has the fields of broker::NodeHealth, encoded as in
 // base/bytes.h; `health_answer` defines their order. It begins with the disk space and the expiry
 // time, and each later release may append fields.
 //

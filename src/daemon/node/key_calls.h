@@ -4,7 +4,7 @@
 // change, this node waits until every reachable node has it. For a listing, it asks all nodes when
 // the keys were last used.
 //
-// Waiting and listing use the same request between nodes: a marker byte, a log index and a list of
+// Waiting and listing use the same request between nodes: a marker, a log index and a list of
 // key ids, encoded as in base/bytes.h. A peer replies once its keys are current up to that index,
 // with the time of each key's last use in seconds, or 0 if it was never used.
 //
