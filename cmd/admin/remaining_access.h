@@ -18,9 +18,10 @@ struct RemainingAccess {
         bool expires_with_key = false;
     };
     std::vector<Item> items{};
-    /// The ids under which the revoked key's holder edited other keys, perhaps to add rights.
+    /// The ids of the revoked key and its rotated versions that were used to edit other keys. Such
+    /// an edit may have added rights.
     std::set<std::string> key_editors{};
-    Status search{};  // the outcome of the search; after an error, `items` may be incomplete
+    Status search{};  // an error if looking for remaining access failed; `items` may lack some
 };
 
 /// Returns the access that will outlive the key `id`, or nothing if that is not the caller's key.

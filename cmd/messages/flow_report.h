@@ -18,7 +18,7 @@ public:
 
     /// Returns `cmq expect --strict` warnings of lost messages; none if the broker keeps no totals.
     std::vector<std::string> warnings(const std::vector<std::string>& ignored) const;
-    /// If an expectation failed, prints a table of where messages went and adds it to each failure.
+    /// Prints where messages went if any of `outcomes` failed, and appends that to their errors.
     void add_to(std::vector<expect::Outcome>& outcomes, std::ostream& err) const;
 
 private:

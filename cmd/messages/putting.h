@@ -62,9 +62,9 @@ protected:
     /// Sends each input record. A signal ends the reading; ids of stored messages are printed.
     Status put_stream(Context& context, client::Client& client, Progress::Where where,
                       Outbox& outbox, const Interrupt& interrupt);
-    /// Refuses or warns if `record` begins one JSON document, although input is read line by line.
+    /// Refuses or warns if `record` is only the first line of a multi-line JSON document.
     Status check_first_record(const Context& context, std::string_view record) const;
-    /// Returns an empty message that carries `number` and the input line of the record last read.
+    /// Returns a blank message with the record's `number` and line number, for error reports.
     static OutgoingMessage position(std::uint64_t number, const RecordReader& records);
     /// Returns `message` with its body and send options filled in from the input `record`.
     Result<OutgoingMessage> message_of(Context& context, std::string record,
@@ -85,7 +85,7 @@ private:
     Status check_text(std::string_view text) const;
     Records kind_of_records() const;
     /// Sends `records` in batches, each as soon as it is full or no further input is available.
-    /// errors  the one that ended the sending; `outbox` also counts it if it concerns messages.
+    /// Returns the error that stopped the sending. Failed messages are also counted in `outbox`.
     Status send_stream(Context& context, client::Client& client, Progress::Where where,
                        RecordReader& records, Outbox& outbox, const Interrupt& interrupt);
     Result<OutgoingMessage> parse_record(std::string record) const;

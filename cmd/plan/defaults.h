@@ -1,7 +1,7 @@
-// cmd/plan/defaults.h: finds the non-default settings that a seed file omits, to reset them.
+// cmd/plan/defaults.h: resets the settings that a `cmq apply` file omits to their defaults.
 //
-// A default is what a new object from the same file would get. A setting that is already at its
-// default is not sent, since a cluster that is being upgraded may not know that setting.
+// A default is the value that the queue, topic or subscription would get if it were created now. A
+// setting already at its default is not sent, since a cluster in mid-upgrade may not know it.
 #pragma once
 
 #include <optional>
@@ -18,11 +18,11 @@ enum class Omitted { keep, reset };
 /// An object's settings from a `cmq apply` file, plus defaults that reset the omitted settings.
 template <class Changes>
 struct Defaulted {
-    Changes changes{};  // the file's settings, and the default for each of `keys`
-    Words keys{};       // the omitted settings that are reset, named as in the file
+    Changes changes{};  // the `cmq apply` file's settings, plus defaults for those it omits
+    Words keys{};       // the names of the omitted settings that are reset to their defaults
 };
 
-/// Returns whether `given` sets no message size limit, so that a new queue or topic allows SQS's.
+/// Returns whether `given` sets no message size limit. A new queue then takes 1 MiB via SQS.
 bool leaves_sizes_open(const broker::AttributeChanges& given);
 
 /// Returns `given`, plus the default for each omitted setting that `present` has at another value.
@@ -31,8 +31,8 @@ Defaulted<broker::AttributeChanges> queue_defaults(
     const std::optional<broker::TransactionPolicy>& transactions);
 Defaulted<broker::AttributeChanges> topic_defaults(const broker::AttributeChanges& given,
                                                    const broker::Attributes& present);
-/// Returns `given` with defaults for the omitted settings, except the signing secret, which the
-/// broker cannot remove. An empty list of tags is written as one empty tag.
+/// Returns `given`, plus the default for each omitted setting that `present` has at another value.
+/// An omitted signing secret is left as it is, because the broker cannot remove one.
 Defaulted<client::SubscribeOptions> subscription_defaults(
     const client::SubscribeOptions& given, const client::SubscriptionDetails& present);
 

@@ -12,8 +12,8 @@ namespace cmq::cmd {
 
 struct LossForecast {
     std::string certain{};        // "would drop 2 of 5 messages": a loss that --refuse-loss refuses
-    std::string possible{};       // "may drop ...": a loss that depends on later events
-    std::uint64_t undeleted = 0;  // messages and job batches certainly lost; 1 if uncountable
+    std::string possible{};       // a warning of messages that may be lost, but need not be
+    std::uint64_t undeleted = 0;  // unconsumed messages and job batches to be lost; 1 if unknown
     std::uint64_t expiring = 0;   // messages that a shorter retention may drop later
 };
 
@@ -24,8 +24,8 @@ Result<LossForecast> forecast_loss(client::Client& client, const std::string& na
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
                                    const client::SubscribeOptions& changes,
                                    client::DeclaredQueues declared = {});
-/// Asks the broker what `changes` to a topic would drop. Returns an empty forecast if the broker
-/// cannot tell, since only future messages are at stake.
+/// Asks the broker what `changes` to a topic would drop. If the request fails, the forecast is
+/// empty. That is safe, because changing a topic can only affect future messages.
 LossForecast forecast_topic_loss(client::Client& client, const std::string& topic,
                                  const broker::AttributeChanges& changes,
                                  client::DeclaredQueues declared = {});
@@ -35,7 +35,8 @@ struct LossCheck {
     bool refuses = false;  // --refuse-loss was given
 
     void describe(Arguments& arguments);
-    /// Warns of `loss` in the queue `name`. errors  exists: `refuses` is set and a loss is certain.
+    /// Warns of `loss` in the queue `name`. If --refuse-loss was given and the loss is certain,
+    /// fails with the code `exists` instead.
     Status report(const std::string& name, const LossForecast& loss, std::ostream& err) const;
     Status run(client::Client& client, const std::string& name, const auto& changes,
                std::ostream& err) const {

@@ -27,7 +27,7 @@ struct NamespacePlan {
 using Plan = std::vector<NamespacePlan>;
 
 /// Compares `wanted` with the broker, and returns the steps that make the broker match.
-/// errors  invalid, exists, forbidden: with file, line and column.
+/// If `wanted` is invalid, conflicting or forbidden, the error gives its file, line and column.
 Result<Plan> make_plan(Context& context, const Description& wanted, const PlanOptions& options);
 
 /// Returns a client that acts in the namespace `space`; if that is empty, `options` decide.

@@ -1,7 +1,6 @@
-// cmd/plan/seed_history.h: detects which settings of a seed file were edited since its last use.
-//
-// A broker applies its seed file at each start, which undoes what commands have changed since.
-// Doing so must not drop messages or job batches, unless somebody asked for it by editing the seed.
+// cmd/plan/seed_history.h: detects edits to the seed file, which declares a broker's queues and
+// subscriptions. The broker applies that file at each start, overwriting settings that users have
+// changed at run time. That must not drop messages or jobs, unless an edit of the file asks for it.
 //
 // Each node keeps digests of the values that it applied last, as nodes may have different versions
 // of the file. The audit log shows whether another node or `cmq apply` has applied an edit since.
@@ -33,10 +32,11 @@ SeedEntry seed_entry(const Resources& part, const SubscriptionWish& subscription
 
 class SeedHistory {
 public:
-    /// Reads the history from a node's data directory. A missing or damaged file counts as empty.
+    /// Loads the record of applied settings from the directory `data`; empty if missing or damaged.
     explicit SeedHistory(const std::filesystem::path& data);
 
-    /// Returns the settings in `differences` whose seed file value was already applied once.
+    /// Returns the settings in `differences` whose value in `entry` was applied at an earlier
+    /// start.
     Words unedited(client::Client& client, const SeedEntry& entry,
                    const std::vector<Difference>& differences) const;
     /// Saves digests of the values in `seed`, to note that they have been applied. errors  io.
@@ -51,13 +51,13 @@ private:
     std::map<std::string, Applied> entries_;  // keyed by NAMESPACE/NAME of a queue or subscription
 };
 
-/// How many messages applying a seed file drops: for certain, and later by a shorter retention.
+/// Two counts: messages that new settings drop for certain, and those that may expire earlier.
 using SeedLoss = std::pair<std::uint64_t, std::uint64_t>;
-/// Returns what a seed file's queue or subscription would drop if the settings `keys` were skipped.
-/// errors  invalid: the other settings are not valid without `keys`.
+/// Predicts how many messages a queue or subscription loses if all its new settings except `keys`
+/// are applied. Fails with `invalid` if the other settings are not valid without `keys`.
 using LossWithout = std::function<Result<SeedLoss>(const Words& keys)>;
-/// Returns the settings to skip, so that applying `entry` drops no more messages than its newly
-/// edited settings alone would. `unedited` lists the settings not edited since the last run.
+/// Returns the settings of `entry` not to apply, because they would drop messages (as a shorter
+/// retention can) and are `unedited`: unchanged in the file since the broker last applied it.
 Result<Words> keys_to_skip(const SeedEntry& entry, const Words& unedited,
                            const LossWithout& loss_without);
 

@@ -38,7 +38,7 @@ struct Step {
 };
 using Steps = std::vector<Step>;
 
-enum class Others { stay, go };  // whether objects that the file does not name are deleted
+enum class Others { stay, go };  // whether `cmq apply` deletes queues etc. not in its file
 
 enum class Occasion {
     apply,
@@ -53,7 +53,7 @@ struct PlanOptions {
     Omitted omitted = Omitted::keep;
     std::filesystem::path secrets{};  // the directory for the secrets of new keys
     Occasion occasion = Occasion::apply;
-    const SeedHistory* history = nullptr;  // seed values applied earlier; null if not seeding
+    const SeedHistory* history = nullptr;  // settings of earlier broker starts; null in `cmq apply`
 };
 
 /// The options, connection and caller that all planning functions share.
@@ -64,7 +64,7 @@ struct PlanContext {
     broker::KeyDefinition caller;
     std::ostream& err;
 
-    /// Returns why the broker would refuse the caller a command with `needs`; empty if allowed.
+    /// Checks the caller's rights against `needs`. Returns why access is denied; empty if allowed.
     std::string refusal(const broker::Needs& needs, std::string_view target = {}) const {
         if (caller.rights.role < needs.role)
             return "this key lacks the role " + std::string(broker::name_of(needs.role));

@@ -52,7 +52,7 @@ client::Options impatient(client::Options options, std::chrono::milliseconds lim
 /// Fetches a node's /metrics page, which needs no key.
 Result<NodePage> ask_page(const client::Endpoint& endpoint, const std::filesystem::path& ca_file,
                           std::chrono::milliseconds limit = soon);
-/// Returns whether something listens at `endpoint`, by trying plain HTTP after TLS has failed.
+/// Returns whether something listens at `endpoint`. Probes with plain HTTP, even on a TLS port.
 bool listens(client::Endpoint endpoint, std::chrono::milliseconds limit = soon);
 /// Tries each endpoint, and returns the metrics pages of the HTTP endpoints that answer.
 std::vector<NodePage> check_endpoints(const std::vector<client::Endpoint>& endpoints,

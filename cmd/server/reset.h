@@ -1,10 +1,10 @@
-// cmd/server/reset.h: resets a development broker to the state that its seed describes.
+// cmd/server/reset.h: resets a development broker to its seed: what --seed and --queue declare.
 //
 //     cmq reset, curl --> POST /_cmq/reset --> the main thread of `cmq serve` --> its own API
 //
-// Queues and subscriptions that the seed names and consumers can receive from are emptied in place,
-// so that long polls continue. Everything else is deleted, and the seed is applied. Any step can be
-// repeated.
+// Declared queues and subscriptions are emptied in place if consumers can receive from them, so
+// that long polls continue. Everything else is deleted, and the seed is applied again. Any step can
+// be repeated.
 #pragma once
 
 #include "base/result.h"
@@ -15,10 +15,10 @@
 
 namespace cmq::cmd {
 
-/// Resets the development broker `served` to the state that its seed describes.
-/// context   connects to the broker, and prints the steps of applying the seed.
-/// at_start  the seed file's contents at start-up; used if the file cannot be read again.
-/// errors    exists: this node has joined a cluster, and does not know its seed.
+/// Resets the development broker `served` to `seed`, the queues and topics declared for start-up.
+/// context   connects to the broker, and prints the steps.
+/// at_start  the declarations as read at start-up; used if their file cannot be read again.
+/// Fails with `exists` on a node that joined a cluster without declarations of its own.
 Status reset_broker(Context& context, const Served& served, Seed seed, const Description& at_start);
 
 }  // namespace cmq::cmd

@@ -1,4 +1,4 @@
-// api/activity.h: what a broker is working on, and which messages wait in it (M22).
+// api/activity.h: what a broker is working on, and which messages wait in it.
 #pragma once
 
 #include <algorithm>
@@ -28,7 +28,7 @@ enum class ActivityKind : std::uint8_t {
     schedule,
     pause,
     rate,
-    expiry,  // The messages wait to reach the age limit, at which they may be dead-lettered.
+    expiry,  // Unconsumed messages may be dead-lettered when they reach their queue's age limit.
     blocked,
     no_room,  // The destination queue is full or missing.
     ready,    // The messages are ready, but nobody receives them.
@@ -43,10 +43,10 @@ struct ActivityItem {
     std::string name{};  // queue, subscription or schedule; NAMESPACE/NAME in other namespaces
     ActivityKind kind = ActivityKind::ready;
     std::uint64_t messages = 0;
-    std::optional<std::chrono::milliseconds> due_in{};  // time until the first is due; positive
-    std::string target{};                               // the destination, for crossing and no_room
-    /// Counts the queue's receives, deletes and lease extensions. Only set for in_flight while a
-    /// test controls the broker's clock; `due_in` is then the end of the first lease.
+    std::optional<std::chrono::milliseconds> due_in{};  // time until the next of them is due; > 0
+    std::string target{};                               // the queue they are moving to, if any
+    /// Counts the queue's receives, deletes and lease extensions. Only set if `kind` is `in_flight`
+    /// and a test has stopped the broker's clock; `due_in` then runs until the next lease expires.
     std::uint64_t touches = 0;
     // The next two fields are not sent to clients.
     std::uint64_t queue = 0;  // the id of the queue
@@ -61,15 +61,15 @@ inline constexpr std::size_t activity_items_max = 1'000;
 /// An event that fails `cmq expect --strict`. It is reported while a test controls the clock.
 struct Incident {
     std::string name{};  // queue, subscription or topic; NAMESPACE/NAME in other namespaces
-    /// "dropped", "refused", "late" (a lease was used after it expired on the test's clock), or
-    /// "undecided" (transactions are neither committed nor rolled back).
+    /// "dropped" (messages), "refused" (sends), "late" (a lease was used after it had expired), or
+    /// "undecided" (transactions that are neither committed nor rolled back).
     std::string kind{};
     std::string reason{};
-    std::uint64_t count = 0;  // events so far, from any base; for "undecided", the current number
+    std::uint64_t count = 0;  // a running total with an arbitrary start, or open transactions now
 };
 
-/// The kinds of observation reported to a test. `failed` and `undeleted` count queued messages not
-/// in flight. The others count events since the test took control of the broker's clock.
+/// The names of the counters that a broker reports to `cmq expect`. `failed` and `undeleted` count
+/// messages that are back in their queue now. The others count events since the clock was stopped.
 namespace remarks {
 inline constexpr auto failed = "failed";  // messages whose last delivery is known to have failed
 inline constexpr auto undeleted = "undeleted";  // messages that were received, but not deleted
@@ -106,12 +106,12 @@ struct Activity {
     /// A number that changes when a message is received, or starts or ends a move between shards.
     std::uint64_t progress = 0;
     std::vector<Incident> incidents{};
-    bool is_held = false;  // A test controls the clock, so clients get `progress` and `incidents`.
-    /// Whether `leases` and `remarks` are set: a test controls the clock, and the broker has them.
+    bool is_held = false;  // A client, such as `cmq expect`, has taken control of the clock.
+    /// The broker reports `leases` and `remarks`. Only newer brokers do, with their clock stopped.
     bool tracks_leases = false;
     std::vector<ActiveLease> leases{};
-    /// Observations for a test, such as messages received but never deleted. They are not in
-    /// `incidents`, because older clients fail a test for every incident.
+    /// Warnings for `cmq expect`, such as of messages received but never deleted. They have a list
+    /// of their own, because older clients would treat them as errors if they were in `incidents`.
     std::vector<Incident> remarks{};
 
     bool is_idle() const { return std::ranges::none_of(items, &ActivityItem::is_work); }

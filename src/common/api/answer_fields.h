@@ -1,8 +1,8 @@
-// api/answer_fields.h: the fields of answers, in the notation of api/fields.h.
+// api/answer_fields.h: lists the fields of each API answer, in the notation of api/fields.h.
 //
-// A function named `*_fields` lists the fields of both a broker struct (broker/reply_fields.h) and
-// a client struct. Only the codec between nodes, the encoders and the client's decoder include this
-// file.
+// The lists drive the binary encoding between nodes, the broker's JSON output and the client's JSON
+// parsing; no other code includes this file. Where the broker and the client library have different
+// structs for one answer, a function named `*_fields` serves both.
 #pragma once
 
 #include "api/activity.h"
@@ -110,7 +110,7 @@ void fields(auto& visit, Extends<QueueCounts> auto& queue) {
     visit({18, Since{18}}, "consumerNum", queue.consumers);
 }
 
-/// Visits a topic's fields. `queue` has those shared with queues; a client passes the topic itself.
+/// Visits a topic's fields. `queue` holds its name and settings, and `waiting` its message count.
 void topic_fields(auto& visit, auto& queue, auto& waiting, auto& topic) {
     visit("topicName", queue.name);
     visit("topicId", queue.id);
@@ -149,7 +149,7 @@ void fields(auto& visit, Extends<ScheduleView> auto& schedule) {
 
 // Subscriptions.
 
-/// Visits a subscription's fields. `queue` has those shared with queues; a client passes `view`.
+/// Visits the fields of the subscription `view`. `queue` holds the state of its message backlog.
 void subscription_fields(auto& visit, auto& queue, auto& view) {
     visit(1, view.queue);
     visit(2, "subscriptionName", view.name);
@@ -175,13 +175,13 @@ void subscription_fields(auto& visit, auto& queue, auto& view) {
     visit({22, Since{10}}, "deadLetterMsgNum", view.dead_lettered);
     visit("dropList", view.queue.drops);
     visit("failureSummary", view.queue.failures);
-    visit.computed(view, view.attributes);  // the digests of headers and credentials
+    visit.computed(view, view.attributes);  // adds hashes of the webhook's headers and password
     visit({19, Since{7}}, "filterPolicy", view.policy, Shown::if_set | Shown::free_text);
     visit({20, Since{7}}, "filterBody", view.policy_of_body, Shown::if_set);
     visit(5, view.secret);
     visit({17, Since{15}}, view.old_secret.value);
     visit({23, Since{16}}, view.former_secrets);
-    visit.computed(view);  // what clients may see of the signing secrets
+    visit.computed(view);  // adds the webhook's signing secret, and hashes of its former ones
     if (visit.has("oldSecretExpireTime", !view.old_secret.value.empty()))
         visit({18, Since{15}}, "oldSecretExpireTime", view.old_secret.expires, Shown::seconds);
     if (visit.has("failure", !view.failure.empty())) {
@@ -200,7 +200,7 @@ void fields(auto& visit, Extends<SubscriptionCounts> auto& counts) {
     visit(3, "deadLetterMsgNum", counts.dead_lettered);
     visit(4, "droppedMsgNum", counts.dropped);
     visit(5, "failure", counts.failure, Shown::if_set | Shown::free_text);
-    // The next two fields are JSON-only here; cluster/route/call_codec.cpp sends them to nodes.
+    // Only JSON gets the next two fields from this list; call_codec.cpp encodes them for nodes.
     visit("paused", counts.is_paused, Shown::if_set);
     visit("dropList", counts.drops, Shown::if_set);
 }
@@ -369,7 +369,7 @@ void fields(auto& visit, Extends<NodeHealth> auto& health) {
 
 void fields(auto& visit, Extends<NodeView> auto& node) {
     visit(1, "id", node.id);
-    visit.computed(node, node.id);  // the two parts of the id: node number and generation
+    visit.computed(node, node.id);  // adds the JSON fields "number" and "incarnation"
     visit(2, "address", node.address);
     visit(3, "endpoint", node.endpoint);
     visit(4, "zone", node.zone);
@@ -499,7 +499,7 @@ void fields(auto& visit, Extends<JoinToken> auto& token) { visit(1, "joinToken",
 void rotation_fields(auto& visit, auto& rotation) {
     visit(1, "phase", rotation.phase);
     visit(2, rotation.root_key);
-    visit.computed(rotation);  // the root key in hexadecimal
+    visit.computed(rotation);  // adds the JSON field "rootKeyId": `root_key` in hexadecimal
     visit(3, "caCertificates", rotation.authorities, Shown::free_text);
     visit(4, "nodeList", rotation.nodes);
     visit(5, "lackingNodeList", rotation.lacking);
@@ -614,8 +614,8 @@ void fields(auto& visit, Extends<TrafficHistory> auto& history) {
     visit(2, "seriesList", history.series);
 }
 
-// Namespaces and keys. Between nodes, quotas, usage and keys have the order in which they are
-// stored (broker/tenant_fields.h).
+// Namespaces and access keys. Nodes send each other quotas, usage and keys with the same field
+// order that they use on disk (broker/tenant_fields.h).
 
 void fields(auto& visit, Extends<NamespaceView> auto& view) {
     visit(2, "namespaceName", view.name);
@@ -649,7 +649,7 @@ void fields(auto& visit, Extends<KeyView> auto& view) {
     visit("namespaceId", view.key.space, Shown::digits);
     visit("description", view.key.description, Shown::any_bytes);
     visit("enabled", view.key.enabled);
-    visit.computed(view);  // the key's rights
+    visit.computed(view);  // adds the access key's rights to the JSON
     visit(3, "createTimeMs", view.created);
     visit("expireTimeMs", view.key.expires);
     visit(5, "lastUseTimeMs", view.last_used);

@@ -1,16 +1,14 @@
-// api/attribute_table.h: tables that describe attributes, and generic operations on such tables.
-// The tables themselves are in api/attributes.h.
+// api/attribute_table.h: describes the attributes (settings) of queues, topics and subscriptions
+// as tables, and operates on such tables. The tables themselves are in api/attributes.h.
 //
-// A table describes two structs: `Values` holds the attributes of one object, and `Changes` holds
-// those that a request names.
+// A table describes two structs: `Values` holds all attributes of one object, and `Changes` holds
+// those that a request sets.
 //
-// Attributes up to version 11 have fixed positions in stored rows, commands and answers. Newer
-// ones are tagged: a row, command or answer of a newer version has a list of them,
-//
-//     varint count | count times: varint tag | value        in ascending order of tags
-//
-// with the values that differ from their defaults, or the changes that are named. A number is a
-// zigzag varint, a boolean is a byte, and a text begins with its length.
+// The binary format, on disk and between nodes, is versioned. Attributes from format versions up to
+// 11 have fixed positions. Newer ones are encoded as a varint count, then that many pairs of a
+// varint tag and a value, in ascending order of tags. `Values` omits defaults, and `Changes` omits
+// what is not set. A number is a zigzag varint, a boolean is a byte, and a text begins with its
+// length.
 #pragma once
 
 #include <algorithm>
@@ -41,9 +39,9 @@ enum class Unit { seconds, bytes, count, limit, rate };
 /// Describes one numeric attribute.
 template <class Values, class Changes>
 struct NumberRow {
-    std::string_view name;    // the HTTP API's parameter; API 3.0 capitalizes its first letter
+    std::string_view name;    // the HTTP parameter; capitalized in Tencent Cloud API 3.0
     std::string_view option;  // command-line option, and without dashes the JSON key; empty: none
-    std::string_view title;   // the label in `show` output; empty: not printed from this table
+    std::string_view title;   // the label in `cmq queue show` and the like; may be empty
     std::string_view help;
     Unit unit;
     Range range;
@@ -81,7 +79,7 @@ struct TextRow {
     unsigned tag;
     Risk risk;
 
-    /// Returns the boolean API parameter that empties the text; an empty parameter means "absent".
+    /// Returns the name of the API flag that clears the text, as sending "" would be ignored.
     std::string clearing_name() const { return std::string(name) + "Cleared"; }
 };
 
@@ -117,7 +115,7 @@ bool is_listed(const auto& row, const auto& values) {
     return row.since <= topic_format || values.*row.value;
 }
 
-/// A copy of `rows` sorted by tag, which is also the order in which fixed attributes are encoded.
+/// A copy of `rows` sorted by tag. Attributes with fixed positions are encoded in this order.
 template <const auto& rows>
 inline constexpr auto by_tag = [] {
     auto sorted = rows;
@@ -164,8 +162,6 @@ void decode_value(std::optional<Value>& change, Decoder& in) {
     decode_value(change.emplace(), in);
 }
 
-// Below, `fields` are the table's Values or its Changes.
-
 /// Calls `visit(row, value)` for each attribute that `fields` changes, or sets to a non-default.
 template <class Table, class Fields>
 void for_each_set(const Table& table, const Fields& fields, auto visit) {
@@ -200,7 +196,7 @@ FormatVersion version_in(const auto& table, const auto& fields) {
     return version;
 }
 
-/// Writes the attributes set in `fields` as tag-value pairs; nothing before format version 12.
+/// Writes the attributes set in `fields` as tag-value pairs. Does nothing if `version` is below 12.
 void encode_tagged(const auto& table, const auto& fields, FormatVersion version, Encoder& out) {
     if (version <= last_fixed_format) return;
     std::map<unsigned, std::string> entries;

@@ -1,5 +1,5 @@
 // api/attribute_values.h: the attributes of queues, topics and subscriptions, and changes to them.
-// api/attributes.h has their tables.
+// api/attributes.h lists each attribute's API name, range and encoding.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ struct AttributeChanges {
     std::optional<std::int64_t> max_message_bytes{};
     std::optional<std::int64_t> retention{};  // seconds
     std::optional<std::int64_t> rewind{};  // seconds that deleted messages are kept; 0: rewind off
-    // Since version 3.
+    // Since format version 3.
     std::optional<std::int64_t> retry_delay{};  // seconds before the first retry; then it doubles
     std::optional<std::int64_t> max_retry_delay{};  // the longest retry delay, in seconds
     std::optional<std::int64_t> max_receives{};     // receives before a message is dead-lettered
@@ -31,40 +31,42 @@ struct AttributeChanges {
     std::optional<std::string_view> dead_letters{};  // the dead-letter queue; empty: none
     std::optional<bool> fifo{};  // delivers each message group in order; fixed at creation
     std::optional<bool> trace{};
-    // Since version 7. For transactions that their producers neither commit nor roll back:
+    // Since format version 7. For transactions that their producers neither commit nor roll back:
     std::optional<std::int64_t> query_interval{};  // seconds between transaction status checks
     std::optional<std::int64_t> max_queries{};     // status checks before a transaction is given up
-    // Since version 9.
+    // Since format version 9.
     std::optional<std::int64_t> delay{};     // the default delay of messages, in seconds
     std::optional<bool> dedup_by_content{};  // allows deduplication by message content
     std::optional<bool> dedup_by_group{};    // deduplicates only within each message group
     /// The labels to change, by name; a label without a value is removed.
     std::vector<std::pair<std::string_view, std::optional<std::string_view>>> labels{};
-    /// Validates the values by the rules of SQS: the visibility timeout may be 0, and any number of
-    /// queues may share a dead-letter queue, which since version 12 may have one itself.
+    /// Validates the values by the rules of SQS: the visibility timeout may be 0, and dead-letter
+    /// queues may be shared. Since format version 12, they may also be chained.
     bool sqs_ranges = false;
-    // Since version 12. The next two attributes are fixed when the queue is created.
+    // Since format version 12. The next two attributes are fixed when the queue is created.
     std::optional<bool> priorities{};  // delivers the highest priority first
     std::optional<bool> fair{};        // prefers the message group with the fewest in flight
     /// Validates the values by this broker's own ranges instead of the CMQ API's (limits.h), and
-    /// lets dead-letter queues be shared and chained. Since version 12.
+    /// lets dead-letter queues be shared and chained. Since format version 12.
     bool any_range = false;
     std::optional<bool> sqs_redrive{};  // dead-letters as SQS does. Since format version 13
     /// Lets SQS and SNS messages have 1 MiB, whatever `max_message_bytes` is. A request that sets
     /// only `max_message_bytes` turns this off. Since format version 13.
     std::optional<bool> sqs_sizes{};
-    std::optional<bool> results{};  // senders may fetch workers' results. Since version 16
-    /// Limits on messages in flight and deliveries per hour; seconds to pause. Since version 16.
+    // Since format version 16.
+    std::optional<bool> results{};  // senders may fetch workers' results
+    /// `rate` limits the deliveries per hour; `pause` suspends deliveries for that many seconds.
     std::optional<std::int64_t> max_in_flight{}, rate{}, pause{};
-    std::optional<std::int64_t> burst{};  // deliveries `rate` allows at once. Since version 17
-    std::optional<std::string_view> accepted{};  // muted `cmq doctor` findings. Since version 17
+    // Since format version 17.
+    std::optional<std::int64_t> burst{};         // the rate limit's burst size, in deliveries
+    std::optional<std::string_view> accepted{};  // the kinds of finding that `cmq doctor` omits
 };
 /// Returns the oldest format version that can encode `changes`.
 FormatVersion version_of(const AttributeChanges& changes);
 /// Names of the queue labels that record the progress of SQS message move tasks (amazon/moves.cpp).
 inline constexpr std::string_view move_task_label = "move:",
                                   cancelled_move_label = "cancelled move";
-/// Returns whether `changes` sets only queue labels that track an SQS message move task.
+/// Returns whether `changes` does nothing but record the progress of an SQS message move task.
 bool is_move_note(const AttributeChanges& changes);
 
 /// The attributes of a subscription that a request names; the others keep their value or default.
@@ -72,12 +74,12 @@ struct SubscriptionChanges {
     std::optional<std::int64_t> parallel{};  // concurrent pushes; 1: messages are pushed in order
     /// The limits of the subscription's backlog, beyond which the oldest messages are dropped.
     std::optional<std::int64_t> max_messages{}, max_bytes{};
-    // Since version 12.
+    // The next six fields exist since format version 12.
     std::optional<std::int64_t> max_receives{};      // attempts before dead-lettering
     std::optional<std::string_view> dead_letters{};  // the dead-letter queue; empty: none
     std::optional<bool> final_4xx{};  // a push that gets HTTP status 4xx is not retried
     std::optional<std::string_view> headers{}, basic_auth{}, content_type{};  // of HTTP pushes
-    // Since version 13, for SNS.
+    // Since format version 13, for SNS.
     std::optional<std::string_view> confirmation{};  // the state of SNS's confirmation handshake
     /// The topic ARN, token and base URL for SNS's subscribe and unsubscribe links (amazon::Links).
     std::optional<std::string_view> links{};
@@ -88,13 +90,13 @@ struct SubscriptionChanges {
     std::optional<bool> sns_rules{};
     /// SNS attributes that are stored and returned but mostly have no effect, as a JSON object.
     std::optional<std::string_view> kept{};
-    std::optional<std::int64_t> retention{};  // seconds. Since version 16
-    /// The limit on deliveries per hour, and the seconds to pause deliveries for. Since version 16.
+    std::optional<std::int64_t> retention{};  // seconds. Since format version 16
+    /// Deliveries allowed per hour, and seconds to pause deliveries for. Since format version 16.
     std::optional<std::int64_t> rate{}, pause{};
-    /// The seconds to wait before each retry of a push, from an SNS policy. Since version 16.
+    /// The seconds to wait before each retry of a push, from SNS. Since format version 16.
     std::optional<std::string_view> retry_delays{};
-    std::optional<std::int64_t> burst{};  // deliveries `rate` allows at once. Since version 17
-    std::optional<std::string_view> accepted{};  // muted `cmq doctor` findings. Since version 17
+    std::optional<std::int64_t> burst{};  // the rate limit's burst size. Since format version 17
+    std::optional<std::string_view> accepted{};  // muted `cmq doctor` findings; format version 17
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
@@ -106,14 +108,14 @@ struct PeekLoss {
     std::optional<std::int64_t> max_messages{}, max_bytes{};  // a subscription's backlog limits
     std::optional<bool> has_dead_letters{};
 };
-/// Asks what data a command would lose, without running it (broker/risks.h). Since version 18.
+/// Asks what data a command would lose, without running it. Since format version 18.
 struct PeekChange {
-    std::string queue{};    // the queue, topic or subscription that the command changes
+    std::string queue{};    // the queue, topic or subscription whose change is to be assessed
     std::string command{};  // the command to assess, in its binary encoding
 };
 struct PredictedLoss {
     std::string kind{};       // one of `loss_names` (api/risk.h), or a name from a later release
-    std::uint64_t count = 0;  // how many are lost; 0: only future messages are at risk
+    std::uint64_t count = 0;  // messages or jobs the change drops; 0: only future ones are at risk
     bool is_certain = false;  // The loss does not depend on any future event.
     std::string text{};       // describes the loss; printed after "would drop" or "may drop"
     std::vector<std::string> settings{};  // API names of the settings that can cause the loss
@@ -121,10 +123,10 @@ struct PredictedLoss {
 /// A forecast of the messages that a change would drop; the answer to PeekLoss and PeekChange.
 struct LossPeeked {
     std::uint64_t stored = 0, dropped = 0;  // undeleted messages: all, and those to be dropped
-    std::uint64_t rewindable = 0;  // deleted messages that no rewind could restore afterwards
-    /// The retention in seconds if a pause is so long that new messages would expire; otherwise 0.
+    std::uint64_t rewindable = 0;  // deleted messages that the change makes impossible to replay
+    /// The retention in seconds, if deliveries would be paused for longer than that; otherwise 0.
     std::int64_t outlasted = 0;
-    std::vector<PredictedLoss> losses{};  // only for PeekChange
+    std::vector<PredictedLoss> losses{};  // each kind of loss; empty for format version 17 queries
 };
 
 /// Name-value pairs that clients attach to a queue. The broker does not interpret them.
@@ -137,7 +139,7 @@ struct Attributes {
     std::int64_t visibility_timeout = 0;  // seconds
     std::int64_t max_message_bytes = 0;
     std::int64_t retention = 0;                         // seconds
-    std::int64_t rewind = 0;                            // seconds
+    std::int64_t rewind = 0;                            // seconds that deleted messages are kept
     std::int64_t retry_delay = 0, max_retry_delay = 0;  // seconds
     std::int64_t max_receives = 0, max_age = 0;         // `max_age` is in seconds; 0: no limit
     std::string dead_letters;
@@ -174,7 +176,7 @@ struct SubscriptionAttributes {
     std::string confirmation{}, links{}, redrive_policy{}, redrive_queue{};
     bool sns_rules = false;
     std::string kept{};
-    /// The retention in seconds, as last set. Until it is set, the topic's retention applies.
+    /// The retention in seconds. The initial value is not used: until set, the topic's applies.
     std::int64_t retention = backlog_retention.usual;
     /// The limit on deliveries per hour (0: none), and the seconds for which deliveries are paused.
     std::int64_t rate = 0, pause = 0;

@@ -67,11 +67,11 @@ struct HealthyWorker {
     bool is_busy = false;  // The worker holds a message, or has just finished one.
 };
 
-/// Counts the ready messages that the broker reserves for healthier workers than `worker`.
+/// Counts the ready messages that `worker` is not given, as other workers fail fewer jobs.
 struct Withholding {
     std::uint64_t worker = 0, messages = 0;
-    /// Why the worker does not get the messages. True: it has failed three different jobs in a row.
-    /// False: the messages have only one attempt left.
+    /// Why messages are withheld. True: the worker has failed three different jobs in a row.
+    /// False: they have only one attempt left, which is saved for a worker more likely to succeed.
     bool is_failing = false;
 };
 
@@ -79,9 +79,9 @@ struct Withholding {
 struct ConsumerList {
     std::vector<ConsumerView> consumers{};  // sorted by messages in flight, the most first
     std::uint64_t unattributed = 0;         // messages in flight that no listed consumer holds
-    bool tracks_workers = false;            // reports worker health; since format version 18
+    bool tracks_workers = false;            // The broker tracks failed jobs (format version 18).
     std::vector<HealthyWorker> healthy_workers{};
-    std::vector<Withholding> withholdings{};  // messages denied to unhealthy workers (version 19)
+    std::vector<Withholding> withholdings{};  // workers that are passed over; format version 19
 };
 
 }  // namespace cmq::broker

@@ -24,7 +24,7 @@ struct Diagnose {
     std::chrono::seconds idle{unattended_time.usual};  // how long messages may wait unreceived
     Namespace space{};                                 // the caller's namespace
     Rights rights{};
-    std::vector<std::string> subjects{};  // objects whose findings are exempt from truncation
+    std::vector<std::string> subjects{};  // names of queues etc. whose findings are listed in full
 
     bool is_for_operator() const { return rights.role == Role::cluster_operator; }
 };
@@ -66,7 +66,9 @@ struct OldestAttempt {
 
     std::uint64_t id = 0, receives = 0;
     State state = State::ready;
-    std::chrono::seconds age{0};  // time since first receive, less pauses and the first retry delay
+    /// The time since the message was first received, minus the queue's initial retry delay once it
+    /// has failed. If the queue was paused since then, counts from the end of the pause.
+    std::chrono::seconds age{0};
 };
 
 /// How many messages entered a queue, and were consumed or forwarded, in about ten minutes.
@@ -74,7 +76,7 @@ struct Throughput {
     std::uint64_t taken = 0;       // messages consumed within `span`; 0: deliveries have stalled
     std::uint64_t arrived = 0;     // messages that arrived within `span`
     std::chrono::seconds span{0};  // the period that `taken` and `arrived` cover
-    std::chrono::seconds age{0};   // the age of the oldest message that was consumed
+    std::chrono::seconds age{0};   // the greatest age of a message when consumed, within `span`
     std::optional<std::chrono::seconds> last{};  // time since a delivery last succeeded, if known
 };
 
@@ -95,43 +97,47 @@ struct QueueFacts {
     std::uint64_t id = 0;
     Namespace space{};  // the namespace as users see it, not an internal one derived from it
     Type type = Type::queue;
-    std::string name{};                    // for a cross-shard outbox, the source's name
+    /// The object's name. A buffer of messages bound for another shard has their source's name.
+    std::string name{};
     std::string target{}, dead_letters{};  // destination and dead-letter queue; empty: none
     std::string failure{};                 // why the last delivery failed
     Push push = Push::none;
     std::uint64_t subscriptions = 0;
     std::uint64_t messages = 0, ready = 0, in_flight = 0, parked = 0;
-    std::uint64_t bytes = 0, rewind_bytes = 0;  // all bytes; the estimated part kept for rewind
-    std::chrono::seconds waited{0};             // the longest that a message has been ready
+    /// The size of all stored messages, and an estimate for the deleted ones kept for replay.
+    std::uint64_t bytes = 0, rewind_bytes = 0;
+    std::chrono::seconds waited{0};  // the longest that a message has been ready
     bool is_paused = false, has_rate = false;
     std::uint64_t messages_max = 0, message_bytes_max = 0, bytes_max = 0;
-    std::uint64_t in_flight_max = 0, receives_max = 0;  // limits per queue and message; 0: none
+    /// How many messages may be in flight, and how often each may be received; 0: no limit.
+    std::uint64_t in_flight_max = 0, receives_max = 0;
     /// The id of the message that was received most often, and its number of receives.
     std::uint64_t most_received = 0, receives = 0;
     bool blocks_group = false;             // The most-received message blocks its FIFO group.
     std::vector<std::uint64_t> damaged{};  // the ids of damaged messages
     std::vector<RecentDrop> drops{};
-    // Since version 17:
+    // Since format version 17:
     std::string accepted{};        // the kinds of `cmq doctor` finding to omit, comma-separated
     bool waits_by_design = false;  // messages wait for a timed pause to end, or for the rate limit
     OldestAttempt attempt{};
     /// The time since a consumer was last seen; nothing if no consumer is listed.
     std::optional<std::chrono::seconds> consumer_seen{};
-    // Since version 18:
+    // The remaining fields exist since format version 18, unless noted.
     Throughput throughput{};
     std::vector<ExpiryStep> expiry{};  // when messages expire, earliest first; up to a day ahead
     std::chrono::seconds oldest{0};    // the age of the message that expires first
     /// How long the push endpoint has been failing; set only if the endpoint has worked before.
     std::optional<std::chrono::seconds> failing_for{};
-    std::optional<std::uint64_t> body_bytes{};  // the size of a schedule's message body
+    std::optional<std::uint64_t> body_bytes{};  // the message body's size, if `type` is `schedule`
     bool delay_fits = false;                    // The delivery delay is below the retention.
-    /// One of the first 64 messages is a dead letter from a visibility timeout. Since version 19.
+    /// One of the queue's next 64 messages was dead-lettered because its visibility timeout
+    /// expired. Since format version 19.
     bool has_timed_out_letter = false;
 };
 
 struct ShardFacts {
     std::vector<QueueFacts> queues{};
-    std::optional<std::uint64_t> next{};  // the next page's CollectFacts::from; nothing: last page
+    std::optional<std::uint64_t> next{};  // the queue id that starts the next page, if there is one
     bool is_partial = false;  // Some queues or topics are unavailable during a split or recovery.
     // Only on the first page:
     std::vector<NamespaceView> namespaces{};

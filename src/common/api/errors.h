@@ -14,7 +14,7 @@
 
 namespace cmq::api {
 
-/// Identifies the API errors that a broker::Reason does not: they have none, or share one.
+/// The API errors that have no broker::Reason (the broker's refusal code) of their own.
 enum class Row : std::uint8_t {
     parameter_format,
     not_repeatable,
@@ -50,7 +50,7 @@ enum class Row : std::uint8_t {
     none_deleted,
 };
 
-/// Identifies an API error by the broker's refusal reason or, if that does not suffice, by a Row.
+/// Identifies an API error. Converts implicitly from either of the two enums that name errors.
 struct ErrorId {
     constexpr ErrorId(broker::Reason reason) : value(static_cast<int>(reason)), is_reason(true) {}
     constexpr ErrorId(Row row) : value(static_cast<int>(row)) {}
@@ -59,15 +59,17 @@ struct ErrorId {
     bool is_reason = false;
 };
 
-/// Describes one error of the API: its numbers, and its texts for each audience.
+/// Describes one API error: its numeric codes, and its texts for the wire, CLI and web console.
 struct ErrorRow {
     ErrorId id;
-    int code, number;  // Numbers from 11000 on are our extensions to Tencent's CMQ API.
+    /// `code` is the response's error code. `number` is more specific and begins the message;
+    /// those from 11000 on are our extensions to Tencent's CMQ API.
+    int code, number;
     Code status;
     std::string_view text;  // the text on the wire, which never changes; %s stands for a parameter
     std::string_view sentence{};  // a clearer wording for users; empty if `text` is clear
-    std::string_view remedy{};    // advice on the command line; KIND and NAME are placeholders
-    std::string_view console{};   // replaces `sentence` in the web console
+    std::string_view remedy{};    // a CLI hint; KIND NAME stands for, say, "queue orders"
+    std::string_view console{};   // the wording for the web console, if it needs its own
 };
 std::span<const ErrorRow> error_table();
 /// Returns the description of the API error `id`. The reasons out_of_range, batch_size and
@@ -86,8 +88,8 @@ inline constexpr std::string_view namespace_guard = "namespace:";
 /// The prefix of a schedule's failure text if its next run time could not be computed.
 inline constexpr std::string_view plan_failure = "cannot compute the next run: ";
 
-/// Converts a broker's refusal to an Error: 4440 and "(10100)queue is not existed, or deleted" give
-/// the message "queue does not exist (10100)".
+/// Converts the error `code` and `message` of a broker's response to an Error with a clearer text.
+/// The error number that begins `message` moves to the end: "queue does not exist (10100)".
 Error error_of(int code, std::string_view message);
 /// Returns whether a broker's error `message` begins with the number of `id`, as in "(10100)".
 bool has_number(std::string_view message, ErrorId id);
@@ -98,7 +100,7 @@ bool says_console_off(std::string_view answer);
 /// Returns whether another cluster's error `message` says that a push to it had an invalid value.
 bool says_bad_value(std::string_view message);
 
-/// The cause of a failure, parsed from the failure text of a schedule, subscription or outbox.
+/// The cause of a failed delivery, parsed from the error text that the broker recorded for it.
 struct Obstacle {
     Error::Cause cause = Error::Cause::none;
     bool is_full = false;
