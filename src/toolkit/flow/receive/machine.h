@@ -1,17 +1,14 @@
-// flow/receive/machine.h: the state machine that decides all that a consumer does. It reads no
-// clock, socket or pipe: events and the time go in, and tasks, notices and the exit status come out
-// (events.h).
+// flow/receive/machine.h: the state machine that makes all decisions of a consumer. It does no I/O:
+// events and the time go in; I/O requests, lines for stderr and the exit status come out.
 //
-// A received message is in one phase, and its lease is renewed until it leaves State::table:
+// A received message waits, is processed (printed, forwarded, or given to a program), and is then
+// deleted or released. Its lease is renewed throughout. A printed or forwarded message is deleted
+// only once it was read from stdout or stored by the target queue. Waiting messages are released if
+// the consumer stops or stdout is read slowly. A failed message that this consumer must not receive
+// again is released only at exit.
 //
-//     hiding --> waiting --> working --> passed --confirmed--> settling --> (deleted or released)
-//                   |           |                                 ^
-//                   |           +--the job ends--+--> failed -----+   at the end, if it must not
-//                   |                            +----------------+   come back to us
-//                   +--we stop, or the reader is slow-------------+
-//
-// A slot (parallel worker) handles one batch at a time, and then receives the next. If the queue
-// allows it, a slot that prints or forwards prefetches, and so has many batches under way.
+// Each parallel worker ("slot") handles one batch at a time, and then receives the next. A worker
+// that prints or forwards also prefetches batches, if the queue's settings allow it.
 #pragma once
 
 #include <array>
@@ -53,7 +50,7 @@ struct Rules {
     // The following fields apply only when a program is run for the messages.
     std::uint64_t worker_id = 0;  // identifies this worker to the broker; 0: it is anonymous
     std::optional<LambdaRules> lambda{};
-    bool prints_output = false;  // A job's output is printed unless its sender awaits it.
+    bool prints_output = false;  // Print each program's output, unless it goes to the producer.
 };
 
 /// Returns whether prefetching pays: receiving from `queue` before earlier messages are deleted.
@@ -62,11 +59,10 @@ inline bool may_run_ahead(const client::QueueDetails& queue) {
     return !attributes.fifo && attributes.max_in_flight == 0 && attributes.rate == 0;
 }
 
-/// Returns how many messages of the queue have expired or were purged, as far as the broker tells.
 std::uint64_t expired_or_purged(const client::QueueDetails& queue);
 
-/// The state of a received message: its visibility timeout is being set (hiding), not yet started,
-/// in progress, printed or forwarded (passed), failed, or being deleted or released (settling).
+/// The state of a received message. `hiding`: its visibility timeout is being set. `passed`: it was
+/// printed or forwarded. `settling`: it is being deleted or released.
 enum class Phase : std::uint8_t { hiding, waiting, working, passed, failed, settling };
 /// The progress of the consumer's shutdown.
 enum class Stage : std::uint8_t { running, stopping, finishing, releasing };
@@ -89,17 +85,18 @@ struct Held {
     Steady arrived{};
     bool is_ahead = false;                // The message was prefetched.
     std::shared_ptr<const JobRun> run{};  // the job's result; null until the job has ended
-    std::string line{}, line_end{};  // a failure notice's text before and after the lease's outcome
+    std::string line{}, line_end{};  // the start and the end of the error line for a failed job
 };
 /// One of the consumer's parallel workers, which handles one batch at a time.
 struct Slot {
     std::deque<Key> waiting{};              // received messages whose processing has not started
     std::array<std::uint32_t, 6> counts{};  // this worker's message counts, indexed by Phase
     std::uint32_t asked = 0;                // messages requested by pending receives
-    std::uint32_t tasks = 0;                // unfinished tasks on this worker's own thread
-    std::uint32_t plain_deletes = 0;  // deletes left until a delete may also receive messages again
-    bool is_idle = false;             // This worker's last receive returned no message.
-    bool rests = false;  // This worker's wait for messages has expired, so it receives no more.
+    std::uint32_t tasks = 0;                // operations queued or running on this worker's thread
+    /// How many more deletes to send alone before again combining a delete with the next receive.
+    std::uint32_t plain_deletes = 0;
+    bool is_idle = false;  // This worker's last receive returned no message.
+    bool rests = false;  // This worker has stopped receiving: no message came in the allowed time.
     Steady retry_overdue = Steady::max();  // when the last failed job's redelivery is overdue
     std::uint32_t& count(Phase phase) { return counts.at(static_cast<std::size_t>(phase)); }
     std::uint32_t count(Phase phase) const { return counts.at(static_cast<std::size_t>(phase)); }
@@ -110,8 +107,8 @@ struct BackOff {
     std::set<std::string> failed{};  // up to three messages that failed since the last success
     Duration pause{0};
     Steady until{};
-    Steady others_work_until{};  // when to ask the broker again whether healthier workers exist
-    bool is_alone = false;       // No healthier worker was found since the last failure.
+    Steady others_work_until{};  // when to check again for consumers whose jobs succeed
+    bool is_alone = false;  // Since our last failed job, we found no consumer whose jobs succeed.
 };
 
 /// The state of a consumer's state machine. The caller initializes `rules`, `queue` and `now`.
@@ -138,7 +135,8 @@ struct State {
     std::uint64_t wanted = rules.end.count;  // how many more messages to request from the broker
     std::uint32_t window = 1;                // the prefetch window, in batches of messages
     bool keeps_up = !rules.is_paced;  // The latest message was printed or forwarded promptly.
-    bool has_gap = false;  // Pending prefetches would overtake released or skipped messages.
+    /// Messages were released or left out of a response, so prefetched ones would be out of order.
+    bool has_gap = false;
     ReaderIs reader = ReaderIs::reading;
     Steady next_attributes = queue ? begun + std::chrono::seconds{10} : Steady{};
 
@@ -150,7 +148,8 @@ struct State {
     std::optional<std::pair<Steady, std::uint64_t>> empty_since{};
     bool has_found_empty = false;
     std::uint64_t lost = 0;  // an upper bound on the messages leased to us in lost responses
-    Steady hidden_until{};   // --drain waits until then for messages of lost responses to reappear.
+    /// After a lost receive response: when its messages are visible again. --drain waits for that.
+    Steady hidden_until{};
 
     // The following fields track whether the broker is reachable.
     bool was_reached = queue.has_value();
@@ -172,7 +171,7 @@ struct State {
 };
 
 /// Advances the state machine by the `events` since the last step (none at the start), and returns
-/// what the shell must do. Do not call it again after Actions::exit is set.
+/// the I/O that the caller must perform. Do not call it again after Actions::exit is set.
 Actions step(State& state, std::vector<Event> events, Now now);
 
 inline std::uint64_t taken(const State& state) { return state.passed + state.tally.taken(); }

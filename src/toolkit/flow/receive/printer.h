@@ -1,7 +1,6 @@
-// flow/receive/printer.h: prints messages, and confirms each one once its bytes are consumed.
-//
-// A file or a terminal consumes bytes when they are written. A pipe holds them until its reader
-// reads them, and drops them when that reader ends. ReaderWait decides how long to wait.
+// flow/receive/printer.h: prints received messages, and tells the consumer when each may be deleted
+// from the queue. For a file or a terminal, that is once the message is written. For a pipe, it is
+// once the process at the other end has read it, because unread bytes are lost if that one exits.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +21,8 @@ class Printer final : public Handler {
 public:
     struct Options {
         Coding coding = Coding::none;
-        bool awaits_reader = false;  // waits for stdout to be read, even at the risk of deadlock
+        /// Exit only once stdout was read. This deadlocks if the reader first waits for our exit.
+        bool awaits_reader = false;
     };
 
     /// `output` monitors the stream that `printer` writes to. The references must outlive this.

@@ -36,7 +36,8 @@ public:
         std::string queue;
         Lane lane = Lane::slot;
         Repeat repeat{};  // retries deletes and failed jobs' releases; may be empty
-        OwnTimeouts* own_timeouts = nullptr;  // detects visibility timeouts set by jobs; or null
+        /// If set, keeps renewals from overwriting a visibility timeout that a Lambda handler set.
+        OwnTimeouts* own_timeouts = nullptr;
     };
 
     /// `client` and `stop` must outlive this object.
@@ -65,7 +66,7 @@ private:
     const StopSignal& stop_;
     Options options_;
     std::unique_ptr<client::Pipeline> pipeline_;
-    std::size_t asked_ = 0;    // how many of the queued tasks are already in the pipeline
+    std::size_t asked_ = 0;    // how many queued requests were already sent on `pipeline_`
     bool is_cut_off_ = false;  // The pipeline has failed, and gets no more requests.
     bool has_answered_ = false;
     /// The error of an unanswered request; the requests queued behind that one fail untried.

@@ -1,8 +1,8 @@
 // flow/receive/shell.h: gives the consumer's state machine its threads, clients and clock.
 //
-// Each Lane (events.h) has a thread and a client. The thread that has done a task steps the machine
-// itself, so a slot's receive, job and delete follow each other without waking another thread. The
-// first slot runs on the caller's thread, and the thread that renews leases also runs the timer.
+// Each parallel worker has a thread and a client; the first uses the caller's thread. Three more
+// threads prefetch, delete or release, and renew leases; the last also runs the timer. A thread
+// that completes an operation advances the state machine itself, so no other thread has to wake.
 #pragma once
 
 #include <condition_variable>
@@ -25,12 +25,12 @@
 
 namespace cmq::cmd::receiving {
 
-/// Prints, forwards or runs a program for the messages of one parallel worker, on its own thread.
+/// Processes one worker's messages on its thread: prints them, forwards them, or runs a program.
 class Handler {
 public:
     virtual ~Handler() = default;
 
-    /// Processes a batch of messages. Returns Passed if it prints or forwards them, else JobEnded.
+    /// Processes a batch of messages, and returns the outcome for the consumer's state machine.
     virtual Answered::Answer start(Start task) = 0;
     /// Does background work while the worker is idle. It may block until `has_task` returns true.
     virtual void attend(const std::function<bool()>& /*has_task*/) {}
@@ -54,12 +54,12 @@ public:
         std::function<void(client::Client&)> keep_alive{};
     };
 
-    /// `clients`, one per parallel worker, must outlive the shell. Other threads use `connect`.
+    /// `clients`, one per worker, must outlive this. `connect` opens those of background threads.
     Shell(std::span<client::Client> clients, client::Options broker, Connect connect);
 
     /// Runs the consumer to its end, and returns its exit status. Call it once.
     Status run(const Environment& environment, Parts parts);
-    /// Cancels the pending long polls. Thread-safe; call it repeatedly after a signal.
+    /// Cancels long polls. Thread-safe. Repeat it until `run` returns, as a poll may be starting.
     void cancel();
 
     // Passes an event to the consumer's state machine. A Handler calls it during `run`.
@@ -98,7 +98,7 @@ private:
 
     std::mutex mutex_;                          // guards all members below
     const Environment* environment_ = nullptr;  // null outside `run`
-    std::deque<Worker> workers_;                // the parallel workers, then the shared threads
+    std::deque<Worker> workers_;                // one entry per thread, background threads last
     std::optional<State> machine_;
     Steady wake_at_ = Steady::max(), deadline_ = Steady::max();
     bool is_cancelled_ = false;  // A call of `cancel` has not yet reached the state machine.

@@ -18,7 +18,7 @@ std::string identity_of(const client::KnownMessage& message);
 /// Counts the messages for which a worker ran its program, and those that failed or stay undeleted.
 class Tally {
 public:
-    /// The latest execution of the program for a message that this worker has not deleted.
+    /// The latest run of the user's command for a message that this worker has not deleted.
     struct Run {
         enum class Result : std::uint8_t { succeeded, failed, undeleted };
         std::string handle{};
@@ -37,14 +37,15 @@ public:
 
     /// Records that the program was executed for `message`, replacing any earlier attempt's result.
     void note_run(const client::Message& message, bool has_failed, Steady now);
-    // note_deleted and note_left do nothing if a later delivery of the message was processed.
+    /// Records the deletion, unless a later delivery of the message has been processed since.
     void note_deleted(const client::Message& message);
-    /// Records that the message was not deleted. `lease` is the outcome that the broker reported.
+    /// Records that the message was not deleted, unless a later delivery has been processed since.
+    /// `lease` is the outcome that the broker reported.
     void note_left(const client::Message& message, const client::LeaseOutcome& lease,
                    bool was_last_attempt, Steady ready_again);
 
-    /// Stops counting a failed message if `was_taken` says that another worker received it since.
-    /// `lost` failures stay counted, because that many messages expired or were purged instead.
+    /// Removes from the failure count each message that `was_taken` says another worker received.
+    /// Leaves `lost` messages in the count, since that many may have expired or been purged.
     void forgive(const std::function<bool(const Run&)>& was_taken, std::uint64_t lost);
     /// Describes for the user what became of the undeleted messages. `others` is the phrase for
     /// messages without a final outcome, such as "will be delivered again".

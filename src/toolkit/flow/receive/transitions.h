@@ -1,5 +1,5 @@
 // flow/receive/transitions.h: the functions that the source files of the consumer's state machine
-// share. Each `on` handles the answer to a task.
+// share. Each overload of the function `on` handles the result of one kind of I/O operation.
 #pragma once
 
 #include <chrono>
@@ -29,13 +29,13 @@ void say_news(State& state, std::string line);
 void wake_at(State& state, Steady time);
 
 // Defined in asking.cpp: prefetching, receives, broker outages, and whether the consumer should end
-/// Issues receives until the prefetch window of the parallel worker `slot` is full. Only while the
-/// window is one batch may a receive long-poll, or end the consumer by finding no message.
+/// Issues receives until the prefetch window of the parallel worker `slot` is full. Prefetching
+/// receives never long-poll, and their empty responses never make the consumer exit.
 void ask(State& state, std::uint32_t slot);
 Error out_of_time(const State& state);
 /// Returns how many new messages to receive in the request that deletes `deleted` messages, saving
-/// a round trip. A lost response leaves the new messages in flight until their leases end, so the
-/// result is 0 unless the consumer would wait for their redelivery.
+/// a round trip. If the response is lost, the new messages stay invisible until their leases end.
+/// The result is therefore 0 for a consumer that might exit before then.
 std::uint32_t claim_with_delete(State& state, std::uint32_t slot, std::size_t deleted);
 void on(State& state, std::uint32_t slot, Lane lane, Received&& answer);
 /// Accepts the messages that were received in the same request as a delete.
@@ -47,9 +47,9 @@ void want_attributes(State& state);
 void on(State& state, std::uint32_t slot, Looked&& answer);
 
 // Defined in holding.cpp: received messages, their leases, their processing, deletes and releases
-/// Returns how many messages count against a parallel worker's prefetch window. Messages that only
-/// wait for the consumer to exit do not count. With --no-ack, printed messages still in the stdout
-/// pipe count only once the queue is empty.
+/// Returns how many messages a worker has requested or is handling, which limits its prefetching.
+/// Failed messages do not count. Printed messages count while we wait for them to be read from a
+/// pipe; with --no-ack, we wait for that only once the queue is empty.
 std::uint32_t load(const State& state, const Slot& slot);
 bool is_busy(const State& state);
 void set_phase(State& state, Held& held, Phase phase);
@@ -64,12 +64,12 @@ void on(State& state, Extended&& answer);
 /// Starts processing the waiting messages of the parallel worker `slot`, if that worker is free.
 void hand_over(State& state, std::uint32_t slot);
 void on(State& state, Passed&& answer);
-/// Deletes messages that were read from our stdout or stored by the target queue, unless --no-ack.
+/// Deletes messages that were successfully printed or forwarded. With --no-ack, only forgets them.
 void confirm(State& state, const std::vector<Key>& keys);
 void reject(State& state, const std::vector<Rejected>& messages);
 void on(State& state, std::uint32_t slot, Deleted&& answer);
-/// Releases the unstarted messages of the parallel worker `slot` for which `is_chosen` is true. To
-/// keep the order, prefetching stops, and the messages of pending receives are released too.
+/// Releases each message that is waiting for the worker `slot` and satisfies `is_chosen`. To keep
+/// messages in order, it also stops prefetching; prefetched messages that arrive late are released.
 void release_waiting(State& state, std::uint32_t slot,
                      const std::function<bool(const Held&)>& is_chosen);
 /// Releases messages that nobody has processed, without counting a delivery attempt.
@@ -86,8 +86,9 @@ void report_delete(State& state, const Held& held, const Deleted& answer);
 /// healthier workers. Asks the broker for its workers if it is not known whether any is healthier.
 bool backs_off(State& state, std::uint32_t slot);
 void on(State& state, WorkersListed&& answer);
-/// Once the queue is empty, stops counting the failed jobs that another worker took. A job may also
-/// have expired or been purged; the broker counts those, but does not say which they were.
+/// Once the queue is empty, removes from this consumer's failure count the messages that another
+/// consumer has received since. The result is an estimate: the broker says how many messages
+/// expired or were purged, but not which.
 void forgive_taken_jobs(State& state);
 /// Returns the exit status for the jobs: an error if any failed or was not deleted.
 Status verdict_on_jobs(const State& state);

@@ -1,8 +1,7 @@
-// flow/send/results.h: waits for the jobs of a ticket (a batch), and prints their results.
+// flow/send/results.h: waits for a batch of jobs (a "ticket"), and prints their results.
 //
-// The broker keeps the results in the order of the sends, so the client holds at most one page. A
-// result of an unnamed ticket is deleted from the broker once the output's reader has read it. A
-// named ticket keeps its results.
+// The broker keeps the results in send order, so the client holds at most one page. If the user
+// named the batch, they stay on the broker. Otherwise each is deleted once read from our stdout.
 #pragma once
 
 #include <chrono>
@@ -32,9 +31,9 @@ namespace cmq::cmd {
 std::vector<std::string> result_keys();  // Returns the result fields that templates may use.
 /// Fails with `invalid` if `pattern` uses a key not in `keys`. `reason` ends the error text.
 Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason);
-/// Returns the tickets (batches of jobs) of `queue`. For error texts, `attempt` names the action,
-/// and `features` (a plural noun) what needs tickets. Fails with `invalid` if the broker is too
-/// old for tickets, or with the broker's error.
+/// Returns the tickets (batches of jobs) of `queue`. Fails with `invalid` if the broker is too old.
+/// attempt   the action, as in the error text "could not <attempt> <queue>"
+/// features  a plural noun for what the user asked for, used in the error about an old broker
 Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
                                                        const std::string& queue,
                                                        std::string_view attempt,
@@ -54,7 +53,7 @@ struct ResultOptions {
     bool is_unordered = false, is_detached = false, awaits_reader = false;
     TimeLimit::ReaderTime reader_time = TimeLimit::ReaderTime::counted;
 
-    /// Declares the command-line options for these fields. Each needs the option `partner`, if any.
+    /// Declares the command-line options. If `partner` names an option, they apply only with it.
     void describe(Arguments& arguments, const std::string& partner = {});
     Status check(const Form& form, const std::string& ticket) const;
 };
@@ -69,14 +68,14 @@ public:
                     std::unique_ptr<OutputMonitor> output = monitor_standard_output());
 
     void note_sent(std::span<const std::string> ids);  // counts sent jobs, by their message ids
-    /// Prints results until all are in, a signal comes, or `has_other_work` returns true.
-    /// errors  partial: --halt cancelled the batch, so send no more jobs; those of the broker.
+    /// Prints results until all are in, a signal comes, or `has_other_work` returns true. Fails if
+    /// a request fails, or with Code::partial if --halt cancelled the batch; then stop sending.
     Status collect(const std::function<bool()>& has_other_work);
-    /// Prints the remaining results, or else the command that resumes collecting them.
-    /// errors  partial: some jobs did not succeed, or another client took results; internal: no job
-    ///         succeeded; those of the broker.
+    /// Prints the remaining results; if detached or interrupted, prints the command to get them.
+    /// Fails with Code::partial if some jobs failed or another client took results, with
+    /// Code::internal if no job succeeded, or with the error of a failed request.
     Status finish();
-    /// Requeues the jobs that did not succeed, waiting while the queue is full, and calls `finish`.
+    /// Requeues the unsuccessful jobs, waiting while the queue is full, then prints the results.
     Status retry();
     void say_how_to_resume();
 
@@ -95,8 +94,8 @@ private:
     bool follows_new_ticket();
     void skip_through(std::uint64_t job);
     Status note_halt();
-    /// Returns whether to stop reading input because --halt cancelled the batch. A repeated send
-    /// first reads the input of all jobs already stored, so that all their results are printed.
+    /// Returns whether to stop reading input because --halt cancelled the batch. Stays false until
+    /// we have read as many jobs as the broker has in the batch, so that all their results print.
     bool refuses_input() const { return is_halted_ && printable_ >= counts_.jobs; }
     void explain_stall();
     Status print_result(const client::JobResult& result);
@@ -127,31 +126,32 @@ private:
     std::uint64_t sent_ = 0, last_id_ = 0;
     std::uint64_t closed_jobs_ = 0;  // sent jobs whose batch another client collected and closed
     std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, cancelled_ = 0, without_program_ = 0;
-    std::optional<std::uint64_t> collected_earlier_{};  // results that earlier commands collected
+    std::optional<std::uint64_t> collected_earlier_{};  // number of results taken by earlier runs
     std::string first_without_program_;
     std::uint64_t through_ = 0;  // The results of all jobs up to this number are printed.
-    std::uint64_t printable_ = UINT64_MAX;  // the last job to print: input was read this far
+    std::uint64_t printable_ = UINT64_MAX;  // Results print only up to this job, the last one sent.
     std::set<std::uint64_t> window_{};  // for --unordered: the lowest job numbers not yet printed
-    std::uint64_t window_end_ = 0;      // for --unordered: the highest job number to ask for yet
-    std::uint64_t page_after_ = 0, page_end_ = 0;  // the job numbers that an --unordered page spans
-    std::uint64_t finished_before_ = 0;  // finished jobs when the current --unordered scan began
+    std::uint64_t window_end_ = 0;      // for --unordered: the highest number ever put in `window_`
+    /// For --unordered: the latest request for results covered job numbers in (after, end].
+    std::uint64_t page_after_ = 0, page_end_ = 0;
+    std::uint64_t finished_before_ = 0;  // finished jobs as of the start of this round of polling
     /// The last job whose result was read from our stdout but not acknowledged to the broker, or 0.
     std::uint64_t unacknowledged_ = 0;
     bool is_waiting_ = false;  // Some results are still outstanding.
     bool is_halted_ = false, is_sender_ = false;
     bool is_broker_older_ = false;  // The broker predates format version 18, so cannot do --halt.
-    Steady next_look_{};  // the earliest next poll for results while the caller has other work
+    Steady next_look_{};  // Until then, sending more jobs takes priority over polling for results.
     Steady stalled_since_ = clock_.steady();
     std::optional<Error> failure_{};  // the error that ended the collection of results
 };
 
-/// Sends a named batch of jobs (ticket), numbered by input position; the broker stores only those
-/// it lacks. Sending stops at a refused job, so the stored jobs are a prefix of corrected input.
+/// Sends a named batch of jobs, numbered by input position; the broker skips numbers it already
+/// has. Sending stops at the first refused job, so the user can fix the input and send it again.
 class BatchSender {
 public:
     using Restart = std::optional<client::Ticket::PrintedBy>;
 
-    /// With `restarts`, the first send replaces a batch of this name whose results were printed.
+    /// If `restarts` is set and the batch's results were already printed, the batch starts afresh.
     explicit BatchSender(ResultCollector& results, Restart restarts = {})
         : results_(results), restarts_(restarts) {
         results.is_sender_ = true;
@@ -162,7 +162,7 @@ public:
     Status flush();
     /// Marks the batch complete, unless `read` is an input error, and prints the remaining results.
     Status finish(const Status& read);
-    std::uint64_t sent() const { return results_.sent_; }  // includes jobs the broker already had
+    std::uint64_t sent() const { return results_.sent_; }  // includes duplicates of an earlier run
 
 private:
     Status send(std::span<const OutgoingMessage> jobs);

@@ -47,9 +47,9 @@ LambdaEvent lambda_event_of(const std::string& queue, const LambdaRules& rules,
 /// Returns the Lambda response at the end of a program's `output`, without the log lines before it.
 std::string_view lambda_response_in(std::string_view output);
 
-/// Returns those of `ids` that the response at the end of a program's `output` lists as failed.
-/// With Runtime::none, lines before the response are taken for its log.
-/// errors  invalid: the whole batch has failed; the error text continues "the response ...".
+/// Returns those of `ids` that the response at the end of a program's `output` lists as failed. Log
+/// lines may precede the response only if the program uses no runtime API. A malformed response
+/// fails all messages: the error is Code::invalid, with a text such as "is not JSON".
 Result<std::set<std::string>> failed_items_in(std::string_view output,
                                               std::span<const std::string> ids, Runtime runtime);
 

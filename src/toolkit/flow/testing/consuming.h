@@ -12,8 +12,7 @@
 
 namespace cmq::cmd {
 
-/// Returns the state, such as "inflight", of each undeleted message with one of these sequences.
-/// errors  the broker's, with advice added.
+/// Returns the state, such as "inflight", of each undeleted message, by its sequence number.
 Result<std::map<std::uint64_t, std::string>> phases_of(client::Client& client,
                                                        const std::string& queue,
                                                        const std::set<std::uint64_t>& sequences);
@@ -22,7 +21,7 @@ Result<std::map<std::uint64_t, std::string>> phases_of(client::Client& client,
 /// Other messages stay as they were.
 /// ids      message ids by sequence number
 /// timeout  how long to wait for a message that another consumer has received
-/// errors   exists: a message could not be deleted; the broker's, with advice added.
+/// Fails with Code::exists if a message remains in the queue, or with a failed request's error.
 Status consume(client::Client& client, const Interrupt& interrupt, const std::string& queue,
                const std::map<std::uint64_t, std::string>& ids, std::chrono::milliseconds timeout);
 

@@ -41,7 +41,8 @@ private:
 /// Runs the checks of `cmq expect` against a broker.
 class Expecting {
 public:
-    /// With `consume`, a message counts for only one expectation, and only when it can be deleted.
+    /// `consume` deletes matching messages, so each can satisfy only one expectation. A message
+    /// that is in flight or delayed cannot be deleted, so it does not count yet.
     enum class Mode : std::uint8_t { observe, consume };
 
     /// Starts watching the queues. An error is reported later, with the expectations it concerns.
@@ -51,11 +52,12 @@ public:
               testing::Settings settings);
 
     bool watches_any() const;
-    bool is_sampling() const;  // Returns whether polling a queue may miss consumed messages.
+    /// Returns whether the broker is too old to record arrivals, so we may miss deleted messages.
+    bool is_sampling() const;
     /// Reads the messages that have arrived in the watched queues. Call it often outside `check`.
     void poll();
     /// Waits for the verdict on the expectation with this index; call it for each in turn.
-    /// errors  the broker's, with advice added: there is no verdict.
+    /// An unmet expectation is a normal result; an error means that it could not be checked.
     Result<expect::Outcome> check(std::size_t index);
     /// With --strict, after `check`: returns the verdict on dropped messages, refused requests and
     /// leftover messages that no expectation covers. Returns nothing if `check` returned an error.
@@ -73,8 +75,9 @@ private:
     /// The temporary subscription and the matched messages of one expectation.
     struct Case {
         std::optional<LiveSubscription> live;  // the temporary subscription, if a topic is checked
-        std::map<std::string, std::uint64_t> claimed;  // sequences to delete, by message_label
-        std::set<std::uint64_t> delayed;  // sequences of messages that matched while still delayed
+        /// Sequence numbers of the matching messages that --consume will delete, by unique name.
+        std::map<std::string, std::uint64_t> claimed;
+        std::set<std::uint64_t> delayed;  // sequence numbers of matches that were not yet visible
     };
     /// A matching message that --consume cannot delete yet, because it is in flight or delayed.
     struct Deferred {
@@ -86,13 +89,14 @@ private:
         std::vector<std::size_t> cases;  // indexes of the queue's expectations, ascending
         Status health;
         std::vector<Deferred> deferred;
-        std::uint64_t surplus = 0;  // messages read only for the total in the success report
+        std::uint64_t surplus = 0;  // extra messages read after the verdict, only to count them
         bool is_cut = false;        // Reading stopped early, so message counts are lower bounds.
     };
 
     struct Scheduled {
         std::set<std::string> bodies{};
-        std::uint64_t checked = 0;  // Schedules sent all undeleted messages before this sequence.
+        /// Every message with a lower sequence number is deleted or came from a recurring schedule.
+        std::uint64_t checked = 0;
     };
 
     Time now() const;
@@ -126,8 +130,8 @@ private:
     std::optional<std::map<std::string, Scheduled>> scheduled_;
     /// For each consumer id: when the consumer was checked, and whether it was running its job.
     std::map<std::uint32_t, std::pair<Time, bool>> running_;
-    std::optional<Time> held_;     // when we last renewed the pause of the broker's clock
-    std::optional<Status> ended_;  // the outcome of the strict-mode check; set when it begins
+    std::optional<Time> held_;     // when we last paused the broker's clock; a pause lasts 10 s
+    std::optional<Status> ended_;  // for --strict: any error of the test run; unset until it starts
 };
 
 }  // namespace cmq::cmd

@@ -1,10 +1,8 @@
-// flow/testing/record.h: what has happened in one run of `cmq expect`.
+// flow/testing/record.h: the data that one run of `cmq expect` collects about the broker and its
+// messages. The test's next action (step.h) and its reports (findings.h) derive from this data.
 //
-//     broker --> Expecting --> Observation, arrivals --> Record --> step (step.h)
-//                                                          +------> findings (findings.h)
-//
-// Only Expecting (expecting.h) reads a clock or asks the broker. An arrival is dated in the
-// broker's time, which is how far the run has moved the clock. Real time only limits the waits.
+// This code does no I/O and reads no clock. A message's arrival is dated in simulated time: how far
+// the test had advanced the broker's clock. Real time only limits how long the test waits.
 #pragma once
 
 #include <chrono>
@@ -32,8 +30,8 @@ struct Settings {
     std::vector<std::string> ignored{};
 };
 
-/// The broker's state at one moment between `asked` and `answered`, in real time since the command
-/// began. The queues are read after `activity`, so the test sees all output of an idle broker.
+/// A snapshot of the broker, taken between `asked` and `answered` (real time since the start). The
+/// test reads the queues afterwards, so if the snapshot shows no work, no message is still to come.
 struct Observation {
     Time asked{}, answered{};
     broker::Activity activity{};
@@ -58,7 +56,7 @@ struct Entry {
     Status health;      // an error: the expectation cannot be judged
     /// How far the broker's clock may have moved by the end of this expectation; 0: not at all.
     Time deadline;
-    Time needed{0};                   // how far the clock had moved at the last required message
+    Time needed{0};  // the simulated time at which the latest of the expected messages arrived
     std::optional<Time> began;        // when the check of this expectation began, in real time
     std::set<std::string> schedules;  // schedules that fired just before a message arrived
     bool is_decided = false, listens_to_end = false;
@@ -68,7 +66,7 @@ struct Entry {
 struct Lease {
     Time began{};
     Time renewed{};  // when a receive or an extension last renewed the lease
-    Time touched{};  // the last renewal, or the consumer's last use of a lease of this queue
+    Time touched{};  // when its holder last renewed or ended any lease on the same queue
     Time length{};   // the lease's duration, counted from its last renewal
     Time due_in{};
     std::uint64_t extensions = 0;
@@ -77,20 +75,20 @@ struct Lease {
     bool has_run_out = false;  // The lease would have ended had the test not paused the clock.
 };
 
-/// The state of one check: the waits and the advances of the broker's clock that lead to the
-/// verdict on one expectation, or in strict mode on all of them.
+/// The state of `cmq expect` while it waits for one assertion to pass or fail, advancing the
+/// broker's clock as needed. With --strict, a single Turn covers all assertions of the test.
 struct Turn {
     std::optional<std::size_t> entry{};
     Time advance{}, advanced{};  // how far the broker's clock may move, and has moved
     Time within{}, quiet_period{}, shortest{}, busy_limit{};
     Time began{};
-    Time rested{};  // time of the last clock advance or, without --strict, of the last idle broker
+    Time rested{};  // when we last moved the broker's clock or (unless --strict) saw it idle
     Time active{};  // when the broker was last seen busy
-    Time sound{};   // the last moment at which no part of the test had failed
-    std::uint64_t progress = 0;  // the broker's work counter as last seen; a change means activity
-    bool has_stepped = true;  // The broker's clock has just advanced, or the check has just begun.
+    Time sound{};   // the latest real time at which the test had no failure yet
+    std::uint64_t progress = 0;   // the broker's work counter as last seen; a change means activity
+    bool has_stepped = true;      // The next poll restarts the broker's idle and busy timers.
     bool has_waited_out = false;  // The expectation's time limit has expired at least once.
-    /// Since the broker was last quiet, the clock has advanced only to fire recurring schedules.
+    /// The test is advancing the broker's clock only to fire recurring schedules, with no pauses.
     bool runs_schedules_only = false;
     bool was_too_busy = false, has_ended_at_warning = false;
     expect::Judge::Verdict verdict = expect::Judge::Verdict::open;
@@ -100,7 +98,7 @@ struct Turn {
 struct Record {
     Record(const std::vector<expect::Expectation>& expectations, Settings its);
 
-    /// Offers a message to the expectation `index`. Returns whether the expectation needs it.
+    /// Checks a message against assertion `index`. Returns whether it is an expected message.
     bool add_arrival(std::size_t index, const client::PeekedMessage& message, Time now);
     /// Records the broker's state. Returns whether a lease has ended since the last observation.
     bool add_observation(Observation observation);
@@ -111,7 +109,7 @@ struct Record {
     bool is_ignored(const std::string& name) const;  // true also for other namespaces
     /// Returns whether messages may be left in `queue` even if no expectation names it.
     bool is_exempt(const std::string& queue) const;
-    /// Returns the messages in the broker that count as left over if the test ends now.
+    /// Returns the messages that would fail a --strict test by still being in their queues.
     broker::Activity unfinished() const;
     /// Returns the ready messages that a consumer has yet to process.
     broker::Activity unreceived() const;
@@ -122,23 +120,23 @@ struct Record {
 
     Settings settings;
     std::vector<Entry> entries;
-    /// The queues that the test ignores, those that expectations name but that may keep messages,
-    /// and those that must be empty at the end.
+    /// Sets of queues. `ignored`: not checked. `named`: checked, and messages may remain in them.
+    /// `ending_empty`: checked, and must be empty at the end.
     std::set<std::string> ignored, named, ending_empty;
     Time advanced{0};  // how far this run has moved the broker's clock
     Turn turn;
     Observation last;
     std::uint64_t arrivals = 0;
-    /// Each dead letter's source queue, by its present queue and its label; empty if expected.
+    /// The source queue of each dead letter, by queue and message; "" if the test expected it.
     std::map<std::string, std::map<std::string, std::string>> dead_letters;
     std::map<std::pair<std::string, std::uint64_t>, Lease> leases;  // by queue, lease number
-    std::set<std::string> past_grace;  // queues where advancing the clock expired an unused lease
-    /// The queues that had messages not sent by a recurring schedule when the test moved the clock.
+    std::set<std::string> past_grace;  // queues where the test let an idle consumer's lease expire
+    /// The queues that held ordinary messages (not from a schedule) at any simulated time jump.
     std::set<std::string> unscheduled;
     std::set<std::string> fired;                  // schedules fired by the latest clock advance
     std::set<std::string> ever_fired;             // schedules fired by any clock advance so far
     std::set<std::string> hints;                  // hints already shown in a failure report
-    std::map<std::string, std::string> warnings;  // warning texts, by kind and queue or topic
+    std::map<std::string, std::string> warnings;  // texts, keyed by "<warning type> <queue>"
     bool has_abandoned = false;                   // A message was received often but never deleted.
 
 private:
@@ -147,15 +145,15 @@ private:
 
     struct Counted {
         broker::Incident incident{};
-        std::uint64_t before = 0;  // the incident's count at the first observation
+        std::uint64_t before = 0;  // how often the incident had occurred before the test began
     };
     std::map<std::string, Counted> incidents_;
     bool has_observed_ = false;
 };
 
-/// Returns what a report calls the message: its id, and the source of a dead letter.
+/// Returns the message's id for display; for a dead letter, "<id> from <source queue>".
 std::string message_name(const client::PeekedMessage& message);
-/// Returns a unique label: message_name, a space, and which copy of a published message this is.
+/// Returns a unique key for the message, even among copies of a published message that share an id.
 std::string message_label(const client::PeekedMessage& message);
 
 }  // namespace cmq::cmd::testing

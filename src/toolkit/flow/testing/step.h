@@ -1,21 +1,21 @@
-// flow/testing/step.h: decides what a test does next: wait, move the clock, or give its verdict.
+// flow/testing/step.h: decides whether `cmq expect` waits, advances the broker's clock, or ends.
 //
-// Both modes wait while the broker is busy, and fail if it stays busy. Once the broker is idle:
+// The test waits while the broker is busy, and fails if it stays busy. Each expectation (assertion)
+// has two limits: `advance` for simulated time, and `within` for waiting in real time.
 //
-// Default mode checks each expectation (entry) in turn, and may move the broker's clock by its
-// `advance`. The clock also runs by itself, and moving it (a step) never expires a lease.
+// By default, expectations are checked one by one. While the broker is idle, its clock jumps to the
+// next timer that `advance` allows, but never expires a lease. Then the check ends once the
+// expectation is met or `within` has passed.
 //
-//     something is due in the rest of `advance`                    step to it
-//     the entry is met, or `within` has passed                     end
+// With --strict, all are checked at once, and the clock moves only by jumps. A jump may expire a
+// lease that nobody renewed for --lease-grace, unless `cmq receive` is still running its job. While
+// the broker is idle, the first rule that applies decides:
 //
-// Strict mode checks all entries at once. The clock is paused, and a step may expire a lease left
-// unused for the grace period, unless `cmq receive` still runs its job.
-//
-//     an input queue has ready messages                            wait, up to `within`
-//     something is due in the rest of `advance`                    step to it
-//     messages are missing, in flight or undecided                 wait, up to `within`
-//     the `within` that was set for a `none` has not passed        wait
-//     the broker has been idle for the quiet period                end
+//  1. If ready messages still need a consumer, wait up to `within`.
+//  2. If `advance` allows it, jump to the next timer.
+//  3. If messages are missing, in flight or in an open transaction, wait up to `within`.
+//  4. If an expectation forbids messages and sets `within`, wait that long.
+//  5. End once the broker has been idle for long enough (one second by default).
 #pragma once
 
 #include <cstddef>
@@ -32,16 +32,16 @@ struct Step {
     bool passes_leases = false;
 };
 
-/// Begins checking the expectation `index`, or in strict mode all expectations.
+/// Begins checking the test's assertion number `index`; with --strict, all assertions at once.
 void begin_turn(Record& record, std::size_t index, Time now);
 
 /// Decides whether the test waits, moves the broker's clock or ends; the caller must then do so.
-/// Stores the observation and the decision in `record`. The observation need include the broker's
-/// activity only in strict mode, or if the expectation may move the clock.
+/// Stores the observation and the decision in `record`. The caller may leave `observation.activity`
+/// empty if the test runs without --strict and the current assertion uses no simulated time.
 Step step(Record& record, Observation observation);
 
-/// Without strict mode: ends the current check, even if an error has cut it short. Returns whether
-/// its expectation has a verdict.
+/// Finishes the assertion that is being checked, even after an error. Returns whether it is known
+/// to have passed or failed. Not for --strict, which checks all assertions at once.
 bool decide_entry(Record& record);
 
 }  // namespace cmq::cmd::testing

@@ -1,8 +1,8 @@
-// flow/testing/stepping.h: moves a broker's clock from one due time to the next, and describes
-// pending work.
+// flow/testing/stepping.h: lets a test wait until a broker is idle, describe its pending work, and
+// find how far to advance its clock to reach the next timer, such as a retry or a delayed message.
 //
-// `client.admin().activity()` shows the broker at one moment. A clock step never expires a lease,
-// so work that begins between that moment and the step is not disturbed.
+// A consumer may receive a message just after the broker was seen idle. That race is harmless,
+// because by default advancing the clock does not expire leases.
 #pragma once
 
 #include <chrono>
@@ -22,8 +22,8 @@ std::string rounded_duration(std::chrono::milliseconds time);
 /// clock is frozen". The text is safe for a terminal, and empty if there are no items.
 std::string describe_activity(const broker::Activity& activity);
 
-/// Polls until the broker is idle, and returns that activity. Explains a long wait on `notices`.
-/// errors  timed_out: the broker is busy at the client's deadline, or at once with `checks_once`.
+/// Polls until the broker is idle, and returns its last status. Explains a long wait on `notices`.
+/// Fails with Code::timed_out at the client's deadline. If `checks_once` is set, polls only once.
 Result<broker::Activity> await_idle(client::Client& client, std::ostream& notices,
                                     bool checks_once = false);
 

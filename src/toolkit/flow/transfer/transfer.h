@@ -28,13 +28,13 @@ struct Rate {
     bool is_given() const { return limit.has_value(); }
     /// Returns the batch size that suits the rate, from 1 to `most`.
     std::uint32_t at_once(std::uint32_t most) const;
-    /// Sleeps until the `gone` messages transferred since `begun` no longer exceed the rate limit.
-    /// That may take an hour, so call it only if more messages follow.
+    /// Sleeps as the rate limit requires; `gone` is the number of messages moved since `begun`. At
+    /// a rate such as one per hour the sleep is long, so call it only if more messages follow.
     void keep(const Environment& environment, Steady begun, std::uint64_t gone) const;
 };
 
-/// Fails if some `moved` messages may still be on the way to another shard. `arrived` is the number
-/// that the whole command has delivered; if it is not 0, the error is `partial`.
+/// Fails if some `moved` messages may still be on the way to another shard. `arrived` counts the
+/// messages delivered so far; if there are any, the error is Code::partial.
 Status check_arrival(const client::Moved& moved, std::uint64_t arrived);
 
 /// Moves the ready messages of a queue to another queue of the same broker.
@@ -64,7 +64,7 @@ struct Ends {
     Outbox::Pace pace() const {
         return to.attributes.fifo ? Outbox::Pace::single : Outbox::Pace::ahead;
     }
-    /// Returns the target queue for a batching sender (Outbox); valid while this object lives.
+    /// Returns the send destination, valid while this lives. `attempt` names the action in errors.
     Outbox::Target as_target(std::string attempt, const StopSignal& interrupt) const;
 };
 
@@ -73,16 +73,16 @@ struct Transferred {
     Status ended;
 };
 /// Moves the messages that were ready at the start to another broker.
-/// timeout  the value of --timeout, from which ends.here.deadline was computed
+/// `timeout` is the duration given with --timeout; `ends` must already hold the matching deadline.
 Transferred transfer_messages(Ends& ends, const Environment& environment, const Rate& rate,
                               std::optional<std::chrono::milliseconds> timeout, std::ostream& err);
 
-/// Where copying a queue resumes. "960.17" is a sequence number and the id of the
-/// interrupted run. Resuming sends the same batches with the same deduplication ids as that run, so
-/// that unanswered batches are not stored twice. A new run id copies everything once more.
+/// The position at which an interrupted copy of a queue resumes. Its text form is "SEQUENCE.RUN",
+/// such as "960.17". With the same run id, the copy sends the same batches and deduplication ids,
+/// so unanswered batches are not stored twice. A new run id copies everything once more.
 ///
-/// "960.17.961-975" also skips messages that were stored after the one that failed. Their
-/// deduplication ids would not suffice: the broker forgets them after five minutes.
+/// A suffix, as in "960.17.961-975", lists later sequence numbers that are already stored and must
+/// be skipped. Deduplication would not suffice: the broker forgets the ids after five minutes.
 struct Place {
     struct Range {
         std::uint64_t first = 0, last = 0;
