@@ -1,4 +1,4 @@
-// launch/running.h: how a later command finds a development broker that is already running.
+// launch/running.h: how other cmq processes find a development broker that is already running.
 //
 // While it is ready, the broker keeps the file running.json in its data directory. The file counts
 // only as long as the process that it names holds the directory's lock.
@@ -16,7 +16,7 @@ namespace cmq::cmd {
 void record_running(const Served& served);
 void clear_running(const std::filesystem::path& data);
 
-/// Returns the broker that runs in the directory `data`, if any, without contacting it. errors  io.
+/// Finds the broker that runs in directory `data`, if any, without contacting it. May fail on I/O.
 Result<std::optional<Served>> running_now(store::Files& files, const std::filesystem::path& data);
 
 /// Returns the broker that runs in the directory `data` once it answers, or nothing if no local

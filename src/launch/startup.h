@@ -74,7 +74,7 @@ Result<LocalBroker> prepare_node(store::Files& files, const ServeOptions& asked)
 Status check_can_start(store::Files& files, const ServeOptions& asked, const LocalBroker& local);
 /// Waits until a node that has seed nodes has found its cluster; false after SIGINT or SIGTERM.
 Result<bool> await_cluster(LocalBroker& local, const ServiceManager& service);
-/// Opens the node, saves its ports, creates the queues named by --queue, and sets `local.served`.
+/// Starts the broker, creates the queues named by --queue, and records the ports that are in use.
 Status open_node(store::Files& files, const ServeOptions& asked, LocalBroker& local);
 
 /// Creates the data directory of a development broker, and returns its absolute path.

@@ -53,8 +53,8 @@ struct BackupPlan {
     std::uint16_t port = 0;
     friend bool operator==(const BackupPlan&, const BackupPlan&) = default;
 };
-/// Chooses the addresses of a node run by `cmq backup`, with ports `offset` above those given.
-/// `facts.peer_port` is used if `options` give no port. errors  invalid.
+/// Chooses the addresses of a node run by `cmq backup`. Adds `offset` to the ports in `options`, or
+/// uses `facts.peer_port` if there are none. Fails with `invalid` for a bad address or port.
 Result<BackupPlan> plan_backup_node(const BackupAddress& options, std::size_t offset,
                                     const AddressFacts& facts);
 

@@ -1,7 +1,7 @@
 // recovery/backup_follow.h: `cmq backup --follow` runs a node per shard to keep a backup current.
 //
 //     DIR/shards.manifest      lists the complete copies, so DIR is a backup like any other
-//     DIR/shard-N              a complete copy, whose node accepts only log entries (D13h)
+//     DIR/shard-N              a complete copy, kept current by replicating the shard's log
 //     DIR/unfinished/shard-N   a new copy, until it replaces DIR/shard-N
 //     DIR/following            the time up to which all copies are current
 #pragma once
@@ -22,7 +22,7 @@ struct FollowOptions {
     Notify notify{};
     /// Called about once a second with the time up to which the backup is current, and its lag.
     std::function<void(Stamp, std::chrono::milliseconds)> report{};
-    /// Joins a new node to the shard, with its data at the given path, and leaves the node stopped.
+    /// Creates a node at the given path and adds it to the given shard. The caller starts it.
     std::function<Status(client::Client&, const client::ClusterDetails&,
                          const std::filesystem::path&, ShardId)>
         join{};
@@ -32,7 +32,7 @@ struct FollowOptions {
 
 /// Updates a backup from a cluster until `stop` or a permanent error. The caller locks the backup.
 Status follow_cluster(const FollowOptions& options, const StopSignal& stop);
-/// Calls follow_cluster, adding and removing the backup's nodes as a one-time backup does.
+/// Runs `cmq backup --follow`: adds a node to each shard, which keeps the backup current.
 Status follow_backup(const BackupOptions& options, const BackupContext& with,
                      FollowOptions following);
 /// Returns seconds with one decimal, such as "1.5".

@@ -24,8 +24,8 @@ Status check_is_whole(const std::filesystem::path& backup, const Manifest& manif
 /// Returns a data directory and port for restoring each shard backup in `sources`. errors  invalid.
 Result<std::vector<Joining>> nodes_for_shards(const Joining& joining,
                                               const std::vector<std::filesystem::path>& sources);
-/// Returns whether the backup whose log ends at `end` can restore a shard's queues: it must be of
-/// that shard or an ancestor (listed in `lineage`), from before a split moved those queues away.
+/// Returns whether the backup whose log ends at `end` has the queues of the shard `lineage[0]`. The
+/// other entries are its ancestors, whose backups qualify only until a split moves the queues.
 bool has_queues_of(const engine::EndOfLog& end, const std::vector<ShardId>& lineage);
 
 }  // namespace cmq::cmd

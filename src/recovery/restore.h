@@ -20,7 +20,7 @@ struct RestoreOptions {
 
 struct Restored {
     engine::StateReport contents;
-    std::vector<Configured> configured;  // one for each new node
+    std::vector<Configured> configured;  // each new node's configuration file and credentials
     Joining first;                       // the data directory and addresses of the first new node
     std::vector<ShardId> missing;        // the shards that a partial backup lacks
     ShardId saved{};                     // the shard that was backed up; set only by restore_shard

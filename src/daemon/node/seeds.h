@@ -3,8 +3,8 @@
 // The connections use the peer port. A node without data is not a member yet, so the two protocols
 // below accept every certificate that the cluster's CA has issued:
 //
-//     cmq-seed/1   a greeting, answered with a greeting; repeated periodically
-//     cmq-join/1   text name | JoinRequest, answered with u8 1 | JoinAnswer, or u8 0 | why not
+//     cmq-seed/1   Both nodes periodically state their identity and cluster membership.
+//     cmq-join/1   A node sends its name and a JoinRequest; it gets a JoinAnswer or a refusal.
 #pragma once
 
 #include <filesystem>
@@ -79,11 +79,12 @@ public:
 
     /// Starts contacting the seed nodes. `listens_at` is the address of this node's peer listener.
     void call(const std::shared_ptr<net::PeerTls>& tls, const std::string& listens_at);
-    /// Starts admitting joining nodes. Until then, this node tells others that it has no replica.
+    /// Starts admitting nodes that ask to join the cluster. Before this call, they are refused.
     void serve(Hooks hooks);
     /// Serves a connection of `seed_protocol` or `join_protocol`.
     net::FrameSink answer(const net::FrameStream& stream);
-    /// Fails as unavailable until most seed nodes have held replicas, and a new node has its own.
+    /// Fails with `unavailable` while a new cluster's data has not reached a majority of its seed
+    /// nodes, or while this node is new and still copying that data.
     Status ready() const;
 
 private:

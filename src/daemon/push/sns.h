@@ -1,4 +1,4 @@
-// push/sns.h: the HTTP requests to the endpoint of a subscription that was made through SNS. Pure.
+// push/sns.h: builds, but does not send, the HTTP requests to an SNS subscription's endpoint.
 //
 // Source: SNS Developer Guide, "HTTP/HTTPS headers".
 #pragma once

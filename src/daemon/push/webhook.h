@@ -1,4 +1,4 @@
-// push/webhook.h: the headers by which a web server authenticates and recognises a push. Pure.
+// push/webhook.h: builds the HTTP headers by which a web server authenticates a pushed message.
 //
 // Source: Standard Webhooks 1.0.0, "Signature scheme" and "Webhook headers"; RFC 7617.
 #pragma once

@@ -19,8 +19,8 @@ namespace cmq::server {
 /// Joins the answers to a delete and its piggybacked receive into one response. Thread-safe.
 class AnswerPair {
 public:
-    /// The piggybacked receive's response, as callbacks that build it and report whether it was
-    /// written to the client. Both are empty if the receive has no response.
+    /// The receive half of the response to a combined delete-and-receive request. `make` builds it,
+    /// and `written` is told whether it was sent. Both are empty if that half has no response.
     struct Received {
         Callback<net::Response()> make{};
         Callback<void(bool)> written{};
@@ -28,7 +28,7 @@ public:
 
     void add(Exchange& deletion, const broker::Answer& deleted);
     void add(Exchange& deletion, Received received);
-    /// Returns whether the delete has already been refused. Call it only before the receive begins.
+    /// Returns whether the delete half of a request was refused. Call it before its receive half.
     bool is_refused() const { return missing_ == 1 && deleted_ && !deleted_->outcome; }
 
 private:
@@ -39,8 +39,8 @@ private:
     std::atomic<int> missing_ = 2;
 };
 
-/// Returns the request context for the receive that is piggybacked on the delete request
-/// `deletion`, which must have an AnswerPair.
+/// Returns the request context for the receive half of `deletion`, a combined delete-and-receive
+/// request. `deletion->answers` must be set; it collects the answers to both halves.
 std::shared_ptr<Exchange> next_receive(std::shared_ptr<Exchange> deletion);
 
 }  // namespace cmq::server

@@ -16,7 +16,7 @@ broker::SetSubscription* redacted_change_in(cluster::Call& call);
 void submit_redacted_change(const std::shared_ptr<Exchange>& exchange, cluster::Call call);
 
 broker::EditMessage* edit_in(cluster::Call& call);  // null unless `call` edits a message
-/// Reads the message that `call` edits, copies its properties into the edit, and submits the edit.
+/// Submits `call`, which replaces a message's body but keeps its properties; reads those first.
 void submit_edit(const std::shared_ptr<Exchange>& exchange, cluster::Call call);
 
 }  // namespace cmq::server

@@ -25,7 +25,8 @@ struct Access {
 /// this process's environment is not overridden, as other services may need it.
 std::vector<std::pair<std::string, std::string>> variables_of(const Access& access);
 
-/// Prints a shell `export` line for each of variables_of(access). No other variable is unset.
+/// Prints shell `export` lines that give clients the broker's endpoints and credentials. It prints
+/// no `unset` lines, so the shell's other variables stay as they are.
 void print_environment(std::ostream& out, const Access& access);
 
 }  // namespace cmq::cmd

@@ -14,7 +14,8 @@ struct ForeignWord {
     std::string_view verb{};  // if set, the hint applies only to commands ending in this word
 };
 
-/// Maps other tools' nouns (singular) to cmq's. "message" stands for commands such as `cmq send`.
+/// Maps other tools' nouns (singular) to cmq's, for "did you mean" hints. cmq has no "message"
+/// command group; that noun selects top-level commands such as `cmq send`.
 inline constexpr ForeignWord foreign_nouns[]{
     {"q|stream|str|mq", "queue"},
     {"exchange|subject|channel", "topic"},
@@ -29,8 +30,8 @@ inline constexpr ForeignWord foreign_nouns[]{
     {"cert", "certificate"},
 };
 
-/// Maps other tools' commands, and then their verbs, to cmq's. A row never suggests a command that
-/// destroys more data than the other tool's command does.
+/// Maps other tools' commands ("ping") and subcommands ("rm") to cmq's, for "did you mean" hints. A
+/// row never suggests a command that destroys more data than the other tool's command does.
 inline constexpr ForeignWord foreign_commands[]{
     {"start|up|run|dev|server|broker|daemon|server run|server start|broker start", "serve",
      "--dev needs no configuration"},
@@ -99,8 +100,8 @@ inline constexpr ForeignWord foreign_commands[]{
      "a dead-letter queue is an ordinary queue; see --dead-letter in: cmq queue set --help"},
 };
 
-/// Maps other tools' options (without dashes; lower case except single letters) to cmq's. A row
-/// applies only to a command that has the option or positional ARGUMENT named in `ours`.
+/// Maps other tools' options (no leading dashes; lower case except single letters) to a cmq option
+/// or positional argument, such as QUEUE. cmq suggests it only for commands that accept it.
 inline constexpr ForeignWord foreign_options[]{
     {"f|o|file|out|output|to", "", "it writes to standard output: cmq export QUEUE > FILE",
      "export"},

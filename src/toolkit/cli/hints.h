@@ -2,8 +2,8 @@
 //
 //     list-queues  -->  queue list          --wait-time-seconds  -->  --wait
 //
-// A hint names our word, and leaves the rest of the line to the user: a value may mean something
-// else here than in the other tool. cli/foreign_words.h has the words.
+// Users often type the words of other tools (see cli/foreign_words.h). A hint names only cmq's
+// equivalent, not a whole command line, because a value may mean something else in cmq.
 #pragma once
 
 #include <string>

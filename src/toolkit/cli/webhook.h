@@ -25,7 +25,7 @@ Words hidden_settings(const client::SubscriptionDetails& present,
 /// Warns if a webhook signing secret seems to have been pasted together with surrounding text.
 void warn_of_secret(std::string_view secret, const SubscribeOptions& given, std::ostream& err);
 
-/// Rejects webhook settings that the broker would refuse, naming the key in the `cmq apply` file.
+/// Fails if the broker would refuse these webhook settings. The error names the bad YAML field.
 Status check_webhook(const client::SubscriptionDetails& present,
                      const client::SubscribeOptions& options);
 

@@ -31,15 +31,15 @@ void add_texts_and_booleans(auth::Parameters& parameters, const auto& table, con
     for (const auto& row : table.booleans) add_choice(parameters, row.name, changes.*row.change);
 }
 
-/// Checks that the broker has applied `changes`, since an older broker ignores attributes that it
-/// does not know. Fetches the object with the call `read`, and looks for each attribute newer than
-/// format version 11 that was set to a non-default value. If that call fails, the check passes.
-/// errors  invalid: names the ignored attributes, and the broker's release.
+/// Checks that the broker has applied `changes`, since an older broker ignores unknown attributes.
+/// `read` fetches the changed resource; if that call fails, the check passes. Fails with `invalid`
+/// if the response lacks an attribute that was set to a non-default value. Attributes of format
+/// version 11 or older are not checked.
 template <class Table>
 Status check_attributes_known(Session& session, const Table& table,
                               const typename Table::Changes& changes, const Call& read) {
     const typename Table::Values defaults{};
-    std::vector<std::pair<std::string, std::string_view>> expected;  // JSON member, CLI option
+    std::vector<std::pair<std::string, std::string_view>> expected;
     broker::for_each_set(table, changes, [&](const auto& row, const auto& value) {
         if (!broker::is_tagged(row) || value == defaults.*row.value) return;
         std::string name(row.name);
@@ -56,8 +56,8 @@ Status check_attributes_known(Session& session, const Table& table,
     return require(feature::tagged_attributes, ignored.empty(), {ignored}, &session);
 }
 
-/// Returns `changes` without `sqs_sizes` (use SQS's size limit). Files for `cmq apply` turn that
-/// attribute on for whatever they create, but must also work with an older broker that lacks it.
+/// Returns the `changes` that a broker must support to create a queue or topic: all but the SQS
+/// size limit (`sqs_sizes`), which `cmq apply` always requests but an older broker may ignore.
 inline broker::AttributeChanges required_at_creation(broker::AttributeChanges changes) {
     changes.sqs_sizes.reset();
     return changes;

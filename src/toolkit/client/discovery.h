@@ -26,7 +26,7 @@ struct AdvertisedNodes {
 /// errors  those of Connection::get; not_found: not HTTPS, or the broker has no such page.
 Result<AdvertisedNodes> advertised_nodes(Connection& connection, std::chrono::milliseconds limit);
 
-/// The known nodes of a cluster, shared by all sessions of one command. Thread-safe.
+/// The known nodes of a cluster, shared by all clients within one run of the CLI. Thread-safe.
 class Discovery {
 public:
     using Save = std::function<void(const AdvertisedNodes&)>;

@@ -23,7 +23,7 @@ template <class Evidence>
 struct Feature {
     bool (*is_lacking)(const Evidence&);
     Code code = Code::internal;
-    std::string_view refusal{};  // the error message; `require` fills in each {} and {release}
+    std::string_view refusal{};  // the format string of the error message if the feature is missing
 };
 
 namespace feature {
@@ -37,7 +37,7 @@ inline bool is_invalid(const Error& error) { return error.code == Code::invalid;
 inline bool is_not_found(const Error& error) { return error.code == Code::not_found; }
 inline bool no_drops(const QueueDetails& queue) { return !queue.drops; }
 inline bool no_retry_count(const QueueDetails& queue) { return !queue.retrying; }
-/// Returns `!is_shown`, where the caller has itself checked whether a response shows the feature.
+/// The test for a missing broker feature whose presence the caller has determined (`is_shown`).
 inline bool is_absent(const bool& is_shown) { return !is_shown; }
 template <broker::FormatVersion since>
 bool is_before(const std::uint64_t& format) {
@@ -128,9 +128,9 @@ bool lacks(const Feature<Error>& wanted, const Result<T>& answer) {
     return !answer && wanted.is_lacking(answer.error());
 }
 
-/// Fails with the error message of `wanted` if `evidence` shows that the broker lacks that feature;
-/// other errors in `evidence` are left to the caller. `words` fill each {} of the message.
-/// `session` fills {release}, which costs a request only when the feature is lacking.
+/// Fails if `evidence` (a response, error or format version) shows that the broker lacks `wanted`;
+/// other errors are ignored. In the error message, `words` replace each "{}", and "{release}"
+/// becomes the broker's version, which is requested through `session` only on failure.
 template <class Evidence>
 Status require(const Feature<Evidence>& wanted, const auto& evidence,
                std::initializer_list<std::string_view> words = {}, Session* session = nullptr) {

@@ -1,10 +1,8 @@
 // client/race.h: finds another endpoint while a request waits for its connection.
 //
-//     first   connect ............... abandoned, unless the request is written by then
-//     second      head start | probe ......
-//     third                     250 ms | probe, answered: the winner
-//
-// The other endpoints get only an unsigned probe, so a request never goes to two nodes.
+// If the first endpoint is slow to connect, the others are probed, 250 ms apart. The first to
+// answer replaces it, unless the request has been written by then. A probe carries neither
+// credentials nor the request, so a request never goes to two nodes.
 #pragma once
 
 #include <chrono>
@@ -25,8 +23,8 @@ public:
     /// Starts probing the other connections after `head_start`, unless `all[first]` is connected.
     /// Until `finish`, the caller must use only `all[first]`.
     Race(std::span<Connection> all, std::size_t first, std::chrono::milliseconds head_start);
-    /// Stops probing; call it once, after the request. If the request's slow connection was
-    /// abandoned, returns the index of the connection that answered its probe first.
+    /// Stops testing alternative endpoints; call it once. If one answered while the preferred
+    /// endpoint was still connecting, returns its index; the preferred one was then abandoned.
     std::optional<std::size_t> finish();
 
 private:

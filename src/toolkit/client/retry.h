@@ -16,7 +16,7 @@
 
 namespace cmq::client {
 
-/// What a command does after a request.
+/// What the CLI does next, given the outcome of a request to the broker.
 enum class Next : std::uint8_t {
     done,
     skip,   // This message was refused; others may succeed.
@@ -32,7 +32,7 @@ struct Situation {
     bool insists = false;      // The user gave --retry-for, so more kinds of error are retried.
 };
 
-/// Decides whether a command goes on, skips the message, retries or stops after a request.
+/// Decides from a broker request's `outcome` whether to go on, skip the request, retry or stop.
 Next next_after(const Status& outcome, Situation situation = {});
 inline Next next_after(const Error& error, Situation situation = {}) {
     return next_after(Status(tl::unexpected(error)), situation);

@@ -27,15 +27,15 @@ struct NewKey {
 bool is_last_operator(const Error& error);
 
 /// The client's calls for namespaces, keys and the audit log. A namespace is given by its name or
-/// number. Beside the errors that all calls of Client share, any call may return `forbidden` or
-/// `not_found`, or `exists` while the cluster is being upgraded.
+/// number. Besides the usual client errors, any call may fail with `forbidden` or `not_found`. The
+/// code `exists` also reports a state conflict, such as nodes that are too old for the call.
 class Tenants {
 public:
     explicit Tenants(Session& session) : session_(session) {}
 
     Result<broker::NamespaceView> create_namespace(const broker::CreateNamespace& command);
     Result<broker::NamespaceView> set_namespace(const broker::SetNamespace& command);
-    /// Deletes the namespace `space`. errors  exists: the namespace is not empty.
+    /// Deletes the namespace `space`. Fails with the code `exists` if it is not empty.
     Status delete_namespace(const std::string& space);
     /// Returns the namespace `space`, by default the caller's.
     Result<broker::NamespaceView> name_space(const std::optional<std::string>& space = {});
@@ -47,7 +47,7 @@ public:
                                           const std::string& secret);
     Result<broker::KeyChanged> set_key(const broker::SetKey& command);
     /// Replaces the access key `id`, and returns the new key. An older broker ignores `new_id` and
-    /// `secret`; it can be recognised by a result without KeyDefinition::origin.
+    /// `secret`, and leaves the returned key's `origin` field unset.
     Result<broker::KeyChanged> rotate_key(const std::string& id, std::chrono::seconds grace,
                                           const std::string& new_id = {},
                                           const std::string& secret = {});
@@ -58,7 +58,8 @@ public:
     /// Looks a key up by name. Returns nothing if there is no such key, or no such namespace.
     Result<std::optional<broker::KeyView>> key_named(const std::string& name,
                                                      const std::optional<std::string>& space);
-    /// Reports whether an access key was removed. `text` is its id or, with `space`, its name.
+    /// Looks up an access key; the result's `was_removed` says whether it has been removed. `text`
+    /// is the key's id or, if the namespace `space` is given, the key's name.
     Result<broker::KeyView> key_history(const std::string& text,
                                         const std::optional<std::string>& space = {});
     /// Returns the access keys of namespace `space`; by default, all that the caller may see.

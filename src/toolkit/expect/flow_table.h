@@ -17,9 +17,8 @@ inline constexpr std::size_t flow_table_rows_max = 30;
 std::string drop_in_words(std::string reason);
 
 /// Returns a titled table of how the broker's message counters grew from `before` to `after`,
-/// without a final newline; empty if there are no rows. If nothing was sent in between, the
-/// messages of interest were sent earlier, so the table shows the totals of `after`.
-/// named  queues and topics that have a row even if nothing happened to them.
+/// without a final newline; empty if there are no rows. If nothing was sent in between, it shows
+/// the totals in `after`. The queues and topics in `named` get a row even if they were idle.
 std::string flow_table(const broker::FlowList& before, const broker::FlowList& after,
                        const std::set<std::string>& named);
 

@@ -64,12 +64,13 @@ private:
     const ReaderTime rule_;
 };
 
-/// Waits until the process that reads standard output has read the printed messages, so that they
-/// can be deleted, and tells the user why it waits. A timeout never counts as a read. Unread
-/// messages are deleted only if the reader may be waiting for our exit, which would deadlock.
+/// Waits until printed messages have been read from standard output, so that they can be deleted,
+/// and tells the user why it waits. A timeout never counts as a read. A parent process might wait
+/// for cmq to exit before it reads; only to avoid that deadlock are unread messages deleted.
 class ReaderWait {
 public:
-    /// When to stop waiting for a reader of standard output that may read only after our exit.
+    /// When cmq may give up on a reader of its output, such as a parent process, that seems to be
+    /// waiting for cmq to exit. `until_first_read` allows that only while nothing has been read.
     enum class Exception : std::uint8_t { never, until_first_read, also_after_stall, always };
 
     /// The references must outlive this object. `noun` names the printed items in notices.
@@ -84,8 +85,8 @@ public:
 
     /// Returns how many of the bytes that this process wrote have certainly been read.
     std::uint64_t taken_bytes();
-    /// Waits until `is_done`. Returns false if the reader of standard output has gone, may read
-    /// only after our exit, or stops reading after a signal or the deadline.
+    /// Waits until `is_done`. Returns false if the reader of standard output closes the pipe, seems
+    /// to be waiting for cmq to exit, or is idle after a stop signal or the expiry of --timeout.
     bool until(const std::function<bool()>& is_done);
     /// Waits until all bytes now in the output pipe are read, whoever wrote them; false on failure.
     bool until_read();
@@ -94,14 +95,14 @@ public:
 
     /// Assumes that reading has begun, so the user is told of a stall, not of a missing reader.
     void assume_begun() { has_begun_ = true; }
-    /// Sets the reason for the wait that the user is told; the default is a pending delete.
+    /// Sets the text after "waiting, because" in the notice that standard output is not being read.
     void explain(std::string reason) { reason_ = std::move(reason); }
     bool awaits_exit() const { return awaits_exit_; }
     bool is_absent() const { return has_said_why_ && taken_ == 0; }
     bool is_late() const { return clock_.steady() >= deadline_.at(); }
     bool is_urged() const { return output_.is_interrupted() || is_late(); }
-    /// Returns true, and warns, if `count` items are to be deleted although the reader of standard
-    /// output has not read them, because it may be waiting for our exit.
+    /// Returns whether to delete `count` printed but unread messages, and warns if so. That avoids
+    /// a deadlock when the reader of standard output seems to be waiting for cmq to exit.
     bool gives_up_on(std::uint64_t count);
 
 private:
@@ -118,7 +119,8 @@ private:
     Steady moved_{};                          // when the pipe was last read from, or was empty
     std::uint64_t written_ = 0, unread_ = 0;  // last seen: bytes written, and still in the pipe
     std::uint64_t consumed_ = 0;  // bytes read from the pipe; a lower bound if others write too
-    /// Once `consumed` bytes were read from the shared pipe, they include our first `written`.
+    /// Other processes may also write to our stdout pipe. Once `consumed` bytes in all have been
+    /// read from it, the first `written` bytes of our own output have certainly been read.
     struct Mark {
         std::uint64_t written, consumed;
     };

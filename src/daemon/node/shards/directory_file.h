@@ -1,16 +1,14 @@
 // node/shards/directory_file.h: stores a node's copy of the cluster directory (the registry of
-// nodes, namespaces and keys) on disk. The copy lets the node check keys and route requests while
-// the first shard, which owns the registry, is down, even after a restart.
+// nodes, namespaces and keys) on disk, so that the node can check keys and route requests while
+// shard 1, which owns the registry, is down. The file has mode 0600; key secrets are encrypted.
 //
-//     u32 checksum | u8 format | cluster | broker::DirectoryCopy | broker::DirectoryChange ...
+//     u32 checksum | u8 format version | cluster id | snapshot | appended changes ...
 //
-// Since format version 18, the numbers of the deleted namespaces follow the copy.
+// Since format version 18, the snapshot ends with the numbers of the deleted namespaces.
 //
-// The checksum is the CRC32C of the next three fields, plus that of each change (since version 16).
-// Updating it commits a change. So an interrupted append is ignored, whereas the loss of a
-// committed change, which may have revoked a key, shows as damage.
-//
-// The secrets of keys are encrypted in the file, as they are in the state. The file has mode 0600.
+// The checksum is an arithmetic sum: one CRC32C of the version, id and snapshot, plus one for each
+// change (since version 16). A change is committed by rewriting the checksum. So an interrupted
+// append is ignored, but the loss of a committed change, such as a key's revocation, is detected.
 #pragma once
 
 #include <cstdint>
@@ -27,14 +25,14 @@ namespace cmq::node {
 
 std::filesystem::path directory_file(const std::filesystem::path& data);
 
-/// Writes `copy` of the cluster's registry to its file in directory `data`. errors  io, disk_full.
+/// Saves `copy` to its file in the node's data directory `data`. Fails with `io` or `disk_full`.
 Status write_directory(store::Files& files, const std::filesystem::path& data,
                        std::string_view cluster_id, const broker::DirectoryCopy& copy);
 
 /// Saves the cluster's registry: appends changes to a file, and rewrites it when its size doubles.
 class DirectoryWriter {
 public:
-    /// Saves the cluster's registry. errors  io, disk_full; the next call then rewrites the file.
+    /// Saves `copy` to disk. After an `io` or `disk_full` error, the next call rewrites the file.
     Status write(store::Files& files, const std::filesystem::path& data,
                  std::string_view cluster_id, const broker::DirectoryCopy& copy);
 

@@ -1,11 +1,9 @@
-// node/shards/sharding.h: runs the shard agent (cluster/shards/agent.h) on a thread of its own, and
-// gives each new copy of the directory (the cluster's registry) to the rest of the node.
+// node/shards/sharding.h: runs the thread that coordinates this node with the other shards.
 //
-//     the engine ──news──┐                 ┌──► directory.db
-//     other nodes ─calls─┼──► ShardAgent ──┼──► keys, admission, routing
-//     the clock ─────────┘                 └──► commands to the engine, calls to other nodes
-//
-// Until `cluster.replicas` is set, the thread sleeps and the node has no copy of the directory.
+// The thread reacts to changes in the local shard, to RPCs from other nodes, and to timers. It
+// saves each new copy of the directory (the registry of nodes, namespaces and keys) to disk, and
+// passes it to the modules that check keys, admit peers and route requests. Until the setting
+// `cluster.replicas` enables sharding, the thread sleeps and the node has no such copy.
 #pragma once
 
 #include <chrono>
@@ -47,7 +45,8 @@ public:
         cluster::Links& links;
         Keys& keys;
         std::function<void(const broker::DirectoryView&)> on_nodes;
-        /// Gets this node's shard (0 if none) and, if it leads shard 1, the cluster's status.
+        /// Called periodically with this node's shard (0 if none) and the cluster's status. The
+        /// status is empty except on the leader of shard 1, to which all nodes report.
         std::function<void(ShardId, broker::ClusterView)> on_overview;
         /// Called each second after this node has left its shard, with the id to restart under.
         std::function<void(NodeId)> go_on_as;
@@ -57,7 +56,8 @@ public:
     Sharding(Options options, store::Files& files, const Clock& clock);
     ~Sharding() override;
 
-    /// Stores `ports` and passes them the cluster's registry. Call it before serving requests.
+    /// Attaches the node's other modules, and gives them the saved registry of nodes, namespaces
+    /// and keys. Call it before serving requests.
     void connect(Ports ports);
     void start(broker::NodeEntry row);  // `row` is this node's entry in the node registry
     void stop();
@@ -67,8 +67,8 @@ public:
     bool hear(NodeId from, std::string_view request, const cluster::Responder& reply);
     /// Serves a request to describe the cluster, or to add or remove a shard; false for any other.
     bool serve(const engine::ClusterRequest& request, const engine::Continuation& done);
-    /// Builds the cluster status by asking every node, for when the first shard has no leader.
-    /// `directory()` must not be null.
+    /// Builds the cluster status by asking every node, for when shard 1, which normally collects
+    /// it, has no leader. This node must have a copy of the node registry.
     void survey(const engine::Continuation& done);
     /// Admits a node that restores a lost shard from a backup; see cluster::admit_restored.
     void restore(const cluster::RestoreShard& request,
@@ -84,11 +84,11 @@ public:
     cluster::SharedDirectory directory() const;  // the cluster's registry; null if there is none
 
     struct Standing {
-        bool is_spare = false;  // the node has the cluster's registry, but holds no replica
-        /// True once this node has its shard's state or, if it is no replica, once a majority of
-        /// the first shard's replicas is in sync.
+        bool is_spare = false;  // has a copy of the node registry, but replicates no shard
+        /// True once this node has received its shard's state. For a node that replicates no shard,
+        /// true once a majority of shard 1 (the metadata shard) has caught up with its leader.
         bool has_joined = false;
-        bool misses_first = false;  // the first shard's leader has not answered for seconds
+        bool misses_first = false;  // the metadata shard's leader has not answered recently
         bool reaches_leader = false;
     };
     Standing standing() const;
@@ -145,7 +145,7 @@ private:
     std::vector<Waiter> waiters_;
     Steady next_measurement_{};
     Steady next_overview_{};
-    Steady next_proposal_{};  // when to propose `cluster.replicas`; max: a proposal is pending
+    Steady next_proposal_{};  // when to next try to enable sharding; max() during an attempt
     bool has_warned_of_surplus_ = false;
 
     mutable std::mutex mutex_;

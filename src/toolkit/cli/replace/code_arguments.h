@@ -29,7 +29,7 @@ std::optional<std::size_t> find_shell_script(std::span<const std::string> words)
 /// {}. `shape` is the argument with NUL for each byte of a placeholder.
 bool is_plain_shape(const std::string& shape);
 /// Returns whether an argument looks like data, not shell code: a plain word, a URL, or a path with
-/// spaces. `shape` is the argument with NUL for each byte of a placeholder, such as {}.
+/// spaces. `shape` is the argument with its placeholders, such as {}, masked by NUL bytes.
 bool is_data_shape(const std::string& shape, const IsProgram& is_program);
 
 }  // namespace cmq::cmd

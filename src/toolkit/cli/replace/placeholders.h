@@ -24,12 +24,12 @@ struct Placeholders {
         std::uint64_t slot = 1;
     };
     struct Filled {
-        std::vector<std::string> words{};  // the command; empty: skip this job, a blank row
+        std::vector<std::string> words{};  // the command; empty if the body has only empty columns
         std::string warning{};             // a warning about this job's values; may be empty
-        std::string advice{};  // advice about cmq's options, not about this job; may be empty
+        std::string advice{};  // a hint if --colsep or --csv seems to split the body wrongly
     };
 
-    bool is_on = false;  // true: fills all placeholders; false (--arg): only a lone {}
+    bool is_on = false;  // fills all placeholders; if false, only arguments equal to "{}"
     std::optional<std::string> separator{};  // the column separator, a regular expression
     bool is_csv = false;
 

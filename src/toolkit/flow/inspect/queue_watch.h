@@ -29,12 +29,12 @@ public:
     QueueWatch(client::Client& client, std::string queue, client::WatchOptions options = {})
         : client_(client), queue_(std::move(queue)), options_(std::move(options)) {}
 
-    /// Asks the broker to start buffering the queue's arrivals. If the queue does not exist, a
-    /// later call may succeed, and then covers it from its creation. Returns broker errors as is.
+    /// Asks the broker to start buffering the queue's arrivals. If the queue does not exist yet,
+    /// the call fails; a successful retry includes all messages since the queue's creation.
     Status start();
     /// Calls `take` for each unread message that arrived before this call. After `take` has
-    /// returned false, only `close` may be called.
-    /// errors  unavailable: messages were missed; broker errors, with advice; errors of `take`.
+    /// returned false, only `close` may be called. Fails with `unavailable` if messages were
+    /// missed, and passes on errors from the broker or `take`.
     Status read(const TakePeeked& take);
     /// Ends the watch, freeing the broker's buffer of arrivals without waiting for it to expire.
     void close();
@@ -64,10 +64,8 @@ bool delivers_envelopes(client::Client& client, std::string_view topic,
 std::string bare_body_warning(const std::string& subscription, const std::string& queue);
 
 /// On a development broker, warns if a queue that should get SNS JSON envelopes gets a published
-/// message without one. A message does not say whether it was published or sent directly, so the
-/// warning needs the subscriptions to have delivered more messages than envelopes have arrived.
-///
-/// The class ignores errors, because a warning must not change whether a test passes.
+/// message without one. Direct sends have no envelope either, so it warns only if subscription
+/// deliveries outnumber the envelopes. It ignores errors, as a warning must not fail a test.
 class EnvelopeWatch {
 public:
     /// `client` must outlive the watch. `ignored` names queues, topics and subscriptions to skip.
@@ -84,7 +82,7 @@ private:
         QueueWatch watch;
         bool is_lost = false;
         std::uint64_t counted = 0;    // messages that have arrived since the queue's creation
-        std::uint64_t delivered = 0;  // subscriptions' total deliveries, as last sampled
+        std::uint64_t delivered = 0;  // the broker's last count of topic deliveries to this queue
         /// How many messages have arrived with and without an SNS envelope since the last check.
         std::uint64_t envelopes = 0, bare = 0;
     };

@@ -25,15 +25,15 @@ namespace cmq::cmd {
 /// published message, while an SQS message id selects only one copy.
 class WantedIds {
 public:
-    /// Parses the values of `--id`. errors  invalid: a text is not a message id.
+    /// Parses the values of `--id`. Fails with `invalid` if one is not a message id.
     static Result<WantedIds> parse(const std::vector<std::string>& texts);
 
     /// Returns whether `message` has a wanted id (or no ids were given), and marks the id as found.
     bool take(const client::KnownMessage& message);
     /// Returns the ids that have not been found, as they were written.
     std::vector<std::string> missing() const;
-    /// Calls `found` for the undeleted messages with these ids, from sequence `start` on, until it
-    /// returns false. errors  broker errors, with advice added; errors of `found`.
+    /// Calls `found` for each undeleted message that `--id` names, from sequence `start` on, until
+    /// `found` returns false. Passes on errors from the broker or `found`.
     Status look_up(client::Client& client, const std::string& queue, std::uint64_t start,
                    const TakePeeked& found, const std::function<bool()>& is_interrupted = {}) const;
 
@@ -75,16 +75,16 @@ struct SelectionPass {
     std::string attempt{};  // the operation as errors name it, such as "delete messages of"
     std::string origin{};   // selects only dead letters from this queue; empty: any message
     std::size_t batch_size = broker::selected_max;
-    /// Ends the error message if only some of the selected messages were handled.
+    /// The explanation shown to the user if an operation succeeds for only some selected messages.
     std::string why_unhandled = "the rest stayed, or left the queue meanwhile";
 
     /// Calls `take` for each batch of selected messages. An interrupt ends the scan early, with no
     /// ids reported missing. errors  broker errors, with advice added; errors of `take`.
     Result<SelectionResult> run(const std::function<Status(const SelectedBatch&)>& take) const;
 
-    /// Fails unless every message named by --id was found and handled; `handled` is their count.
-    /// Lists the missing ids on `err` if there are several.
-    /// errors  partial: only some were handled; if none was: not_found (missing ids), else exists.
+    /// Fails unless the operation succeeded for every message named by --id; `handled` counts the
+    /// successes. The code is `partial` if there were any, else `not_found` if an id is missing,
+    /// else `exists`. Lists the missing ids on `err` if there are several.
     Status verdict(const SelectionResult& result, std::uint64_t handled, std::ostream& err) const;
 
     /// Adds the queue name, the failed operation and advice (such as to upgrade) to `error`.

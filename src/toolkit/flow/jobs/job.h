@@ -2,7 +2,7 @@
 // it has failed. The broker is not involved; flow/receive/machine.h acts on the outcome.
 //
 // A program that runs for too long gets SIGTERM, and SIGKILL after a grace period; so do its
-// descendants. With LambdaRules a program gets a batch, and its output may name the messages that
+// descendants. In AWS Lambda mode a program gets a batch, and its output may name the messages that
 // failed (flow/serverless/lambda_event.h).
 #pragma once
 
@@ -45,7 +45,8 @@ struct JobRules {
     std::filesystem::path log{};   // the file that gets a JSON line for each job; empty: none
     Placeholders placeholders{};   // how the message body fills {} and the like in arguments
     bool is_output_exact = false;  // output sent to `output_to` keeps its final newline
-    /// Waits until standard output is read, even if the reading process may wait for cmq to exit.
+    /// For --await-reader: deletes a message only after its output was read from cmq's stdout, even
+    /// if that risks deadlock with a parent process that reads only after cmq exits.
     bool awaits_reader = false;
 };
 

@@ -25,7 +25,7 @@ using WriteOutput = std::function<decltype(write_fully)>;
 bool is_broken_pipe(int descriptor);
 
 /// Copies a job's standard output or error to a descriptor: at once, line by line, or when the job
-/// ends (see Together). Buffered output of more than 1 MiB goes to a temporary file.
+/// ends. Buffered output of more than 1 MiB goes to a temporary file.
 class OutputRelay {
 public:
     /// `progress` and `write` must outlive the relay.
@@ -48,7 +48,7 @@ private:
     int to_;
     Together together_;
     Descriptor spilled_;   // a temporary file with the start of a large unfinished line or output
-    std::string waiting_;  // unprinted output; never empty while a temporary file has its start
+    std::string waiting_;  // the unprinted output; only its non-empty tail if it spilled to disk
     Status status_;
 };
 

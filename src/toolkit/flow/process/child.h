@@ -80,8 +80,8 @@ struct ChildOptions {
     std::string input{};  // standard input; fully written before the program starts
     OutputReader on_output{}, on_errors{};  // empty: the program inherits our stdout or stderr
     bool shares_input = false;  // The program reads our standard input instead of `input`.
-    /// Makes the program a subreaper, so `signal` also finds orphans that cleared their
-    /// environment. A program that waits for all its children then waits for its daemons, too.
+    /// Makes the program a subreaper, so that orphaned descendants can always be found and
+    /// signalled. A program that waits for all its children then waits for its daemons, too.
     bool adopts_orphans = false;
     /// If we die, even of SIGKILL, a watchdog process kills the program with its descendants.
     /// Otherwise only the program is killed. It costs a second process, and needs /proc.

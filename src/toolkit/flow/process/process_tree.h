@@ -17,8 +17,8 @@
 
 namespace cmq::cmd {
 
-/// Whether /proc shows a process that is meant to read our `pipe` while we run. An ancestor may be
-/// waiting for our exit instead, so it counts only if the pipe was given to it as its input.
+/// Returns whether /proc shows another process with the read end of `pipe`. An ancestor, which
+/// might read only after we exit, counts only if it was given the pipe as its input.
 bool has_concurrent_reader(int pipe);
 
 /// Counts the processes whose command line has all of `arguments` before any `--`, and none of

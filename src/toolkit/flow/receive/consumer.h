@@ -1,7 +1,6 @@
-// flow/receive/consumer.h: all that `cmq receive` does once its options are checked.
-//
-//     Consumer --> Shell (threads and clients) <--> machine (all decisions)
-//                    +--> Printer, or one JobHandler for each of --parallel
+// flow/receive/consumer.h: all that `cmq receive` does once its options are checked. It receives
+// messages, and prints them or runs a program for them. A state machine makes all decisions, and a
+// separate layer of threads and connections carries them out.
 #pragma once
 
 #include <atomic>
@@ -43,14 +42,15 @@ public:
         OutputMonitor* job_output = nullptr;  // monitors the pipe that jobs print to; may be null
     };
 
-    /// Connects to the broker, and fetches the queue's settings if the options need them.
-    /// errors  the broker's, with advice added; invalid, exists: the queue or the broker does not
-    ///         allow an option.
+    /// Connects to the broker, and fetches the queue's settings if the options need them. Fails
+    /// with a broker error, or with `invalid` or `exists` if the queue or broker rules out an
+    /// option.
     static Result<Consumer> open(Options options);
 
-    // `print` prints the messages, and `execute` runs Options::program for them. Call only one, and
-    // only once. After a signal, ignore the result. errors  empty: no message came; timed_out; io:
-    // the reader has gone; partial, internal: some or all messages failed; those of the broker.
+    /// Receives and prints messages. Call this or `execute` (which runs a program for them), once.
+    /// Fails with `empty` if no message came, `timed_out`, `io` if standard output was closed,
+    /// `partial` if some messages failed, `internal` if all did, or a broker error. After a stop
+    /// signal, ignore the result.
     Status print(const Environment& environment, OutputMonitor& output, MessagePrinter printer);
     Status execute(const Environment& environment, const StartChild& start = start_child,
                    const WriteOutput& write = write_fully);

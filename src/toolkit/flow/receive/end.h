@@ -14,7 +14,7 @@ inline constexpr std::uint64_t unlimited = UINT64_MAX;
 /// The limits of a consumer's run. The consumer ends at the first limit that it reaches.
 struct End {
     std::uint64_t count = unlimited;  // the most messages to receive
-    /// For --drain: `count` is the number of messages ready at the start; a shortfall is reported.
+    /// True for --drain, which expects all initially ready messages and reports if fewer arrive.
     bool are_ready = false;
     bool is_one_batch = false;  // The consumer ends after the first batch of messages.
     /// How long to wait for the next message; if unset, the queue's long-poll setting applies.
@@ -38,10 +38,10 @@ struct End {
     }
     static End never() { return {.outage = forever}; }
 
-    /// Returns whether this consumer may receive a failed message again. With a limit on the count,
-    /// the retry would take the place of another message.
+    /// Returns whether this consumer may receive a failed message again. It may not if it stops
+    /// after a fixed number of messages, because the retry would take the place of another message.
     bool allows_retries() const { return count == unlimited; }
-    /// Returns whether the number of messages depends on the queue, not on a count from the user.
+    /// Returns whether the consumer runs without a message limit set by the user (--count).
     bool is_stream() const { return count == unlimited || are_ready; }
     bool is_never() const { return count == unlimited && !empty_for; }
 };

@@ -1,7 +1,7 @@
 // flow/receive/events.h: the tasks that the consumer's state machine gives its I/O shell, and the
 // events that the shell reports back.
 //
-// Each task comes back inside its answer.
+// An event that reports a task's result carries the task with it.
 #pragma once
 
 #include <chrono>
@@ -30,9 +30,9 @@ struct Now {
     Stamp wall{};  // needed because the steady clock stops while the computer sleeps
 };
 
-/// Selects the thread and connection that run a task, in order: a parallel worker's own (`slot`),
-/// or the shared ones for prefetching (`receives`), deletes and releases (`settles`), and lease
-/// renewals. The shared connections may pipeline their tasks.
+/// The thread and connection that run a task. Each parallel worker has its own (`slot`); all share
+/// those for prefetching (`receives`), deletes and releases (`settles`), and lease renewals. Each
+/// lane starts its tasks in order; the shared ones may pipeline them.
 enum class Lane : std::uint8_t { slot, receives, settles, renewals };
 
 struct Receive {
@@ -63,7 +63,7 @@ struct Release {
 struct Look {
     enum class For : std::uint8_t { attributes, emptiness, rate, shortfall };
     For purpose = For::attributes;
-    std::uint64_t held = 0;      // our own in-flight messages, which the emptiness check ignores
+    std::uint64_t held = 0;      // our in-flight messages; ignored in judging if the queue is empty
     std::uint64_t activity = 0;  // arrivals and removals of messages so far; detects a stale answer
 };
 struct ListWorkers {};
@@ -72,7 +72,7 @@ struct Start {
     std::vector<Key> keys{};
     std::vector<std::shared_ptr<const client::Message>> messages{};
 };
-/// A task that prints a job's output and a warning, if the broker could not store it as a result.
+/// A task that prints a job's output, with a warning, when the broker could not store that output.
 struct PrintUnstored {
     std::string output{}, warning{};
 };
@@ -144,7 +144,7 @@ struct Finished {
     bool is_late = false;  // --timeout expired before all printed messages were read from stdout.
 };
 
-/// An event that carries the result of a task; std::monostate if the task has no result.
+/// An event: an I/O operation that the consumer's state machine requested has finished.
 struct Answered {
     using Answer = std::variant<std::monostate, Received, Extended, Deleted, Released, Looked,
                                 WorkersListed, Passed, JobEnded, Finished>;
@@ -160,7 +160,7 @@ struct Confirmed {
 enum class ReaderIs : std::uint8_t {
     reading,
     absent,         // Nothing has been read from standard output, despite a long wait.
-    awaiting_exit,  // The reader of standard output may read only after we exit.
+    awaiting_exit,  // The reader of standard output seems to be waiting for cmq to exit.
     late,           // --timeout has expired, and standard output is no longer being read.
     gone
 };

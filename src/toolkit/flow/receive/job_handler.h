@@ -24,7 +24,8 @@ public:
         int log = -1;                         // the file descriptor for logging each job; -1: none
         OutputMonitor* output = nullptr;      // monitors the pipe that jobs print to; null: none
         TimeLimit* deadline = nullptr;  // the --timeout deadline, shared by all parallel workers
-        OwnTimeouts* own_timeouts = nullptr;  // detects visibility timeouts set by jobs; or null
+        /// Detects that a Lambda handler has changed its message's visibility timeout; may be null.
+        OwnTimeouts* own_timeouts = nullptr;
     };
 
     /// The references must outlive the handler.
