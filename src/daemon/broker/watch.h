@@ -23,13 +23,15 @@ struct QueueChanges {
     Peeked removed;  // the messages that were deleted, moved, cancelled, purged or expired
     bool is_incomplete = false;  // too many messages left at once for `removed` to list them all
     std::optional<std::uint64_t> rewound_to;  // the lowest sequence that a rewind went back to
-    std::uint64_t epoch = 0;                  // the queue's count of rewinds, after the latest one
+    /// If the queue was rewound to replay messages, its total number of rewinds so far; else 0.
+    std::uint64_t epoch = 0;
 };
 
 struct WatchedQueues {
     bool empty() const { return from.empty(); }
 
-    std::map<QueueId, std::uint64_t> from;  // the lowest sequence that an observing client needs
+    /// For each watched queue, the lowest sequence number of a message whose removal is reported.
+    std::map<QueueId, std::uint64_t> from;
     std::map<QueueId, QueueChanges> changes;
 };
 

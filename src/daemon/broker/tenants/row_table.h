@@ -1,4 +1,4 @@
-// broker/tenants/row_table.h: numbered values, each with a row in the checkpoint.
+// broker/tenants/row_table.h: a map with integer keys, whose entries are saved in checkpoints.
 #pragma once
 
 #include <map>
@@ -11,8 +11,8 @@
 
 namespace cmq::broker {
 
-/// A map from numbers to values, each stored as one row of the state's checkpoint under the key
-/// (`section`, number). `Value` needs a `members` function (broker/tenant_fields.h).
+/// A map from integers to values. A checkpoint (the broker's state on disk) stores each entry as
+/// one database row. `Value` needs a `members` function that lists its fields (tenant_fields.h).
 template <class Value, FormatVersion since = tenant_format>
 class RowTable {
 public:
@@ -38,7 +38,7 @@ public:
     /// Returns a number above all that are in use.
     std::uint64_t next_number() const { return items_.empty() ? 1 : items_.rbegin()->first + 1; }
 
-    /// Returns a value, added if missing, and marks it for the next checkpoint. Change it at once.
+    /// Finds or adds a value, and marks it dirty. Do not keep the reference across a checkpoint.
     Value& edit(std::uint64_t number) {
         const auto [at, is_new] = items_.try_emplace(number, table_, Key{section_, number});
         is_new ? flush_.add(at->second) : flush_.touch(at->second);

@@ -1,15 +1,14 @@
-// cluster/join/bootstrap.h: how nodes with the same configuration form one cluster (D13c). Pure.
+// cluster/join/bootstrap.h: how nodes with the same configuration form one cluster. It does no I/O.
 //
-// Every node sends greetings to the seed nodes repeatedly, and each seed answers with its own
-// greeting. A node without data decides from the greetings that it gets:
+// Every node sends its status (a Greeting) to the configured seed nodes repeatedly, and each seed
+// answers with its own. A node without data waits until one of two things happens:
 //
-//     waiting ── a member answers or calls ──────────────► joining ── admitted ──► member
-//        └────── it is the first seed, and all seeds have answered
-//                for `quiet_time` that they are empty ───► founds the cluster ───► member
+//   - It hears from a member of an existing cluster. It then joins that cluster.
+//   - All seeds have reported no data for `quiet_time`. The first seed then creates the cluster.
 //
 // A node never creates a cluster while a seed is unreachable, or once it has heard from a member.
 //
-// The connections are in node/seeds.h, and the join itself is in cluster/join/join.h.
+// The connections are in node/seeds.h, the join in join.h, and the reasons in DECISIONS.md (D13c).
 #pragma once
 
 #include <chrono>
@@ -49,7 +48,7 @@ struct Greeting {
     std::string cluster{};
     std::string peer_address{};
     bool has_replica = false;
-    bool is_formed = false;  // a majority of the seed nodes has had replicas of this cluster
+    bool is_formed = false;  // true once a majority of the seed nodes has held the cluster's data
 
     friend bool operator==(const Greeting&, const Greeting&) = default;
 };
@@ -63,8 +62,8 @@ public:
     /// Bugs that tests plant to prove that they would be noticed. Only tests set this.
     enum class Planted {
         none,
-        found_on_silence,  // an unreachable seed counts as having no data
-        ignore_callers,    // greetings that members send to this node are ignored
+        found_on_silence,  // creates a cluster even though a seed node is unreachable
+        ignore_callers,    // overlooks an existing cluster whose members contact this node
     };
 
     struct Wait {
@@ -77,17 +76,17 @@ public:
     };
     using Decision = std::variant<Wait, Found, Join>;
 
-    /// `self` must list a seed node. Its standing is `joining` if a member has ever been in touch.
+    /// `self` describes this node: it lists a seed, and says `joining` if it ever saw a cluster.
     explicit Bootstrap(Greeting self, Planted planted = Planted::none,
                        std::chrono::seconds quiet = quiet_time);
 
-    /// Returns this node's status message. The caller must persist a standing of `joining`.
+    /// Returns this node's status. When it changes to `joining`, the caller must save that to disk.
     const Greeting& self() const { return self_; }
 
     /// Records the answer of a seed node. `seed` is an index into the list of seeds.
     void answered(std::size_t seed, Greeting answer, Steady now);
     void lost(std::size_t seed);               // records that the connection to the seed has ended
-    void called(Greeting caller, Steady now);  // records a greeting sent to this node
+    void called(Greeting caller, Steady now);  // records the status that another node sent unasked
 
     Decision decide(Steady now);
 
@@ -108,17 +107,16 @@ private:
     Planted planted_;
     std::chrono::seconds quiet_time_;
     std::vector<std::optional<Heard>> answers_;  // the latest answer of each seed
-    std::map<std::string, Heard> callers_;       // greetings sent by members, by peer address
+    std::map<std::string, Heard> callers_;       // members that contacted this node, by address
     std::optional<Steady> member_since_;         // since when a cluster member has been in contact
     std::optional<Steady> quiet_since_;  // since when all conditions for creating a cluster hold
 };
 
-/// Tracks on a member whether its cluster has formed, meaning that a majority of the seeds has held
-/// replicas. Until then no node is ready, because the node that created the cluster could lose its
-/// disk and create a second one.
+/// Tracks whether a new cluster's data has reached a majority of the seed nodes. Until then no node
+/// is ready, because the node that created the cluster could lose its disk and create a second one.
 class Formation {
 public:
-    /// `self` is this node's own greeting, with the standing `member`.
+    /// `self` describes this node, which is already a member of the cluster.
     explicit Formation(const Greeting& self);
 
     bool is_formed() const { return is_formed_; }  // once true, stays true
@@ -132,7 +130,7 @@ private:
     std::size_t replicas() const;
 
     std::string cluster_;
-    /// For each seed node that has a replica, the random id of its process.
+    /// For each seed node that holds the cluster's data, an id that detects a node listed twice.
     std::vector<std::optional<std::uint64_t>> holders_;
     bool is_formed_;
 };

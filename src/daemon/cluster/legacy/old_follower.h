@@ -25,7 +25,7 @@ struct RelayTargets {
         join;
 };
 
-/// Decodes a relayed request and passes it to its API. `reply` fails if it cannot be decoded.
+/// Passes the request in `bytes` to its handler in `targets`. Replies with an error if malformed.
 void serve_relayed(std::string_view bytes, const Responder& reply, const RelayTargets& targets);
 
 /// A client request relayed by a follower of an older release. The base `Exchange`, of the HTTP
@@ -73,7 +73,7 @@ private:
 
     const Responder reply_;
     const bool may_be_done_;
-    std::string given_;  // the received messages, to release if the client misses the answer
+    std::string given_;  // encoded receipt handles, to requeue the messages if the response is lost
 };
 
 }  // namespace cmq::cluster

@@ -1,7 +1,7 @@
-// cluster/legacy/old_leader.h: forwards requests to an older release's leader (before call_format).
+// cluster/legacy/old_leader.h: forwards requests to a leader that runs an older release.
 //
-// Such a leader cannot read decoded requests. It takes the client's original HTTP request, and
-// returns the response (cluster/legacy/relay.h). The router calls this code through Router::relay.
+// Before format version 5, a leader takes only the client's original HTTP request, and returns the
+// response (cluster/legacy/relay.h). The router calls this code through Router::relay.
 #pragma once
 
 #include <functional>
@@ -24,8 +24,8 @@ protected:
     ~Relayable() = default;
 };
 
-/// Checks that a request to join the cluster can reach the leader.
-/// errors  invalid: the request would have to be forwarded, and an old leader cannot read it.
+/// Checks that a request to join the cluster can reach the leader. Fails with `invalid` if the
+/// leader is another node, and may run a release too old to read the forwarded request.
 Status check_join_is_routable(broker::FormatVersion in_force, bool is_led_elsewhere);
 
 }  // namespace cmq::cluster

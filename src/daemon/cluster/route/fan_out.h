@@ -1,17 +1,14 @@
-// cluster/route/fan_out.h: calls that need answers from several shards. It does no I/O itself.
+// cluster/route/fan_out.h: serves client requests that involve several shards. It does no I/O.
 //
-//     lists                       merged in the order that a single state would give
-//     audit log, trace, usage     merged from all shards that may have any
-//     outboxes, a key's links     merged likewise; the answer names the shards that are missing
-//     the view of a queue         gains the queue's dead-letter sources in other shards
-//     the view of a subscription  says whether its queue in another shard is missing
-//     a reference to a queue      is checked by queries before its command is sent
-//     the removal of a node       first from its shard, then from the cluster's registry
-//     activity                    is read twice, to find a moment at which all shards were idle
-//     a move of the clock         is applied in every shard
-//
-// A key's links are the subscriptions, schedules and dead-letter settings that the key has set up.
-// An outbox is a queue of messages for another shard.
+//   - Lists, the audit log, message traces and usage are merged from the shards that may have any.
+//   - So are the messages in transit between shards, and the resources that an access key set up.
+//     These two answers name the shards that did not respond.
+//   - A queue's description includes the queues in other shards that dead-letter to it.
+//   - A subscription's description says whether its target queue in another shard is missing.
+//   - A command that names a target queue, such as a dead-letter queue, has that target checked.
+//   - A node is removed first from its shard, then from the cluster's list of nodes.
+//   - A check that the cluster is idle asks twice, to prove that all shards were idle at once.
+//   - A request to advance the broker's clock, for testing, goes to every shard.
 //
 // The shards are read one by one, so the result is not a consistent snapshot.
 #pragma once
@@ -35,8 +32,8 @@ struct FanOutPorts {
     const Clock* clock = nullptr;
     /// Sends a call to a single shard. The continuation runs once, on any thread.
     std::function<void(Call, engine::Continuation)> ask{};
-    /// Called once, with the client's answer. No answer means that the cross-shard checks passed,
-    /// and the call must now go to its shard. This callback keeps the call's data alive.
+    /// Called once, with the answer for the client. Gets nullopt if the other shards only had to
+    /// validate the request, which must now go to its own shard. Keeps the request's data alive.
     std::function<void(const std::optional<broker::Answer>&)> done{};
 };
 

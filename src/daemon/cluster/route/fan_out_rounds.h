@@ -60,27 +60,26 @@ std::vector<std::vector<Item>> lists_in(PartAnswers& answers, std::vector<Item> 
     return lists;
 }
 
-/// The page that a list request asks for, out of the merged lists of all shards of `space`.
+/// The page that a client requests of a list that is merged from several shards.
 struct WantedPage {
     broker::Namespace space{};
     std::string_view search{};
     std::uint64_t offset = 0, limit = 0;
 };
 
-/// A second queue that a command refers to, such as a dead-letter queue.
+/// A command's reference to a target queue, such as a dead-letter queue or a subscription's queue.
 struct NamedLink {
     broker::Namespace space{};  // the customer's namespace, which contains both queues
     std::string_view target{};
-    std::string_view field{};  // the API parameter naming `target`; empty for a dead-letter queue
-    /// The queue that dead-letters to `target`, and its new settings; unset for other references.
-    std::string_view source{};
-    const broker::AttributeChanges* changes = nullptr;
+    std::string_view field{};   // the API parameter to blame if the target queue is missing, if any
+    std::string_view source{};  // the queue that the command creates or configures, if any
+    const broker::AttributeChanges* changes = nullptr;  // the queue settings in the command, if any
 };
 
-/// Returns whether `call` asks for a list to which each shard of its namespace contributes.
+/// Returns whether `call` asks for a list that must be merged from several shards.
 bool is_list_of_shards(const Call& call);
-/// Merges the shards' pages of the audit log, newest first; the first answer is the first shard's.
-/// A page is complete only down to its cursor `next`, so the result ends at the highest cursor.
+/// Merges the shards' pages of the audit log, newest first, taking the log's limits from the first
+/// answer. A page is complete only down to its cursor, so the result ends at the highest cursor.
 broker::AuditPage merged_audit(PartAnswers& answers, std::uint64_t limit);
 /// Merges the shards' message traces, and drops the duplicates of events from before a shard split.
 broker::TrackFound merged_trace(PartAnswers& answers, std::uint64_t limit);
@@ -111,7 +110,7 @@ private:
     Call part_for(ShardId shard) const;
     Call part_for(ShardId shard, broker::Query part) const;
     std::vector<Call> parts_for_all_shards() const;
-    /// Builds a call to each shard that owns a part of `space`, for its part of a list.
+    /// Builds one call that asks `question` for each shard that stores data of namespace `space`.
     std::vector<Call> parts_of_list(broker::Namespace space,
                                     const broker::Question& question) const;
     /// Builds an internal call with the query `part` for each of `shards`, exempt from rate limits.
@@ -121,8 +120,8 @@ private:
     void ask_owner(std::function<void()> then);
     /// Sends `calls` in parallel, and passes all answers, including refusals, to `then`.
     void ask_each(const std::vector<Call>& calls, Then then);
-    /// Sends `calls` in parallel. A refusal ends the client's call, or restarts the listing if it
-    /// reveals another shard to ask. Otherwise `then` gets all replies.
+    /// Sends `calls` in parallel, and passes the replies to `then`. If one is refused, the client's
+    /// request fails instead, or starts over if the refusal reveals another shard to ask.
     void ask_all(const std::vector<Call>& calls, Then then);
     /// Updates the set of shards to ask if a refusal shows it to be stale; returns whether it did.
     bool widen(const broker::Answer& answer);
@@ -131,7 +130,7 @@ private:
     void refuse_without(ShardId shard) const {
         refuse(Reason::shard_unavailable, "shard " + std::to_string(shard.value));
     }
-    /// Ends the cross-shard validation: refuses the client's call, or lets it go on to its shard.
+    /// Answers the client with `refusal`; without one, lets the request proceed to its own shard.
     void conclude(std::optional<broker::Refusal> refusal) const;
 
     void list();
@@ -164,7 +163,7 @@ private:
     const FanOutPorts ports_;
     const std::shared_ptr<const Call> call_;
     std::vector<ShardId> asked_{};                // the shards asked for a list, ascending
-    broker::Reply reply_{};                       // the reply that later rounds add to
+    broker::Reply reply_{};                       // the reply for the client, as built so far
     broker::QueueView source_{}, target_{};       // a queue, and its proposed dead-letter queue
     std::set<std::string, std::less<>> chain_{};  // the proposed target's dead-letter chain
 };

@@ -25,8 +25,8 @@ public:
     /// Returns the current version of `key`, with a look-up only if it has changed. Returns null if
     /// the key is deleted, disabled or expired, or its id now has another secret or namespace.
     auth::Key latest(const auth::Key& key) const;
-    /// Returns the key of a call that another node has authenticated. If this node does not know
-    /// the id yet, that is a placeholder without rights, which `latest` looks up each time.
+    /// Returns the access key `id`, for a call that another node has authenticated. For an id not
+    /// yet known here, returns a placeholder without rights; latest() later finds the real key.
     auth::Key named(std::string_view id) const;
 
 private:

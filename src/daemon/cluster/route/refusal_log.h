@@ -26,7 +26,7 @@ public:
              Steady now);
     /// Counts a send, publish, receive or delete that an API refused before routing it.
     void add(std::string_view action, broker::RecentRefusal refusal, Steady now);
-    /// Returns whether `action` is a send, publish or receive, counted per queue or topic name.
+    /// Returns true for sends, publishes and receives, whose refusals count per queue or topic.
     static bool is_counted_by_name(std::string_view action);
     void count(broker::RecentRefusal refusal, Steady now);
     enum class Requests : std::uint8_t { deletes, others };

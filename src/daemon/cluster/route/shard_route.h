@@ -1,12 +1,12 @@
 // cluster/route/shard_route.h: decides which shard a call goes to, and what follows from its
 // answer. It does no I/O: the router and the simulator carry out the steps.
 //
-//     begin ──own shard──► this node's engine, then the leader that it names
-//       ▲  └─other shard─► the leader as far as known, else the shard's nodes in turn
-//       └── Again: the queue has moved, or a split is moving it, or that node is not the leader
+// A call for this node's own shard is tried locally, and then at that shard's leader. A call for
+// another shard goes to its last known leader, or else to its nodes in turn. Routing starts over if
+// the queue has moved or is moving to another shard, or if the chosen node is not the leader.
 //
 // A node's own shard is the one in which its copy of the cluster's registry lists it as a replica.
-// A node without such a copy belongs to the first shard, and sends all calls there.
+// A node without such a copy belongs to shard 1, and sends all calls there.
 #pragma once
 
 #include <atomic>
@@ -23,7 +23,8 @@
 
 namespace cmq::cluster {
 
-/// Routes calls to shards and their leaders. Thread-safe; lock-free on a sole shard's replicas.
+/// Routes calls to shards and their leaders. Thread-safe; the replicas of a cluster with only one
+/// shard route without taking a lock.
 class ShardRoutes {
 public:
     explicit ShardRoutes(NodeId self) : self_(self) {}
@@ -69,7 +70,7 @@ private:
 
     mutable std::mutex mutex_;
     ShardMap map_;
-    std::map<ShardId, NodeId> hinted_;  // each shard's leader, as the first shard last reported it
+    std::map<ShardId, NodeId> hinted_;  // the last reported leader of each shard
 };
 
 }  // namespace cmq::cluster

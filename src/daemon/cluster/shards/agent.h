@@ -1,12 +1,11 @@
-// cluster/shards/agent.h: the shard agent, which does a node's sharding work outside the engine. It
-// has no thread and does no I/O.
+// cluster/shards/agent.h: runs a node's background work for sharding, without threads or I/O.
 //
-//     every node                  reports its status, and updates its copy of the cluster registry
-//     each shard's leader         commits that copy; relays messages to other shards; runs Recovery
-//     the first shard's leader    runs the Coordinator, which collects the reports
+// Shard 1 maintains the cluster registry (nodes, shards, keys). Every node reports its status to
+// shard 1's leader (coordinator.h), and gets registry updates in return. Each shard's leader also
+// commits those updates to its own Raft log, relays messages to other shards, and after a repair
+// finds out which queues its shard owns (recovery.h).
 //
-// The agent is idle until the node's state has the registry (nodes, shards, keys), or the first
-// shard's leader asks for a report.
+// The agent is idle until the node has the registry, or shard 1's leader asks for a report.
 #pragma once
 
 #include <functional>
@@ -41,13 +40,15 @@ public:
     /// Returns the newest known copy of the cluster's registry. Its version never decreases.
     const SharedDirectory& directory() const;
     const Reports& reports() const;       // nodes' status reports; only on the first shard's leader
-    std::vector<NodeId> awaited() const;  // the nodes that a repaired shard must hear from
+    std::vector<NodeId> awaited() const;  // the nodes whose answers a shard's recovery waits for
 
     /// This node's contact with shard leaders, judged by the answers to its status reports.
     struct Contact {
         bool reaches_leader = false;  // a leader of any shard has answered recently
         bool misses_first = false;    // the first shard's leader has not answered for seconds
-        bool is_replicated = false;   // a majority of the first shard was in sync at some time
+        /// True once a majority of shard 1, which stores the cluster registry, has caught up with
+        /// its leader. Until then, a node without a shard does not report itself ready.
+        bool is_replicated = false;
     };
     Contact contact() const;
 

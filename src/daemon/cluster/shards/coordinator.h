@@ -69,7 +69,8 @@ private:
     std::deque<Wish> wishes_{};
     std::map<DueSplit, SplitRetry> retries_{};
     Steady leads_since_{};
-    std::uint64_t first_new_number_ = 0;  // nodes numbered from here on joined under this leader
+    /// The number that the next node to join would have got when this node became leader.
+    std::uint64_t first_new_number_ = 0;
     Steady next_news_{}, next_decision_{}, next_split_{};
     bool is_due_ = false;   // the cluster has changed, so node assignments need a new review
     bool is_busy_ = false;  // a command or query of this coordinator is in progress

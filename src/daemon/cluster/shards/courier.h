@@ -1,8 +1,7 @@
 // cluster/shards/courier.h: the outbox relay, with which a leader sends messages to other shards.
 //
-//     ReadOutbox here ──► DeliverOutbox at the target's owner ──► ConfirmOutbox here
-//
-// The target skips messages that it already has, so any request may be repeated without locking.
+// The leader reads a batch from a local outbox, delivers it to the shard that owns the target
+// queue, and then deletes it locally. That shard skips duplicates, so any step may be repeated.
 #pragma once
 
 #include <memory>
@@ -17,8 +16,9 @@ public:
     explicit Courier(Surroundings& surroundings);
     ~Courier();
 
-    /// Sends the messages that wait for other shards, if this node is its shard's leader. `routed`
-    /// is the version of the cluster's node registry that this node's request router uses.
+    /// On a shard's leader, sends the messages that wait for other shards. `routed` is the version
+    /// of the shard map by which they are routed. While the leader's own shard has an older map, a
+    /// "queue not found" answer is not acted on, because the queue's shard may have been removed.
     void advance(LogIndex routed);
     std::optional<Steady> next_wake() const;
 

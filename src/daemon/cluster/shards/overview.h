@@ -8,8 +8,8 @@
 
 namespace cmq::cluster {
 
-/// Builds the cluster status. A node is down if it neither reports nor is heard by its leader.
-/// `first`, unless null, is the leader's current view of the first shard, and replaces its report.
+/// Builds the cluster status. A node is down if it neither reports nor answers its shard's leader.
+/// `first`, unless null, is the current status of shard 1, and overrides what `reports` say of it.
 broker::ClusterView overview_of(const broker::DirectoryCopy& directory, const Reports& reports,
                                 Steady now, const broker::ClusterView* first = nullptr);
 

@@ -1,12 +1,12 @@
-// cluster/shards/recovery.h: lets a repaired shard find out which queues and topics it owns.
+// cluster/shards/recovery.h: lets a shard find out which queues and topics it owns, after an
+// offline repair or a restore from backup may have erased its record of a split.
 //
-// Its leader polls every node (Census), and commits EndRecovery once it has heard from:
+// Its leader polls every node, and resumes service once it has heard from:
+//   - the leader of shard 1, which holds the registry of all shards;
+//   - the leader of each shard split off from it, if any node knows that the split finished;
+//   - otherwise most of that new shard's voters, which can then never start it.
 //
-//     the first shard's leader     which knows all child shards; the first shard needs every leader
-//     each child's leader          if any node knows that its split finished; the child then starts
-//     most of a child's voters     if no node knows that; the child can then never start
-//
-// If the repaired shard is the first shard, it first commits the newest node registry it finds.
+// Shard 1 itself waits for every shard's leader, and first commits the newest registry it finds.
 #pragma once
 
 #include <memory>
@@ -22,14 +22,14 @@ public:
     explicit Recovery(Surroundings& surroundings);
     ~Recovery();
 
-    /// Continues a repaired shard's recovery. `report` describes that shard, which this node leads.
+    /// Polls the nodes that have yet to answer. `report` describes the shard that this node leads.
     void advance(const broker::DirectoryCopy& directory, const broker::ShardReport& report);
     std::optional<Steady> next_wake() const;
     std::vector<NodeId> awaited() const;  // the nodes yet to answer, for status output
 
-    /// Returns whether the recovery still waits for `shard`, although it has had time to answer.
+    /// Returns whether an answer from `shard` is still needed, and is overdue.
     bool misses(ShardId shard) const;
-    /// Stops waiting for `shard` to answer. After recovering, the first shard removes it as lost.
+    /// Stops waiting for `shard` to answer, and removes it from the cluster when recovery ends.
     void give_up(ShardId shard);
 
 private:

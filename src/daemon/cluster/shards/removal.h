@@ -1,10 +1,10 @@
-// cluster/shards/removal.h: what the first shard's leader does to remove another shard.
+// cluster/shards/removal.h: removes a shard. Runs on the leader of shard 1, which manages the rest.
 //
-//     empty     RetireShard in its own log ──► its report ──► DropShard: its nodes become spares
-//     lost      no leader of it reports ────────────────────► DropShard: its nodes are removed
+// An empty shard first commits that it stops serving. It is then dropped, and its nodes become
+// unassigned. A lost shard, which has no leader, is dropped together with its nodes.
 //
-// Each request advances the removal by one step, and may be repeated. It is refused with
-// removal_waits until the cluster can complete the removal by itself.
+// The client repeats its request while it is refused with `removal_waits`. Each attempt advances
+// the removal by one step, until the cluster can complete the removal by itself.
 #pragma once
 
 #include <optional>
@@ -21,7 +21,7 @@ struct ShardRemoval {
     Surroundings& around;
     SharedDirectory directory;
     const Coordinator& coordinator;
-    Recovery* recovery = nullptr;  // null unless the first shard is recovering after a repair
+    Recovery* recovery = nullptr;  // null unless this node's own shard is in disaster recovery
     broker::RemoveShard wish{};
     engine::Continuation done{};
 

@@ -1,6 +1,6 @@
 // cluster/shards/shard_map.h: a node's routing cache, which learns from the answers to requests.
-// Pure; the router guards it with a mutex. A stale entry only costs an extra hop, because each
-// shard checks that it owns the requested queue or topic.
+// The router guards it with a mutex. A stale entry only costs an extra hop, because each shard
+// checks that it owns the requested queue or topic.
 #pragma once
 
 #include <map>
@@ -15,8 +15,8 @@ namespace cmq::cluster {
 /// How many of a shard's nodes a node is connected to.
 enum class ShardReach : std::uint8_t {
     majority,
-    minority,  // at most half, but the node reaches most other nodes, so the shard is at fault
-    cut_off,   // the node reaches neither most of the shard nor most others; try another node
+    minority,  // this node reaches most nodes outside the shard, but no majority within it
+    cut_off,   // this node reaches no majority inside or outside the shard, so it may be isolated
 };
 
 /// A routing cache: the shard that owns each queue or topic, and each shard's nodes and leader.

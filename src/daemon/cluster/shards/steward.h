@@ -19,23 +19,26 @@ namespace cmq::cluster {
 struct CopyProgress {
     std::uint64_t term = 0;  // the Raft term of the leader that reported the progress
     Steady at{};
-    /// The peak of each measure of progress, so that a restarted copy does not count as progress.
+    /// The highest values so far of the node's log index, catch-up percentage, split percentage and
+    /// disk usage. Only a new maximum is progress, so a transfer that keeps restarting is stalled.
     std::array<std::uint64_t, 4> peaks{};
     Steady::duration stalled_for{};  // time without progress, while the node was running
 };
 
-/// A node's latest status report, with the history that the first shard's leader derives.
+/// A node's latest status report, with what the receiver has derived from its earlier reports.
 struct HeardReport {
     broker::NodeReport report{};
     Steady at{};
     Steady well_since{};  // since when the node has sent status reports without a gap
     std::optional<Steady> busy_since{};  // since when its shard's load has exceeded split_at_load
-    std::optional<Steady> trimmed_since{};  // when its shard finished a split's cleanup
+    /// When the reporting node's shard, after a split, had deleted the data that moved away.
+    std::optional<Steady> trimmed_since{};
     CopyProgress progress{};
-    // The fields below are kept when the node is wiped and rejoins under a new id.
-    /// Replication to this node stalled, so until this time new replicas prefer other nodes.
+    /// Until this time, the node is the last choice for a new replica, because replication to it
+    /// stalled. The value is kept if the node erases its data and rejoins under a new id.
     Steady avoided_until{};
-    /// The node was down, and has only recently come back (`rezone_after`).
+    /// The node was down until recently, so no replica moves to it just to balance the zones.
+    /// Lasts for the setting `rezone_after`, even if the node rejoins under a new id.
     bool has_returned = false;
 };
 
@@ -71,7 +74,7 @@ tl::expected<broker::ChangeLayout, broker::Refusal> plan_shard(
     const broker::DirectoryCopy& directory, const Reports& reports, const broker::PlanShard& wish,
     Steady now);
 
-/// Cancels a planned shard. The shard being split may still finish the split before it learns that.
+/// Cancels the split that would create `shard`. A split that is about to finish may still succeed.
 tl::expected<broker::ChangeLayout, broker::Refusal> cancel_shard(
     const broker::DirectoryCopy& directory, const Reports& reports, ShardId shard, Steady now);
 
@@ -85,8 +88,8 @@ struct DueSplit {
     friend auto operator<=>(const DueSplit&, const DueSplit&) = default;
 };
 
-/// Returns the shards that are due for an automatic split, the fullest first, provided that an
-/// unassigned node would remain after one split.
+/// Returns the shards that are due for an automatic split, the fullest first. Returns none unless
+/// the cluster has enough unassigned nodes for a new shard, and one more to spare.
 std::vector<DueSplit> due_to_split(const broker::DirectoryCopy& directory, const Reports& reports,
                                    Steady now);
 

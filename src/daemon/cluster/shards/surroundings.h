@@ -32,15 +32,15 @@ struct ReportAnswer {
     NodeId leader{};  // the first shard's leader, as far as the answering node knows
     std::optional<broker::DirectoryChange> change{};  // set if the asker's node registry is stale
     std::map<ShardId, NodeId> leaders{};              // each shard's leader, as a hint for routing
-    bool is_replicated = false;  // a majority of the first shard's replicas is in sync
+    bool is_replicated = false;  // a majority of shard 1, which stores the registry, is in sync
 };
 
-/// Asks a node which shards own which queues and topics, after a repair of `shard` (0: none). The
-/// node first records `epoch`, the repair count, and then refuses to finish splits from before it.
+/// Asks a node which shards own which queues and topics. A `shard` in disaster recovery also sends
+/// its new `epoch`; the node records it, and then refuses to finish splits begun in older epochs.
 struct Census {
     ShardId shard{};
     ShardEpoch epoch{};
-    ShardId finished{};  // a new shard whose split has finished, so its log may start; 0: none
+    ShardId finished{};  // a shard created by a committed split, which the node may start; 0: none
 };
 
 struct CensusAnswer {
@@ -56,7 +56,7 @@ struct RestoreShard {
     ShardId shard{};
     broker::NodeEntry node{};          // the restoring node, which has no id yet
     Stamp expires{};                   // when the node's join token expires
-    broker::DirectoryChange newest{};  // the newest node registry found by `admit_restored`
+    broker::DirectoryChange newest{};  // a full copy of the newest node registry that any node has
 };
 
 /// A request between nodes about shards. Only a leader answers DescribeShard. New types go last.
@@ -66,8 +66,8 @@ using ShardAnswer = std::variant<ReportAnswer, CensusAnswer, broker::ShardState>
 
 std::string encode(const ShardCall& call);
 std::string encode(const ShardAnswer& answer);
-Result<ShardCall> decode_shard_call(std::string_view bytes);      // errors  corrupt
-Result<ShardAnswer> decode_shard_answer(std::string_view bytes);  // errors  corrupt
+Result<ShardCall> decode_shard_call(std::string_view bytes);      // fails on malformed input
+Result<ShardAnswer> decode_shard_answer(std::string_view bytes);  // fails on malformed input
 
 /// The status of this node's own replica, whether it is the leader or not.
 struct LocalShard {
@@ -76,7 +76,7 @@ struct LocalShard {
     bool leads = false;
     bool is_log_empty = false;
     SharedDirectory directory{};  // the node registry in the replica's state; null: none yet
-    std::vector<broker::OutboxView> outboxes{};  // leader only: busy buffers for other shards
+    std::vector<broker::OutboxView> outboxes{};  // leader only: pending sends to other shards
     std::uint64_t disk_bytes = 0, used_bytes = 0;
 };
 
@@ -104,10 +104,10 @@ public:
     virtual void keep(SharedDirectory directory) = 0;
     virtual void hint_leader(ShardId shard, NodeId leader) = 0;
     virtual void found_shard(engine::ForkOrder order) = 0;  // starts a new shard's log on this node
-    /// Wipes this node after its shard has let it go; it rejoins unassigned, with a new id.
+    /// Erases the data of this node once it is removed from its shard, and rejoins under a new id.
     virtual void renew() = 0;
-    /// If this node is still copying the `repaired` shard for a split, makes it ignore leaders from
-    /// before the repair. `done` gets true once `local()` is current, or false to try again later.
+    /// If this node is copying a shard for a split, rejects that shard's leaders from epochs before
+    /// `repaired`. `done` gets true once local() reflects this, or false if the caller must retry.
     virtual void fence(engine::ShardLabel repaired, std::function<void(bool)> done) = 0;
 };
 

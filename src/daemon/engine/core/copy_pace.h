@@ -1,5 +1,5 @@
 // engine/core/copy_pace.h: limits how fast a leader sends log entries, state and bodies to the
-// nodes of a new shard, so that a split leaves disk and network bandwidth for clients. Pure.
+// nodes of a new shard, so that a split leaves disk and network bandwidth for clients.
 //
 // After a transfer of N bytes to a node, the next transfer waits for N / rate seconds.
 #pragma once
@@ -32,7 +32,7 @@ public:
     void add(NodeId to, Work work) { lines_[to].waiting.push_back(std::move(work)); }
     bool is_idle() const { return lines_.empty(); }
 
-    /// Starts the next waiting transfer to each node that is within `rate`, in bytes per second.
+    /// Runs each node's next queued send, unless that would exceed `rate` bytes per second to it.
     void advance(std::int64_t rate, Steady now) {
         std::vector<Work> due;
         for (auto& [to, line] : lines_) {
@@ -62,14 +62,14 @@ public:
 private:
     struct Line {
         Meter sent = std::make_shared<std::atomic<std::uint64_t>>(0);
-        std::uint64_t paid = 0;  // total bytes sent to the node when the last transfer began
+        std::uint64_t paid = 0;  // the bytes sent to the node that have already been waited for
         Steady began{};          // when the last transfer to the node began
         std::deque<Work> waiting{};
     };
 
     static Steady free_at(const Line& line, std::int64_t rate) {
-        constexpr std::chrono::microseconds pause_max{
-            20'000'000};  // far below the 60 s transfer timeout
+        // The longest pause between two sends to a node: 20 s, far below the 60 s timeout.
+        constexpr std::chrono::microseconds pause_max{20'000'000};
         const auto owed = static_cast<std::int64_t>(*line.sent - line.paid);
         const std::chrono::microseconds pause{owed * 1'000'000 / std::max<std::int64_t>(rate, 1)};
         return line.began + std::min(pause, pause_max);

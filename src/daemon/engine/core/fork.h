@@ -17,13 +17,15 @@
 
 namespace cmq::engine {
 
-/// Tells an initial voter to start a new shard's log: after a finished split, or from an empty log.
-/// It is sent like a snapshot chunk, outside the Raft messages.
+/// Tells an initial voter of a new shard to create that shard's Raft log. After a split, the log
+/// continues the old shard's; otherwise it starts empty. Sent outside Raft, like a snapshot chunk.
 struct ForkOrder {
     ShardId shard{};
     std::vector<raft::NodeId> voters{};
     ShardEpoch parent_epoch{};
-    raft::Index index{};  // the entry that began the split, and must be the log's last; 0: none
+    /// The last entry that the new shard inherits from the old one; 0 if there is no split. The
+    /// receiver's copy of the old shard's log must end exactly there.
+    raft::Index index{};
     raft::Term term{};
     std::uint64_t chain = 0;
     Stamp stamp{};
@@ -44,12 +46,12 @@ inline raft::Configuration first_configuration(const ForkOrder& order) {
 /// Returns the new shard's first entries. They follow `order.index`, in term `order.term` + 1.
 std::vector<raft::Entry> fork_entries(const ForkOrder& order);
 
-/// Returns the last log index that a shard being split may send to the new shard's nodes, in
-/// entries or snapshots: `applied`, but nothing after the start of an undecided or finished split.
+/// Returns the last log index that a shard being split may send to the new shard's nodes. This is
+/// `applied`, capped at the entry that began `split` if that split is in progress or has finished.
 raft::Index feed_limit(raft::Index applied, const std::optional<broker::SplitRecord>& split);
 
-/// The shard and its epoch (repair count) that tag each Raft message, from the sender's latest
-/// configuration. The shard is 0 if the sender is not in that configuration, or sends no tag.
+/// The tag on each Raft message: the sender's shard, and an epoch that rises with each disaster
+/// recovery of that shard. The shard is 0 if the sender is not a member of one, or sends no tag.
 struct ShardLabel {
     ShardId shard{};
     ShardEpoch epoch{};
@@ -58,12 +60,12 @@ struct ShardLabel {
 
 ShardLabel label_of(const raft::Configuration& configuration, raft::NodeId node);
 
-/// Returns whether a node with shard label `own` accepts a Raft message from `sender`. It accepts
-/// unlabelled replies, and any message from a sender whose requests it accepts (takes_orders_from).
+/// Returns whether a node accepts a Raft message, given its own and the sender's shard and epoch.
+/// The rule is that of takes_orders_from, except that replies that name no shard always pass.
 bool listens_to_label(ShardLabel own, ShardLabel sender, const raft::Message& message);
-/// Returns whether a node with shard label `own` accepts Raft requests from `sender`. A node in no
-/// shard accepts all, as only one shard ever recruits it. Otherwise the labels must be equal; an
-/// unlabelled sender counts as the first shard before any repair.
+/// Returns whether a node accepts Raft requests from a sender: both must have the same shard and
+/// epoch. A sender that names no shard counts as shard 1, epoch 0. A node that has no shard yet
+/// accepts all requests, because only the shard to which it is assigned contacts it.
 bool takes_orders_from(ShardLabel own, ShardLabel sender);
 
 /// The status of a shard's replica, which the engine reports to its node (cluster::LocalShard).
@@ -72,10 +74,10 @@ struct ShardNews {
     raft::NodeId leader{};  // 0: unknown
     bool leads = false;
     bool is_log_empty = false;
-    /// The node registry in the replica's state. Null until the cluster has nodes for more shards,
-    /// and until a repaired first shard has recovered.
+    /// The registry of nodes and shards, as this replica stores it. Null until sharding is enabled,
+    /// and on shard 1 until a disaster recovery has ended.
     std::shared_ptr<const broker::DirectoryCopy> directory{};
-    std::vector<broker::OutboxView> outboxes{};  // leader only: busy buffers for other shards
+    std::vector<broker::OutboxView> outboxes{};  // leader only: pending sends to other shards
 };
 
 }  // namespace cmq::engine
