@@ -1,5 +1,5 @@
-// broker/risks.h: declares which data each command can lose, or why it loses none. A command
-// without a declaration does not compile. Settings not in api/attributes.h are declared here, too.
+// broker/risks.h: states which data each broker command can lose, or why it loses none. A command
+// with no risk_of overload does not compile. Tables do the same for a few individual settings.
 #pragma once
 
 #include <array>
@@ -40,8 +40,8 @@ inline constexpr std::array other_subscription_settings{
     OtherSetting{"filterPolicy", filter_risk},
     OtherSetting{"filterBody", filter_risk},
 };
-// The 3 other fields are the topic name, the subscription name and the attributes.
-// api/attributes.cpp has the same check for queues.
+// Fails if SetSubscription gains a field that other_subscription_settings does not list. The 3
+// exempt fields are the topic name, the subscription name and the attributes (api/attributes.h).
 static_assert(field_count<SetSubscription>() == other_subscription_settings.size() + 3,
               "a setting does not declare what it can lose");
 
@@ -70,11 +70,11 @@ constexpr Risk risk_of(
                         ChangeTicket, EndTransactions, RemoveSchedule, SetAuditRetention> auto&) {
     return Risk(Loss::removal);
 }
-/// These commands advance time, so data may expire. Only a development broker does so on request.
+/// These commands advance time, so data may expire. Clients can move the clock only in development.
 constexpr Risk risk_of(const AmongCommands<MoveClock, SetTime, Tick> auto&) {
     return Risk(Loss::expiry | Loss::history | Loss::tickets | Loss::transactions);
 }
-/// These commands carry messages, and lose only what the queue's or subscription's settings allow.
+/// These delivery commands may drop messages under configured limits, such as a maximum backlog.
 constexpr Risk risk_of(
     const AmongCommands<Publish, RunSchedule, Receive, ChangeVisibility, ReleaseSelected, Settle,
                         DeliverOutbox, ConfirmOutbox> auto&) {

@@ -1,8 +1,8 @@
 // broker/rotation.h: the replicated state and the commands of a rotation of the cluster secrets.
 //
-//     done ──start──► started ──finish──► switched ──finish──► done
-//                     both are trusted    the new ones are used,
-//                                         stored secrets are re-encrypted
+//     done -> started       nodes trust both the old and the new secrets
+//     started -> switched   nodes use the new secrets, and re-encrypt the stored credentials
+//     switched -> done      nodes no longer trust the old secrets
 //
 // The cluster secrets never enter the log, which refers to them by the id of their root key
 // (broker/sealed.h). node/rotation.h drives the steps.
@@ -42,7 +42,7 @@ enum class SecretKind : std::uint8_t {
 struct StoredSecret {
     SecretKind kind = SecretKind::key_secret;
     std::string key{};  // the id of the access key that owns the secret, if any
-    /// The queue id of the subscription that owns the secret, if any.
+    /// The id of the subscription that owns the secret (that of its own backlog queue), if any.
     std::uint64_t subscription = 0;
     std::uint64_t space = 0;  // the namespace of `subscription`
     std::string value{};      // the secret; encrypted, unless stored before format version 14
@@ -52,14 +52,14 @@ struct StoredSecret {
 struct SecretsView {
     RotationState rotation{};
     std::vector<NodeId> members{};
-    /// Up to reseal_max secrets to re-encrypt: those in plain text or under the queried root key.
+    /// The next batch to re-encrypt: secrets in plain text, or under the root key the caller named.
     std::vector<StoredSecret> stale{};
     std::vector<NodeId> following{};  // nodes of `cmq backup --follow`; no rotation waits for them
 };
 /// The most secrets that one Reseal command re-encrypts; at worst they fill half a log entry.
 inline constexpr std::size_t reseal_max = 50;
 
-// Only nodes propose AdvanceRotation and Reseal; no client API offers them.
+// Only nodes propose the commands that rotate or re-encrypt secrets; no client API offers them.
 
 /// Advances the rotation of the cluster secrets; refused unless `next` directly follows the current
 /// state. To enter `switched` or `done`, `ready` must list all members. To enter `done`, no stored

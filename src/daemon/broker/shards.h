@@ -32,29 +32,25 @@ constexpr std::uint64_t counter_in(std::uint64_t id) {
     return id & ((std::uint64_t{1} << shard_shift) - 1);
 }
 
-/// Returns the version that the cluster's registry gets by a change at `index` of the first shard's
-/// log. A repair may shorten that log, but raises `epoch`. Views have the version as `as_of`.
+/// Returns the version of the cluster metadata after a change at log index `index`. Repairing a
+/// damaged log may shorten it, so the count of repairs (`epoch`) fills the high bits.
 constexpr LogIndex directory_version(ShardEpoch epoch, LogIndex index) {
     return LogIndex{epoch.value << 48 | index.value};
 }
 
-// Ownership of names.
-
-/// The unit that a shard owns: a queue with its transactions, a topic with its subscriptions, or
-/// the rest of a namespace, meaning its schedules and all names without an entry of their own.
+/// The unit that is assigned to a shard: a queue with its transactions, a topic with its
+/// subscriptions, or the rest of a namespace (schedules, and queues and topics not assigned alone).
 struct OwnedName {
     Namespace space{};   // the namespace, tagged as Kind::queue or Kind::topic; queue if no `name`
     std::string name{};  // a lower-case queue or topic name; empty: the rest of the namespace
     friend auto operator<=>(const OwnedName&, const OwnedName&) = default;
 };
 
-/// Maps queue and topic names to their owning shards. A name without an entry belongs to its
-/// namespace's shard, else to the first shard. A shard knows exactly which names it owns; for other
-/// names it may list an earlier owner, which knows a later one. Names move only to higher shard
-/// numbers, so the higher of two entries wins. The first shard stands in for a removed shard.
+/// Maps queues and topics to the shards that own them. An unlisted name belongs to its namespace's
+/// shard, else to the first shard. A shard's map is exact for its own names; for others it may list
+/// a former owner, which redirects. Names move only to higher shard ids, so when two maps disagree,
+/// the higher id is newer. The first shard serves the names of a removed shard.
 using Owners = std::map<OwnedName, ShardId>;
-
-// The cluster directory.
 
 /// A node's assignment to a shard and a role. A node without one is a replica of the first shard.
 struct NodePost {
@@ -70,7 +66,8 @@ struct ShardEntry {
     ShardEpoch epoch{};
     ShardId parent{};                // the shard that this one splits from; 0: it starts empty
     std::vector<NodeId> founders{};  // the shard's initial voters, sorted
-    std::vector<OwnedName> names{};  // queues and topics to take over; empty: the parent chooses
+    /// The queues and topics to take from the shard being split; if empty, that shard chooses.
+    std::vector<OwnedName> names{};
     friend bool operator==(const ShardEntry&, const ShardEntry&) = default;
 };
 
@@ -78,15 +75,16 @@ struct ShardEntry {
 struct ShardLayout {
     ScaleSettings settings{};
     std::map<NodeId, NodePost> posts{};
-    std::map<ShardId, ShardEntry> shards{};  // by id; has the first shard only if it was repaired
+    /// The shards by id. Shard 1 always exists, but is listed only after a repair of its data.
+    std::map<ShardId, ShardEntry> shards{};
     std::vector<Namespace> closing{};  // namespaces being deleted; nothing can be created in them
-    ShardId reserved{};  // new shard ids start above this, as a repair may have lost some entries
+    ShardId reserved{};  // new shard ids start above this; lower ones may be in lost log entries
     friend bool operator==(const ShardLayout&, const ShardLayout&) = default;
 };
 
-/// The small parts of the cluster's registry, which are always sent in full and not as a delta.
+/// The cluster metadata that every update carries in full: nodes, shards and cluster-wide settings.
 struct DirectoryHead {
-    LogIndex version{};  // rises with each change of the cluster's registry; 0: no registry yet
+    LogIndex version{};  // rises with each change of the cluster metadata; 0: there is none yet
     FormatVersion format{};
     std::string secret{};  // the random secret that was generated when the cluster was created
     std::vector<NodeEntry> nodes{};
@@ -101,11 +99,11 @@ struct DirectoryCopy {
     DirectoryHead head{};
     Owners owners{};
     TenantsView tenants{};
-    /// The numbers of deleted namespaces, never reused. Updates carry them as `dropped_namespaces`.
+    /// The numbers of deleted namespaces, which are never reused.
     std::set<Namespace> deleted_namespaces{};
 };
 
-/// A delta of the cluster's registry from version `from` to `head.version`; sent and logged.
+/// The changes to the cluster metadata (nodes, shards, keys) from version `from` to `head.version`.
 struct DirectoryChange {
     LogIndex from{};  // the version that this delta applies to; 0: a full copy that replaces any
     DirectoryHead head{};
@@ -115,16 +113,16 @@ struct DirectoryChange {
     std::vector<std::string> dropped_keys{};
 };
 
-// The record of a shard split, which the states of both the parent and the child keep.
-
+/// The record of a shard split, which both the shard that splits and the new shard store.
 struct SplitRecord {
     SplitStage stage = SplitStage::frozen;
     ShardId child{};
     std::vector<NodeId> nodes{};
     std::vector<OwnedName> names{};
-    LogIndex index{};                   // the log index of the BeginSplit command
-    std::uint64_t term = 0, chain = 0;  // BeginSplit's Raft term and log hash; set once finished
-    Stamp stamp{};                      // the timestamp of the log entry that began the split
+    LogIndex index{};  // the log index of the BeginSplit command
+    /// The Raft term and the log's running hash at the split's first entry; 0 unless it finished.
+    std::uint64_t term = 0, chain = 0;
+    Stamp stamp{};  // the timestamp of the log entry that began the split
 };
 
 // Status reports of nodes and shard leaders.
@@ -143,7 +141,7 @@ struct ShardReport {
     ShardEpoch epoch{};
     NodeId leader{};
     std::uint64_t term = 0, commit = 0;
-    LogIndex adopted{};  // the version of the cluster's registry that the shard has applied
+    LogIndex adopted{};  // the version of the cluster metadata that the shard has applied
     std::vector<ReplicaReport> members{};   // the members in a committed Raft configuration
     std::optional<SplitRecord> split{};     // the shard's latest split
     std::vector<Namespace> still_in_use{};  // namespaces being deleted that still have data here
@@ -178,8 +176,8 @@ inline Traits node_traits() {
                   {}, no_payload, Role::cluster_operator);
 }
 
-/// Changes the shards and the assignment of nodes to them; no other command of the first shard
-/// does. Refused (change_under_way) if shards or nodes have changed since registry version `seen`.
+/// Changes the cluster's list of shards and the assignment of nodes to them. Refused (with
+/// change_under_way) if shards or nodes have changed since version `seen` of the cluster metadata.
 struct ChangeLayout {
     LogIndex seen{};
     std::map<NodeId, NodePost> posts{};
@@ -200,8 +198,8 @@ struct AdoptDirectory {
     Traits traits() const { return leader_traits(); }
 };
 
-/// Starts a shard split, and suspends requests for the queues and topics in `names`; an empty name
-/// means all that this shard owns of its namespace. The command is alone in its log entry.
+/// Starts a shard split, and suspends requests for the queues and topics in `names`. An element
+/// with an empty name selects this shard's part of a namespace. The command is alone in its entry.
 struct BeginSplit {
     ShardId child{};
     std::vector<NodeId> nodes{};
@@ -217,15 +215,15 @@ struct DecideSplit {
     Traits traits() const { return leader_traits(); }
 };
 
-/// Turns a copy of the parent shard's state into the state of the new `shard`. No leader proposes
-/// it: each initial voter appends it as the new log's first command (engine/core/fork.h). Since
-/// format version 17, a restore from an ancestor shard's backup appends it too, after BeginEpoch.
+/// Turns a copy of a splitting shard's state into the state of the new `shard`. No leader proposes
+/// this command: each initial voter appends it to its own log (engine/core/fork.h). Since format
+/// version 17, it also serves to restore `shard` from the backup of a shard that it split from.
 struct BecomeShard {
     ShardId shard{};
     std::uint64_t term = 0, chain = 0;  // the Raft term and log hash at the BeginSplit entry
     Traits traits() const {
         auto its = leader_traits();
-        its.effect = Effect::uses_ids;  // The new shard allocates ids from another range.
+        its.effect = Effect::uses_ids;  // The command changes which message ids come next.
         return its;
     }
 };
@@ -236,15 +234,15 @@ struct TrimShard {
     Traits traits() const { return leader_traits(); }
 };
 
-/// Raises a repaired shard's count of repairs (`epoch`). It serves nothing until EndRecovery.
+/// Sets a shard's count of data repairs to `epoch`, and suspends service until its recovery ends.
 struct BeginEpoch {
     ShardEpoch epoch{};
     Traits traits() const { return leader_traits(); }
 };
 
-/// Lets a repaired shard serve again, after merging in `owners`, the queues and topics that other
-/// shards own. An undecided split counts as finished if `owners` includes its new shard. The first
-/// shard also skips the node and shard numbers that lost log entries may have allocated.
+/// Resumes service after a repair of a shard's damaged data. `owners` tells the shard which queues
+/// and topics other shards own; an interrupted split counts as finished if its new shard is listed.
+/// The first shard also skips the node and shard numbers that lost log entries may have allocated.
 struct EndRecovery {
     Owners owners{};
     Traits traits() const { return leader_traits(); }
@@ -287,14 +285,12 @@ struct NoteUsage {
 inline constexpr std::int64_t backup_pause_seconds = 20;
 
 /// Pauses message transfers between shards, and new splits, for backup_pause_seconds during a
-/// backup. Refused while a split is undecided or, before format version 17, not yet cleaned up.
+/// backup. Refused during a split, which before format version 17 includes deleting the moved data.
 struct PauseShard {
-    std::uint64_t token = 0;  // identifies the pause; random, and equal in all shards
+    std::uint64_t token = 0;  // a random id that one backup sends to all the shards that it pauses
     bool ends = false;
     Traits traits() const { return node_traits(); }
 };
-
-// Outboxes.
 
 /// The metadata sent with a message's body when one shard delivers the message to another.
 struct OutboxMessage {
@@ -313,31 +309,31 @@ struct TargetCapacity {
     bool exists = false;
     std::int64_t messages = 0, message_bytes = 0;
 };
-/// The free capacity of each target queue of a drain or redrive (cluster/route/moves.h), by name.
-/// If an entry is missing, the command moves nothing, and answers with a QueueList of the missing
-/// names. Since format version 16.
+/// The free capacity of other shards' queues, by name, for a command that moves messages to them.
+/// If a target queue is not listed, that command moves nothing, and answers with the names to look
+/// up (cluster/route/moves.h). Since format version 16.
 using TargetCapacities = std::optional<std::map<std::string, TargetCapacity>>;
 
 /// The rules by which a queue admits messages from another shard. Dead letters count as `moved`.
 enum class Intake : std::uint8_t {
     moved = 0,        // an existing message changes queues: the target only needs room for it
     new_message = 1,  // published or scheduled: the target's delay and size limit apply
-    envelope = 2,     // like new_message, but wrapped, so the original body's size is unknown
+    envelope = 2,     // published inside a JSON envelope: the target's delay applies, no size limit
 };
 
-/// Appends messages from another shard's outgoing queue (outbox) to `queue`, and skips duplicates.
-/// All have equal properties. The answer is Moved, whose `next` is the first outbox position not
-/// accepted. If `queue` refuses, it has all earlier messages and rejects `messages[0]`.
+/// Appends messages from another shard to `queue`, and skips duplicates. The answer has the
+/// sequence number of the first message not accepted. A refusal applies to `messages[0]`, and
+/// confirms that all messages sent before that one have arrived.
 struct DeliverOutbox {
     std::string_view queue{};
     std::uint64_t outbox = 0;  // the id of the sending shard's outgoing queue
     std::vector<OutboxMessage> messages{};
     std::vector<std::string_view> bodies{};
-    std::string_view block{};  // the messages' properties, encoded as in the log
-    bool ends = false;  // the sending queue is deleted, so its deduplication state may expire
-    /// The target accepts nothing unless it already has the message at this position; 0: no check.
+    std::string_view block{};  // the properties that all the messages share, encoded as in the log
+    bool ends = false;         // the sender is deleted; the receiver may forget its duplicate check
+    /// Nothing is appended unless the message with this sequence number has arrived; 0: no check.
     std::uint64_t after = 0;
-    std::string_view source{};  // the sending queue, subscription or schedule, for the trace
+    std::string_view source{};  // the sending queue, subscription or schedule, for `cmq trace`
     Intake intake = Intake::moved;
     bool is_probe = false;  // a dry run, which appends nothing; since format version 16
     Traits traits() const {
@@ -352,11 +348,11 @@ struct DeliverOutbox {
 /// Removes the delivered messages, those below `next`, from an outbox (a queue for another shard).
 struct ConfirmOutbox {
     std::uint64_t outbox = 0;
-    std::uint64_t next = 0;  // the first position not delivered; 0: the target did not answer
-    bool is_target_missing = false;  // the target queue is gone; messages drop as without sharding
+    std::uint64_t next = 0;  // the first undelivered sequence number; 0: the receiver was silent
+    bool is_target_missing = false;  // the destination queue does not exist
     bool is_target_full = false;
-    std::uint64_t last_read = 0;  // the last position tried; later messages are never dropped
-    std::string refusal{};        // why the target rejects the first undelivered message for good
+    std::uint64_t last_read = 0;  // the last sequence number sent; a failure affects no later one
+    std::string refusal{};        // why the destination queue rejects message `next` for good
     Traits traits() const {
         auto its = leader_traits();
         its.effect = Effect::uses_ids;
@@ -366,8 +362,8 @@ struct ConfirmOutbox {
 
 // Queries and requests, with their answers.
 
-/// Reads the head of an outbox (a queue for another shard). The answer is Peeked, with positions as
-/// `sequence`. A `delayed` message must not be delivered, but only used to probe the target.
+/// Reads the oldest messages of an outbox (a queue of messages bound for another shard). A message
+/// that the answer marks as delayed may only be sent as a dry run, to test whether delivery works.
 struct ReadOutbox {
     std::uint64_t outbox = 0;
 };
@@ -386,14 +382,14 @@ struct OutboxView {
 /// Lists all namespaces' non-empty outboxes (queues for other shards). The answer is OutboxList.
 struct ListOutboxes {};
 
-/// Lists one shard's subscriptions, schedules and dead-letter settings that access key `key` set
-/// up. The answer is KeyChanged, with only `links`.
+/// Lists one shard's subscriptions, schedules and dead-letter settings that were set up with the
+/// access key `key`.
 struct ListKeyLinks {
     std::string key{};
     bool is_operator = false;  // `key` is an operator key, so the list covers all namespaces
 };
 
-/// Asks a shard which of `queues` are missing or receive dead letters. See TargetsProbed.
+/// Asks a shard which of `queues` do not exist, and which of them it uses as dead-letter queues.
 struct ProbeTargets {
     std::vector<std::string> queues{};
 };
@@ -410,10 +406,11 @@ struct NameLoad {
     std::vector<OwnedName> links{};  // the queues that this queue or topic sends messages to
 };
 
-/// Asks for a new shard, as `cmq cluster add-shard` and `cmq cluster split` do. The first shard's
-/// leader answers with ShardPlan.
+/// Asks for a new shard, as `cmq cluster add-shard` and `cmq cluster split` do. The answer gives
+/// the new shard's id and nodes.
 struct PlanShard {
-    ShardId parent{};  // the shard to split; 0: the owner of the queues to move, if any
+    /// The shard to split. If 0, the owner of `names[0]` splits; with no names, nothing is split.
+    ShardId parent{};
     std::vector<OwnedName> names{};
     bool is_dry_run = false;
     ShardId cancels{};  // if set, a planned shard to cancel instead; since format version 16
@@ -433,8 +430,8 @@ struct DescribeShard {
 
 struct ShardState {
     ShardReport report{};
-    Owners owners{};                // the shard that owns each queue or topic; only `with_names`
-    std::vector<NameLoad> loads{};  // size and traffic of each queue or topic; only `with_names`
+    Owners owners{};                // each queue's or topic's shard; empty unless requested
+    std::vector<NameLoad> loads{};  // each queue's or topic's size and traffic; only if requested
     SharedUsage usage{};
 };
 

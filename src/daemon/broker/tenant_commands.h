@@ -1,8 +1,8 @@
 // broker/tenant_commands.h: the commands and queries about namespaces, keys and the audit log. They
-// extend the CMQ API, since format version 14. They are rare, so they own their strings.
+// extend the CMQ API, since format version 14. They are rare, so copying their strings is cheap.
 //
-// A client's command is never repeated after a failover: it could undo a later change, and would be
-// recorded twice.
+// A client's command is never retried after a failover, because a retry could undo a later change
+// and would appear twice in the audit log.
 //
 // A field `space` holds a namespace's name or number as text; empty means the caller's namespace.
 #pragma once
@@ -33,8 +33,8 @@ struct DeleteNamespace {
 /// secret, unless the client gave them, and encrypts the secret.
 struct CreateKey {
     std::string space{};
-    /// The new key; the state machine sets its namespace and parent. A temporary key that lists no
-    /// rights gets the caller's.
+    /// The new key. The state machine fills in its namespace and, for a temporary key, the key that
+    /// issued it. A temporary key that lists no rights gets the caller's.
     KeyDefinition key{};
     std::int64_t lifetime = 0;  // seconds; if not 0, makes a temporary child of the caller's key
 
@@ -61,8 +61,9 @@ struct RotateKey {
 };
 struct DeleteKey {
     std::string id{};
-    bool force = false;    // delete the key even if no usable operator key would remain
-    std::string digest{};  // the secret's hash, added by the node; since format version 17
+    bool force = false;  // delete the key even if no usable operator key would remain
+    /// A hash of the key's secret, to recognise it later as revoked. Since format version 17.
+    std::string digest{};
 
     Traits traits() const {
         const auto format = force ? ledger_format : tenant_format;
@@ -104,12 +105,13 @@ struct ListNamespaces {
     std::uint64_t offset = 0;
     std::uint64_t limit = tenant_page_max;
 };
-/// Lists access keys. The answer is a KeyList, even for one key. With `space`, `id` is the key's
-/// name. With `id`, a `limit` of 0 asks whether such a key was removed (KeyView::was_removed).
+/// Lists access keys, or looks up one: by `id`, or by name if the namespace `space` is also given.
+/// As a special case, a lookup with `limit` 0 reports whether the key once existed and was removed.
 struct ListKeys {
     /// A namespace to filter by; unset: all visible to the caller.
     std::optional<std::string> space{};
-    std::optional<std::string> id{};  // the one key to list; empty: the caller's own key
+    /// The id or name of one key to look up. An empty string means the caller's key; unset, all.
+    std::optional<std::string> id{};
     std::uint64_t offset = 0;
     std::uint64_t limit = tenant_page_max;
 };
@@ -119,8 +121,8 @@ struct ListKeys {
 struct RecordCall {
     std::string action{}, target{}, detail{};
 
-    /// The audit action for an operator reading a namespace's messages. The record's detail names
-    /// the hour, and duplicates within the hour are dropped. Since format version 17.
+    /// The audit action for an operator reading a namespace's messages. Equal reads within one
+    /// clock hour yield a single audit record. Since format version 17.
     static constexpr std::string_view read_action = "ReadMessages";
     bool is_read() const { return action == read_action; }
 

@@ -1,7 +1,7 @@
-// broker/tenant_fields.h: the binary encoding of namespaces, keys, shards and their commands.
+// broker/tenant_fields.h: the binary encoding of namespaces, keys, shards and related commands.
 //
-// `members` lists the fields of a struct in the order in which they are encoded: in the log, in
-// rows, and between nodes (cluster/route/call_codec.h). That order is part of the format.
+// Each `members` function lists a struct's fields in the order in which they are encoded: in the
+// log, in checkpoints, and between nodes. That order is part of the format.
 #pragma once
 
 #include <concepts>
@@ -88,7 +88,7 @@ auto members(MaybeConst<StoredSecret> auto& v) {
 auto members(MaybeConst<ResealedSecret> auto& v) { return std::tie(v.secret, v.replaces); }
 auto members(MaybeConst<Reseal> auto& v) { return std::tie(v.secrets); }
 
-// The structs below are encoded since format version 15 (`shard_format`).
+// The field lists from here on were added in format version 15, which introduced shards.
 auto members(MaybeConst<NodeEntry> auto& v) {
     return std::tie(v.node, v.peer_address, v.endpoint, v.zone, v.key, v.name);
 }
@@ -193,8 +193,8 @@ auto outcome_members(MaybeConst<JobResult> auto& v) {
 }
 auto members(MaybeConst<Worker> auto& v) { return std::tie(v.id, v.standing); }
 
-// This marker precedes the fields that format version 16 added to a struct (`ledger_members`). They
-// are encoded first, unless all have their defaults. No older encoding can begin with it.
+// An encoded struct begins with this marker and the fields that format version 16 added, unless
+// they all have their defaults. Its original fields follow. No older encoding begins this way.
 inline constexpr std::uint64_t ledger_members_mark = 0xfedc'ba98'7654'3210U;
 auto ledger_members(MaybeConst<Quotas> auto& v) {
     return std::tie(v.subscriptions, v.schedules, v.delayed, v.scope, v.suspended);
@@ -203,7 +203,7 @@ auto ledger_members(MaybeConst<Usage> auto& v) {
     return std::tie(v.subscriptions, v.schedules, v.delayed);
 }
 
-// These markers precede the fields that later format versions added. Newer fields come first.
+// In an encoded struct, these markers introduce the fields added after version 16, newest first.
 inline constexpr std::uint64_t successor_members_mark = ledger_members_mark + 1;
 inline constexpr std::uint64_t outcome_members_mark = ledger_members_mark + 2;
 

@@ -14,7 +14,8 @@ DirectoryChange change_between(const DirectoryCopy& older, const DirectoryCopy& 
 /// Returns whether `change` applies to the cluster's registry at `version`, and yields a newer one.
 bool follows(const DirectoryChange& change, LogIndex version);
 
-/// Updates `copy`. errors  invalid: `change` starts from another version, or yields no newer one.
+/// Applies a delta to the cluster metadata in `copy`. Fails with `invalid` unless the delta is
+/// based on the version in `copy` (or is a full snapshot), and leads to a newer version.
 Status apply_change(DirectoryCopy& copy, const DirectoryChange& change);
 
 /// Divides a change of the cluster's registry into log commands of about `bytes_max` bytes each.

@@ -29,7 +29,7 @@ public:
     std::string target{};
     std::uint64_t last = 0;  // the sender's sequence number of the last message accepted from it
     Stamp used{};
-    bool has_ended = false;  // the sending shard has deleted its outgoing queue
+    bool has_ended = false;  // the other shard has deleted the queue that sent these messages
 };
 
 class Outboxes {
@@ -42,11 +42,11 @@ public:
     const Index& all() const { return index_; }
     void add(Namespace space, const std::string& name, QueueId id);
     void remove(Namespace space, const std::string& name);
-    /// Raises `revision`. Call it when an outgoing queue may have gained or run out of work.
+    /// Raises the change counter that tells the sender to look again for messages to other shards.
     void note_change() { revision_ += index_.empty() ? 0U : 1U; }
     std::uint64_t revision() const { return revision_; }
 
-    // The last position that this shard has accepted from each outgoing queue of other shards.
+    // The last sequence number accepted from each remote queue that sends here, by that queue's id.
     const std::map<std::uint64_t, OutboxPosition>& positions() const { return positions_; }
     std::uint64_t last_taken(std::uint64_t outbox) const;  // last position received; 0: none
     void advance(std::uint64_t outbox, Namespace space, std::string_view target, std::uint64_t to,
@@ -55,7 +55,8 @@ public:
     void forget(std::uint64_t outbox);
 
     Status load(Rows& rows);
-    std::uint64_t hash(std::uint64_t seed) const;  // returns `seed` if no position is stored
+    /// Mixes the last sequence number accepted from each remote queue into `seed`.
+    std::uint64_t hash(std::uint64_t seed) const;
 
 private:
     Flush& flush_;

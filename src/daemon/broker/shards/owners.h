@@ -10,14 +10,14 @@
 
 namespace cmq::broker {
 
-/// Returns the name that decides which shard owns `name`: a subscription maps to its topic, and a
-/// queue of messages for another shard to their source. `space` may be of any Kind.
+/// Returns the name that decides which shard owns `name`. A subscription maps to its topic, and an
+/// internal queue that forwards messages to another shard maps to the queue or topic that feeds it.
 OwnedName owned_name(Namespace space, std::string_view name);
 
-/// Returns the catch-all name for the queues and topics of `space` that have no owner of their own.
+/// Returns the wildcard for all queues and topics of `space` not individually assigned to a shard.
 inline OwnedName rest_of(Namespace space) { return {space_of(space, Kind::queue), {}}; }
 
-/// Returns whether the sorted `names` include `name`, or the catch-all entry of its namespace.
+/// Returns whether the sorted `names` include `name`, or a wildcard for its whole namespace.
 bool is_among(const std::vector<OwnedName>& names, const OwnedName& name);
 
 /// Returns the queue or topic whose shard must serve the request, if the request names one.
@@ -37,33 +37,34 @@ ShardStage stage_of_shard(const ShardLayout& layout, ShardId shard);
 inline bool is_removed(const ShardLayout& layout, ShardId shard) {
     return stage_of_shard(layout, shard) == ShardStage::removed;
 }
-/// Returns whether `shard` has ever been in service; if so, its parent never gets its queues back.
+/// Returns whether `shard` is in service or was once. A split that created such a shard is final.
 bool was_live(const ShardLayout& layout, ShardId shard);
-/// Returns whether `shard` is the shard `removed`, or was to split from it and has never served.
+/// Returns whether removing shard `removed` also ends `shard`: the same shard, or a pending split.
 bool ends_with_shard(const ShardLayout& layout, ShardId shard, ShardId removed);
 
-/// Returns the shard that serves the queues of `shard`: itself or, once removed, the first shard.
+/// Returns `shard`, unless it was removed. Then returns the first shard, which took its queues.
 inline ShardId heir_of(const ShardLayout& layout, ShardId shard) {
     return is_removed(layout, shard) ? first_shard : shard;
 }
-/// Returns the shard that owns a queue or topic, with the first shard in place of a removed shard.
+/// Returns the shard that owns a queue or topic. If that was removed, returns the first shard.
 ShardId owner_of(const Owners& owners, const ShardLayout& layout, const OwnedName& name);
 std::vector<ShardId> owners_of(const Owners& owners, const ShardLayout& layout, Namespace space);
-/// Replaces removed shards in `owners` by the first shard. Never pass the result to merge_owners.
+/// Replaces removed shards by the first shard. Never merge the result: the old, higher ids win.
 Owners with_heirs(Owners owners, const ShardLayout& layout);
 
 /// The most queues and topics that an automatic split moves: their list must fit one Raft message.
 inline constexpr std::size_t departing_max = 10'000;
 
-/// Chooses the queues and topics that a split moves, about half of the load: whole namespaces
-/// first, then sets that exchange messages. It divides such a set only if the set dominates.
-/// Returns none if no split is possible. In `loads`, an empty name has its namespace's totals.
+/// Chooses the queues and topics that a split moves, about half of the load. It keeps namespaces
+/// together if that gives a fair balance, else at least the queues that feed each other. Returns
+/// none if no split is possible. In `loads`, an empty name has its namespace's totals.
 std::vector<NameLoad> choose_departure(const std::vector<NameLoad>& loads);
 
 enum class SplitCause : std::uint8_t { disk, load };
 
-/// Chooses up to `most` queues and topics for a split to move, by stored bytes or by traffic alone.
-/// Returns none if either shard would get less than a tenth of that load, or less than `least`.
+/// Chooses up to `most` queues and topics for a split to move. `cause` selects the measure: stored
+/// bytes or recent messages. Returns none if the part that moves, or the part that stays, would be
+/// below `least` or below a tenth of the total.
 std::vector<NameLoad> choose_departure(std::vector<NameLoad> loads, SplitCause cause,
                                        std::uint64_t least, std::size_t most);
 

@@ -31,12 +31,13 @@ public:
     /// Refuses a queue or topic that another shard owns (`moved`) or that is in transit (`moving`).
     std::optional<Refusal> objection_to(Namespace space, std::string_view name) const;
 
-    /// Returns this shard's queues for other shards (outboxes) that need work: their source is
-    /// deleted, or they have messages that no pause or rate limit holds back.
+    /// Returns the outboxes (queues of messages bound for other shards) that have messages to send
+    /// now, or need cleaning up because the queue, subscription or schedule that fed them is gone.
     std::vector<OutboxView> busy_outboxes() const;
 
     bool is_leased(QueueId queue, Handle handle) const;
-    BackupKey backup_key(NodeId node, Stamp now) const;  // valid only on the first shard
+    /// Returns the access key that backup `node` joined with. Only the first shard records that.
+    BackupKey backup_key(NodeId node, Stamp now) const;
 
     // The functions below scan every key or every queue.
     DirectoryCopy directory() const;
@@ -45,7 +46,7 @@ public:
     SharedUsage shared_usage() const;
     std::vector<QueueLedger> ledgers(std::size_t most) const;  // queues with the most drops first
     std::uint64_t stored_bytes() const;                        // the total of all namespaces
-    void add_to(ShardReport& report) const;  // fills in the fields that come from the state
+    void add_to(ShardReport& report) const;  // fills in the shard's id, status and data totals
 
 private:
     Core* core_;

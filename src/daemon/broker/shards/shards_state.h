@@ -1,6 +1,6 @@
 // broker/shards/shards_state.h: the replicated state about sharding: this shard's id, all shards
-// and their nodes, and who owns each queue and topic. Nothing is checkpointed until
-// `cluster.replicas` is set. The commands are implemented in apply/apply_shards.h.
+// and their nodes, and who owns each queue and topic. A cluster stores none of this until sharding
+// is turned on by the setting `cluster.replicas`. apply/apply_shards.h implements the commands.
 #pragma once
 
 #include <cstdint>
@@ -15,17 +15,18 @@
 
 namespace cmq::broker {
 
-/// The checkpoint row with a shard's identity and the status of its split, recovery and pause.
+/// A shard's stored status: its id, latest split, recovery from data damage, and pause for backup.
 struct ShardRow {
     ShardId id = first_shard;
     ShardEpoch epoch{};
-    LogIndex version{};         // the version of the cluster's registry of nodes, shards and keys
-    LogIndex layout_version{};  // registry version of last node or shard change; first shard only
+    LogIndex version{};  // the version of the cluster's registry of nodes, shards and keys
+    /// The metadata version at which nodes or shards last changed. Only the first shard sets it.
+    LogIndex layout_version{};
     std::optional<SplitRecord> split{};
     bool is_recovering = false;
     std::uint64_t pause_token = 0;  // the random id of the latest pause for a backup
     Stamp pause_ends{};             // when the pause for a backup ends; 0: it has ended
-    std::uint64_t owner_rows = 0;   // the number of stored OwnerRows, to detect a lost row
+    std::uint64_t owner_rows = 0;   // how many queue-to-shard rows are stored, to detect a lost one
 };
 
 struct OwnerRow {
@@ -51,7 +52,7 @@ public:
     ShardRow& edit_own() { return own_.edit(0); }
     ShardId id() const { return own().id; }
     bool is_first() const { return id() == first_shard; }
-    /// Returns whether this shard may change the cluster's registry, rather than only copy it.
+    /// Returns whether this shard may change the directory (the cluster's nodes, shards and keys).
     bool keeps_directory() const { return is_first() && !own().is_recovering; }
     /// Returns the version that the cluster's registry gets if the log entry at `index` changes it.
     LogIndex version_at(LogIndex index) const { return directory_version(own().epoch, index); }
@@ -86,11 +87,11 @@ public:
     std::optional<Refusal> objection_to(const OwnedName& name) const;
     std::optional<Refusal> objection_to(Namespace space, std::string_view name) const;
     bool serves(Namespace space, std::string_view name) const { return !objection_to(space, name); }
-    /// Returns a refusal if this shard cannot list its part of `space` now (`moving`), or knows
-    /// that a shard other than those `asked` owns a part of the namespace (`moved`).
+    /// Checks whether this shard can list its queues or topics in `space`. Refuses during a split
+    /// or recovery, or if `asked`, the shards that the caller queries, omits an owner of some.
     std::optional<Refusal> objection_to_list(Namespace space,
                                              const std::vector<ShardId>& asked) const;
-    /// Returns whether a split of `space` is undecided, or has yet to delete the data it moved.
+    /// Returns whether a split is moving queues of `space`, or has yet to delete those it moved.
     bool is_splitting(Namespace space) const;
 
     /// errors  corrupt: a row is damaged or missing.
@@ -98,10 +99,11 @@ public:
     std::uint64_t hash(std::uint64_t seed) const;
 
     const std::uint64_t group;  // the id of the log's Raft group, as stored in the checkpoint
-    RowTable<DirectoryChange, shard_format> adopting;  // a partly received registry update
+    /// The parts received so far of an update of the cluster metadata, applied once it is complete.
+    RowTable<DirectoryChange, shard_format> adopting;
     RowTable<std::string, shard_format> closers;  // who requested each pending namespace deletion
     RowTable<SharedUsage, ledger_format> usage_elsewhere;  // each other shard's quota usage
-    Outboxes outboxes;  // queues for other shards; loaded separately, so a repair can skip them
+    Outboxes outboxes;  // messages bound for other shards; load() does not load them
     std::uint64_t layout_changes = 0, owner_changes = 0;  // change counters since this state loaded
 
 private:
@@ -111,7 +113,7 @@ private:
     RowTable<ShardLayout, shard_format> layout_;
     RowTable<OwnerRow, shard_format> owner_rows_;
     Owners owners_;
-    std::map<OwnedName, std::uint64_t> owner_numbers_;  // the row number of each name's owner
+    std::map<OwnedName, std::uint64_t> owner_numbers_;  // each name's row in `owner_rows_`
     const ShardRow no_row_{};
     const ShardLayout no_layout_{};
 };

@@ -1,7 +1,7 @@
-// broker/tenants/audit_log.h: stores the audit records of control commands, and expires them.
+// broker/tenants/audit_log.h: stores and expires the audit records of administrative requests.
 //
-// Each record is a checkpoint row with the key (namespace, number), so it stays with its namespace.
-// Row (0, 0) has the limits and the next number. Times are state times (broker/timeline.h).
+// Each record is stored under the key (namespace, record number), and key (0, 0) has the retention
+// limits and the next number. Times are on the cluster's monotonic clock (broker/timeline.h).
 #pragma once
 
 #include <cstdint>
@@ -36,10 +36,10 @@ public:
     void announce(AuditRecord record) { announced_.push_back(std::move(record)); }
     std::vector<AuditRecord> take_announced();
 
-    /// errors  corrupt: a row is damaged.
+    /// Loads the audit records from a checkpoint's rows. Fails with `corrupt` if a row is damaged.
     Status load(Rows& rows);
     static bool can_load(const Row& row);
-    std::uint64_t hash(std::uint64_t seed) const;  // constant time; `seed` if the log is unused
+    std::uint64_t hash(std::uint64_t seed) const;  // mixes all records into `seed`, in O(1) time
 
 private:
     struct Head final : Record {
@@ -65,12 +65,14 @@ private:
     void trim(Namespace space);
 
     Flush& flush_;
-    std::optional<Head> head_;  // retention limits and next record number; unset until needed
+    std::optional<Head> head_;  // retention limits and next record number; unset until a write
     std::map<std::uint64_t, Entry> entries_;  // by record number, and so in order of time
     std::map<Namespace, std::deque<std::uint64_t>> by_space_;  // record numbers, oldest first
-    /// The numbers of each namespace's CancelMessage and ConfirmTransaction records.
+    /// Ids of records of cancelled messages and confirmed transactions. These can be frequent, so a
+    /// full log drops them first while they exceed half of a namespace's limit.
     std::map<Namespace, std::deque<std::uint64_t>> of_producers_;
-    std::map<Namespace, std::deque<std::uint64_t>> of_reads_;  // numbers of ReadMessages records
+    /// Ids of the records of operators reading messages, which a full log drops first.
+    std::map<Namespace, std::deque<std::uint64_t>> of_reads_;
     std::uint64_t hashes_ = 0;  // the sum of the hashes of all entries
     std::vector<AuditRecord> announced_;
 };

@@ -1,16 +1,16 @@
 // broker/tenants/key_files.h: the rules by which each node's key file changes the cluster's keys.
 //
-// The state remembers each node's file as the node last read it, and acts on the difference:
+// The cluster remembers the last version of each node's file, and acts on the difference:
 //
 //     an entry was removed or disabled   always applies
-//     an entry is new                    applies unless the id exists, or a command deleted it
-//     an entry was changed               applies if no command has changed the key, and the key is
+//     an entry is new                    applies unless the id exists, or was deleted by API call
+//     an entry was changed               applies if no API call has changed the key, and the key is
 //                                        still as this node last read it, or there is no other node
 //
-// A node's first key file has no earlier version to compare with. It is imported if the node was a
-// member at the upgrade, is the only member, or is the first to have a file. Then a key that any
-// file disables is disabled, and the oldest member's file wins other conflicts. The first file of a
-// node that joined later is only recorded.
+// A node's first file has no earlier version. It is imported if the node is the only member, is the
+// first to have a file, or was a member before format version 14 made keys cluster-wide. Then a key
+// that any file disables is disabled, and the oldest member's file wins other conflicts. The first
+// file of a node that joined later is only recorded.
 #pragma once
 
 #include <string>
@@ -24,13 +24,13 @@ namespace cmq::broker {
 void declare_keys(Tenants& tenants, const DeclareKeys& command, const std::vector<NodeEntry>& nodes,
                   Stamp now, FormatVersion format);
 
-/// Returns a warning for each entry of the node's key file that was ignored, and that the cluster's
-/// keys still contradict.
+/// Returns a warning for each entry of the node's key file that is not in effect, for example
+/// because the key was changed through the API or another node's file defines it differently.
 std::vector<std::string> ignored_entries(const Tenants& tenants, NodeId node);
 
-/// Returns up to 200 warnings about access keys that only some nodes' key files had at the upgrade
-/// to replicated keys: the omission may have been meant to revoke the key. A warning lasts until
-/// the files agree or a command changes the key.
+/// Returns up to 200 warnings about access keys that some nodes' key files lacked when an upgrade
+/// made keys cluster-wide. Such a key now works on all nodes, though it may have been left out to
+/// revoke it. A warning lasts until the files agree, or the key is changed through the API.
 std::vector<std::string> ignored_omissions(const Tenants& tenants);
 
 }  // namespace cmq::broker

@@ -29,11 +29,11 @@ struct NamespaceRow {
 struct KeyRow {
     KeyDefinition key{};
     Stamp created{};
-    std::string fingerprint{};  // digest of the secret in the key file; empty: a command made it
-    NodeId source{};  // the node whose key file defines the key; 0 once a command has changed it
+    std::string fingerprint{};  // digest of the secret in a key file; empty for API-made keys
+    NodeId source{};            // the node whose key file defines this key; 0 if the API manages it
 };
 
-/// The tombstone of an access key. It keeps a key file from restoring what a command has deleted.
+/// The tombstone of an access key, so that a node's file of keys cannot bring a deleted key back.
 struct DeletedKey {
     std::string id{};
     bool was_declared = false;  // a key file declared the key, so this tombstone is permanent
@@ -60,7 +60,8 @@ enum class Ignored : std::uint8_t {
     by_other_file,
     bad_namespace,
     joined,
-    omitted_elsewhere,  // not ignored, but another node's file lacked the key at the upgrade
+    /// A warning only: the entry applies, but another node lacked it when keys became cluster-wide.
+    omitted_elsewhere,
 };
 struct FileEntry {
     Declaration declared{};
@@ -69,7 +70,7 @@ struct FileEntry {
 };
 /// A node's key file, as the node last read it.
 struct KeyFile {
-    bool is_read = false;  // false: the node predates replicated keys, and its file awaits import
+    bool is_read = false;  // whether the cluster has imported this key file yet
     std::map<std::string, FileEntry> entries{};
     friend bool operator==(const KeyFile&, const KeyFile&) = default;
 };
@@ -112,7 +113,7 @@ public:
     std::set<Namespace> deleted_namespaces() const;
     Namespace unused_namespace() const;             // the lowest number that was never used
     std::vector<NamespaceView> namespaces() const;  // all namespaces, without their usage
-    /// Returns the quotas of `space`, ignoring its Kind tag. An unknown namespace has no limits.
+    /// Returns the quotas of the namespace `space`. An unknown namespace has no limits.
     const Quotas& quotas_of(Namespace space) const;
     void put(Namespace space, NamespaceRow row);
     /// Creates an unnamed namespace with the number `space`, unless it exists or was deleted.
@@ -130,12 +131,12 @@ public:
     void put(KeyRow row);  // adds or replaces
     /// Replaces the ciphertexts of an existing key, without counting that as a change of the key.
     void reseal(std::string_view id, std::string sealed_secret, std::string sealed_token);
-    /// Removes an existing key and its temporary keys. Leaves a tombstone (DeletedKey) unless the
-    /// key is temporary, or only a key file defines it and `by_file` is true.
+    /// Removes an existing key and its temporary keys. A permanent key leaves a tombstone, except
+    /// if its removal from a key file is the cause (`by_file`) and the API never changed the key.
     void remove_key(const std::string& id, bool by_file = false);
     const DeletedKey* find_deleted(const std::string& id) const;
     void remember(DeletedKey deleted);  // adds or replaces a tombstone
-    /// Copies the records of former key names from a namespace's old name `from` to its name `to`.
+    /// Copies the tombstones of deleted keys' names when namespace `from` is renamed to `to`.
     void copy_history(std::string_view from, std::string_view to);
     void keep_deleted(const std::string& id);  // makes the deleted key's tombstone permanent
     void remove_expired(Stamp now);  // removes expired temporary keys; permanent keys stay listed
@@ -149,7 +150,7 @@ public:
     /// by `key`, or by keys that it replaced by rotation.
     std::vector<std::uint64_t> links_of(std::string_view key) const;
 
-    /// Call after each command: if namespaces, keys or key files changed, `index` is their version.
+    /// Call after each command. If it changed namespaces or keys, sets their version to `index`.
     void finish(LogIndex index) {
         if (std::exchange(has_changed_, false)) head_.edit(0) = index;
     }
@@ -167,7 +168,7 @@ public:
 
     RowTable<RotationState> rotation;  // the cluster secrets' rotation, in row 0; empty before any
     RowTable<Quotas, ledger_format> defaults;  // one row, number 0: quotas for new namespaces
-    /// The access key that set up each subscription, schedule or dead-lettering queue, by their id.
+    /// Maps the id of a subscription, schedule or dead-letter source queue to its creator's key.
     RowTable<std::string> links;
 
 private:
@@ -186,11 +187,11 @@ private:
     bool has_changed_ = false;
 
     std::map<std::string, std::uint64_t, std::less<>> keys_by_id_, deleted_by_id_;
-    /// Each key's namespace, lower-case name and id. Names can collide during a registry update.
+    /// (namespace, lower-case name, id) of each named key. Names may collide during a bulk update.
     std::set<std::tuple<Namespace, std::string, std::string>> key_names_;
-    std::set<std::uint64_t> forgettable_;  // tombstones of keys that no file declared, oldest first
-    std::set<std::uint64_t> declared_;     // tombstones of keys that a key file declared
-    SharedMap<KeyDefinition> definitions_;  // the definitions in `keys_`, shared with TenantsViews
+    std::set<std::uint64_t> forgettable_;   // tombstones that may be evicted, oldest first
+    std::set<std::uint64_t> declared_;      // tombstones of keys that a key file declared
+    SharedMap<KeyDefinition> definitions_;  // all key definitions; snapshots share this map
     std::map<Namespace, KeyCounts> counts_;
     std::set<std::pair<std::string, std::string>> children_;  // (parent id, temporary key id)
     std::set<std::pair<Stamp, std::string>> expiries_;        // (expiry, id) of each temporary key
