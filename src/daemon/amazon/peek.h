@@ -11,11 +11,11 @@
 namespace cmq::amazon {
 
 bool is_emulator_path(std::string_view path);  // true for LocalStack's paths under /_aws
-/// Checks a LocalStack path under /_aws.
-/// errors  address: it is not the path that lists messages, or the broker is in production.
+/// Checks a LocalStack path under /_aws. Fails with `errors::address` unless the path is the one
+/// that lists messages and the broker runs in development mode.
 Checked<void> check_peek_path(std::string_view path, const Options& options);
 
-/// The API action name that a peek (a listing of messages) has in its response and in metrics.
+/// Lists messages without consuming them. Responses call it ReceiveMessage; metrics, PeekMessage.
 inline constexpr Action peek_action{"ReceiveMessage", nullptr, "PeekMessage"};
 /// Starts listing a queue's messages. Options come from the URL's `query`, even in a JSON request.
 /// errors  no_queue; over_limit: the messages are too many for one response.

@@ -19,7 +19,7 @@ namespace cmq::amazon {
 /// Returns the continuation that ends a Subscribe request by answering with the SubscriptionArn.
 Step finish_subscribed(const Talk& talk, std::string_view topic, std::string_view name);
 
-/// Refuses a Subscribe repeated with other attributes. Client libraries match the error's text.
+/// Returns the error for a subscription that exists with other attributes. Clients parse its text.
 tl::unexpected<Failure> refuse_other_attributes();
 
 /// Decides the answer to a Subscribe request whose SNS subscription already exists.
@@ -30,8 +30,9 @@ using CompareSubscription = std::function<Next(const broker::SubscriptionView&)>
 Step subscribe_queue(Talk& talk, const broker::Subscribe& command,
                      const broker::SetSubscription& given, CompareSubscription compare);
 
-bool has_inbox(std::string_view protocol_name);  // e-mail, SMS, functions: a queue stands in
-/// Digits of the endpoint's hash in a subscription's name, if a queue stands in for the endpoint.
+/// Returns true for e-mail, SMS and Lambda, whose messages the broker puts in a queue instead.
+bool has_inbox(std::string_view protocol_name);
+/// An e-mail, SMS or Lambda subscription's name ends in this many hex digits of its address's hash.
 inline constexpr std::size_t inbox_digest_digits = 24;
 bool is_inbox_subscription(const broker::SubscriptionView& view);
 /// Returns the name of the queue that stands in for an e-mail address, phone number or function,
@@ -42,8 +43,8 @@ Next after_creating_inbox(const Talk& talk, std::string_view inbox, const Step& 
 /// Creates the queue that `command` names unless it exists, and subscribes it.
 Next subscribe_inbox(Talk& talk, const broker::Subscribe& command, CompareSubscription compare);
 
-/// Carries out Unsubscribe; a missing subscription is no error. Also finds a subscription made by
-/// another API under the name that SNS notifications show for it (subscription_name_for).
+/// Carries out Unsubscribe; a missing subscription is no error. A queue's subscription that was not
+/// made through SNS can also be addressed by the name that SNS would have given it.
 Step end_subscription(Talk& talk, broker::SubscriptionName named);
 
 }  // namespace cmq::amazon

@@ -1,7 +1,7 @@
-// amazon/redrive_policy.h: the RedrivePolicy of a subscription.
+// amazon/redrive_policy.h: the SNS RedrivePolicy, which names a subscription's dead-letter queue.
 //
-// A subscription that delivers to a queue puts undeliverable messages into its `redrive_queue`. Any
-// other subscription has its own dead-letter settings, whose queue the policy sets.
+// A subscription that delivers to a queue stores that name in the attribute `redrive_queue`. Any
+// other subscription stores it in the attribute `dead_letters`.
 #pragma once
 
 #include <string>
@@ -20,12 +20,12 @@ Checked<void> set_redrive_policy(Talk& talk, std::string_view topic, std::string
 Checked<void> check_redrive_order(std::string_view queue,
                                   const broker::SubscriptionChanges& changes);
 
-/// Moves the RedrivePolicy's queue in `changes` to the dead-letter settings, which subscriptions
-/// use if they do not deliver to a queue. `present` holds the subscription's current attributes.
+/// Adapts `changes` to a subscription whose endpoint is not a queue: moves the dead-letter queue's
+/// name from the field `redrive_queue` to `dead_letters`. `present` holds the current attributes.
 broker::SubscriptionChanges with_dead_letters(broker::SubscriptionChanges changes,
                                               const broker::SubscriptionAttributes& present);
 
-/// Returns the RedrivePolicy as the client wrote it, unless another API changed it; empty if none.
+/// Returns the RedrivePolicy JSON that names the subscription's dead-letter queue; empty if none.
 std::string redrive_policy_of(const Talk& talk, const broker::SubscriptionView& view);
 
 /// Returns whether the subscription already has the RedrivePolicy that `changes` would set.

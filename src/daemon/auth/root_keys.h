@@ -29,7 +29,8 @@ std::string root_key_id(std::string_view root_key);
 class RootKeys {
 public:
     RootKeys() = default;  // has no keys, so it can neither encrypt nor decrypt
-    /// Takes 32-byte keys. The first encrypts, and an empty `fingerprint_key` is derived from it.
+    /// Takes 32-byte keys, of which the first encrypts. `fingerprint_key` is the key for hashing
+    /// secrets so that they can be compared; by default it is derived from the first key.
     explicit RootKeys(const std::vector<std::string>& keys, std::string fingerprint_key = {});
 
     bool empty() const { return keys_.empty(); }

@@ -34,7 +34,7 @@ public:
     const HmacKey& tc3() const { return keyed(2, "TC3", Digest::sha256); }
     const HmacKey& aws4() const { return keyed(3, "AWS4", Digest::sha256); }
 
-    /// Returns this secret, with or without its line ends, for which `signs` is true; else null.
+    /// Tries `signs` on this secret, then on its untrimmed form. Returns the first match, or null.
     template <class Signs>
     const Secret* signer(Signs signs) const {
         if (signs(*this)) return this;
@@ -54,7 +54,7 @@ private:
     const HmacKey& keyed(std::size_t form, std::string_view prefix, Digest digest) const;
 
     std::string secret_key_, token_;
-    std::unique_ptr<Secret> verbatim_;  // with byte order mark and line ends; null if it had none
+    std::unique_ptr<Secret> verbatim_;  // the untrimmed secret; null if trimming changed nothing
     mutable std::array<std::once_flag, 4> made_;
     mutable std::array<std::unique_ptr<const HmacKey>, 4> keyed_;
     mutable std::atomic<std::int64_t> used_second_ = 0;

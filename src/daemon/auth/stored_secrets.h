@@ -1,7 +1,7 @@
-// auth/stored_secrets.h: encrypts and decrypts the secrets in the replicated state. Pure.
+// auth/stored_secrets.h: encrypts and decrypts the secrets in the replicated state, without I/O.
 //
-// A subscription's secrets are encrypted in place before its command is proposed, and decrypted in
-// the answers and push targets that the state returns. Secrets stored before format version 14
+// A subscription's secrets are encrypted before its command is proposed to Raft, and decrypted when
+// they are read to answer a query or to push a message. Secrets stored before format version 14
 // (`tenant_format`) are plain text until the leader has encrypted them (node/rotation.h).
 #pragma once
 
@@ -22,8 +22,8 @@ bool may_have_secrets(const broker::Action& action);
 std::optional<broker::Refusal> seal_secrets(const RootKeys& keys, broker::Command& command,
                                             std::deque<std::string>& storage);
 
-// These functions decrypt secrets in place. A secret whose root key is missing stays encrypted, so
-// that nothing is pushed without it.
+// These functions decrypt secrets in place. A secret that `keys` cannot decrypt is left encrypted
+// rather than cleared, so that a push fails instead of going out unauthenticated.
 void open_secrets(const RootKeys& keys, broker::PushTarget& target);
 void open_secrets(const RootKeys& keys, broker::Namespace space, broker::SubscriptionView& view);
 

@@ -6,19 +6,19 @@
 //     visit.since(jobs_format, send.at);    // only if the command has this version or a later one
 //
 // To add a field, end its command's list with a `since`, and make the command's `traits()` return
-// that version when the field is set. A command without a list has `members` (tenant_fields.h).
+// that version when the field is set. The other commands' fields are listed in tenant_fields.h.
 //
-// A field's type decides its bytes, as in FieldWriter, except that each number in a
-// std::vector<std::uint64_t> takes eight bytes. Released layouts also need these forms:
+// A field's C++ type decides its encoding, as in tenant_fields.h, except that each number in a
+// std::vector<std::uint64_t> takes eight bytes. Compatibility with existing logs also needs these:
 //
 //     fixed(number)            four or eight bytes instead of a varint
 //     saturated(count)         a varint; the decoder clamps one that does not fit
 //     choice(optional)         one byte, which is 0 if the bool or enum is not set
-//     padded(optional)         a flag, then the value, or else an empty one
+//     padded(optional)         a flag, then the value, or a default-constructed value if not set
 //     flags(optionals...)      one byte with a bit for each; a bool has a second bit for its value
 //     implied(optional)        the value without a flag, because the version says that it is set
 //     assume(field, value)     no bytes; the decoder sets the field
-//     members(command)         what `members` lists
+//     members(command)         the fields that tenant_fields.h lists for the command
 //     tagged(table, changes)   the attributes that have tags (api/attribute_table.h)
 //     block(bytes)             encoded Properties, which the decoder checks
 //     properties(value, bytes) the same, encoded from `value`; the decoder sets both
@@ -71,12 +71,12 @@ void command_fields(auto& visit,
     visit.padded(label.second);
 }
 
-/// Encodes or decodes the attributes of format version 3. Later ones are tagged fields elsewhere.
+/// Encodes or decodes only the subscription attributes that existed in format version 3.
 void command_fields(auto& visit, MaybeConst<SubscriptionChanges> auto& v) {
     flagged_numbers(visit, v.parallel, v.max_messages, v.max_bytes);
 }
 
-/// Encodes or decodes a message's properties except the priority, which is appended if not 0.
+/// Encodes or decodes a message's properties, except the priority, which codec.cpp handles.
 void command_fields(auto& visit, MaybeConst<Properties> auto& v) {
     visit(v.routing_key, v.tags, v.group, v.attributes);
 }
@@ -105,7 +105,7 @@ void command_fields(auto& visit, MaybeConst<RewindQueue> auto& v) { visit(v.queu
 /// Omits the flag ClearQueue::resets, which is encoded in the command's type byte instead.
 void command_fields(auto& visit, MaybeConst<ClearQueue> auto& v) { visit(v.queue); }
 
-// Messages.
+// Commands on the messages in a queue.
 
 void command_fields(auto& visit, MaybeConst<Send> auto& v) {
     visit(v.queue, v.delay, v.dedup_id, v.bodies);
@@ -214,7 +214,7 @@ void command_fields(auto& visit, MaybeConst<DeliverOutbox> auto& v) {
 // Topics.
 
 void command_fields(auto& visit, MaybeConst<CreateTopic> auto& v) {
-    // Encoding writes this computed flag; decoding overwrites it with the stored one.
+    // Whether attributes newer than format version 1 follow. Decoding overwrites this value.
     bool has_later = visit.version >= sqs_format || version_of(v.attributes) >= topic_format;
     visit(v.topic, v.filter, has_later);
     attribute_fields(visit, v.attributes, has_later);
@@ -300,7 +300,7 @@ void command_fields(auto& visit, MaybeConst<SkipNumbers> auto& v) {
     visit.since(ledger_format, v.audited_as);
 }
 
-// Commands that have gained fields since their list in tenant_fields.h was released.
+// These commands have their original fields listed in tenant_fields.h, and their newer ones here.
 
 void command_fields(auto& visit, MaybeConst<CreateNamespace> auto& v) {
     visit.members(v);

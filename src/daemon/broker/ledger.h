@@ -19,7 +19,7 @@
 
 namespace cmq::broker {
 
-/// How a message left its queue. From `expired` on, the broker dropped it. Values are persisted.
+/// How a message left its queue. Values are persisted. All but the first three mean it was dropped.
 enum class Ending : std::uint8_t {
     deleted,  // acknowledged; also pushed successfully, cancelled or rolled back
     moved,

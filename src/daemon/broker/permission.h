@@ -17,7 +17,7 @@ struct Demand {
     Needs needs = any_key;
     /// The queue, topic or subscription that the rights must cover; empty: any name suffices.
     std::string_view target{};
-    /// Set if the request only revokes this access key, which the key's parent may also do.
+    /// The access key to revoke, if the request does nothing else. That key's issuer may do so too.
     std::string_view revoked_key{};
 };
 

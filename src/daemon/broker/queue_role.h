@@ -1,9 +1,8 @@
-// broker/queue_role.h: the uses of a Queue object, which follow from its namespace and name.
+// broker/queue_role.h: tells from a Queue's namespace and name whether it is a client's queue or
+// has an internal role. One such role is the outbox, which holds messages bound for another shard.
 //
-// An outbox holds the messages of one source on their way to one target, and its name says which:
-//
-//     >q:QUEUE>TARGET     >t:TOPIC.SUBSCRIPTION>TARGET     >n:SCHEDULE>TARGET
-//
+// An outbox's name has a letter for the kind of source, the source's name, and the target's name.
+// For example, ">q:orders>failed" holds messages from the queue "orders" for the queue "failed".
 // A target is a queue, or a subscription to which a dead letter returns.
 #pragma once
 
@@ -42,7 +41,7 @@ struct OutboxName {
     std::string_view source{}, target{};
 
     std::string text() const;
-    Kind source_kind() const;  // must not be called if the source is a schedule
+    Kind source_kind() const;  // must not be called if `kind` is OutboxSource::schedule
 };
 
 /// Parses the name of an outbox (a queue of messages for another shard); nothing for other names.

@@ -15,8 +15,8 @@ namespace cmq::broker {
 Outcome on(Core& core, const Context& context, const SetAuditRetention& command);
 Outcome on(Core& core, const Context& context, const RecordCall& command);
 
-/// Adds an audit record of the caller's `action` on the messages of `queue`, for commands where
-/// only the state tells whether a record is due. Does nothing before format version 16.
+/// Adds an audit record of the caller's `action` on the messages of `queue`. Commands that are
+/// audited only in some cases call it while they are applied. Does nothing before format 16.
 void audit_messages(Core& core, const Context& context, const char* action, const Queue& queue,
                     std::string detail);
 
@@ -37,8 +37,8 @@ private:
     // The fields below hold facts for the audit record that the command's reply lacks.
     std::vector<KeyRow> keys_;  // all access keys, as they were before a DeclareKeys command
     NamespaceView deleted_;     // the namespace that a DeleteNamespace command deletes
-    std::string parent_key_;    // key that issued the caller's key; DeleteKey may delete both
-    bool ends_backup_ = false;  // true if a DropNode command removes a backup node
+    std::string parent_key_;    // issuer of the caller's key, saved in case the command deletes it
+    bool ends_backup_ = false;  // the command removes a node that only takes backups
 };
 
 }  // namespace cmq::broker

@@ -1,19 +1,20 @@
-// broker/apply/apply_outboxes.h: delivers messages to a queue in another shard, through a hidden
-// queue, the outbox. A link is a subscription, schedule or dead-letter setting with a target.
+// broker/apply/apply_outboxes.h: delivers messages to a queue in another shard (the target). They
+// wait in a hidden queue, the outbox, until the target confirms that it has them:
 //
-//     source ──way_to──► outbox ──ReadOutbox──► DeliverOutbox ──► target
-//                           ▲──────── ConfirmOutbox ◄──────────────┘
+//     source ──► outbox ──ReadOutbox──► DeliverOutbox ──► target
+//                   ▲──────── ConfirmOutbox ◄──────────────┘
 //
-// A message's position is its id in the outbox. Positions rise, even across a split or a repair.
-// The target stores the last position that it accepted, so every step may be repeated. A message
-// that the target rejects is dropped only if a link within one shard would drop it, too.
+// Message ids in an outbox always rise, even after a shard split or a repair of damaged data. The
+// target stores the last id that it accepted, so every step may be repeated. A message that the
+// target rejects is dropped only if delivery within one shard would drop it, too.
 //
 // Since format version 16, an outbox stops when its target is full, missing or unreachable. The
-// target is then only probed, until a ConfirmOutbox restarts the outbox. So a drain or a changed
-// link can send the messages of a stopped outbox elsewhere without duplicating them. The exception
-// is an unreachable target, which may have accepted the messages already.
+// target is then only probed, until a ConfirmOutbox restarts the outbox. So the messages of a
+// stopped outbox can be sent elsewhere without duplicating them. The exception is an unreachable
+// target, which may have accepted the messages already.
 //
-// Legacy messages are those stored under format version 15, and keep its rules: they wait for room
+// If an upgrade skips version 16, the messages stored under version 15 keep that version's rules:
+// they wait for room without a time limit, and never change their target.
 // without a time limit, and do not follow a changed link. Version 16 treats them like all others.
 #pragma once
 
@@ -27,20 +28,20 @@
 
 namespace cmq::broker {
 
-/// Returns whether this shard has the queue `name`, or the name is valid and not served here. Such
-/// a name may be a delivery target, because the router has checked it with the owning shard.
+/// Returns whether the queue `name` exists in this shard, or is a valid name that another shard
+/// owns. In the second case, the node that routed the request has checked that the queue exists.
 bool may_exist(Core& core, Namespace space, std::string_view name);
 
 /// Returns the queue into which `source` puts messages for `target`: the target itself, or an
 /// outbox (a relay queue to another shard), made on demand. Null: the target is known not to exist.
-/// target_space  of Kind::queue, or of Kind::subscription for a dead letter that returns there.
+/// `target` is a queue, or a subscription that gets one of its dead letters back.
 Queue* way_to(Core& core, const Queue& source, Namespace target_space, std::string_view target);
 Queue* way_to(Core& core, const ScheduleView& schedule);
-/// Returns the queue into which a drain or redrive puts messages: `target`, or an outbox that
-/// relays them to its shard and takes its limits from `targets`. Null: the target is missing.
+/// Returns the queue to append to when a client moves messages to `target`: the target itself, or a
+/// queue that relays to the target's shard. `targets` has the target's limits. Null: no target.
 Queue* way_of_move(Core& core, const Queue& source, Namespace target_space, std::string_view target,
                    const TargetCapacities& targets);
-/// Ends a move between shards: returns to `source` the messages that full targets have refused.
+/// Ends a move of messages to other shards. Those that found their queue full go back to `source`.
 Moved conclude_move(Core& core, Queue& source, const TargetCapacities& targets);
 
 inline bool is_outbox(const Queue& queue) { return queue.role == QueueRole::outbox; }
@@ -53,22 +54,23 @@ std::int64_t retention_of_outbox(Core& core, Queue& outbox);
 
 /// Returns the queues (outboxes) that relay messages of `source` to other shards, oldest first.
 std::vector<Queue*> outboxes_of(Core& core, const Queue& source);
-/// Returns whether a message with `origin` in this cross-shard outbox goes to a dead-letter queue.
+/// Returns whether a message in `outbox`, a queue that relays to another shard, is being
+/// dead-lettered. `origin` is the message's record of the queue in which it failed, or null.
 bool is_dead_letter_in(const Queue& outbox, const Origin* origin);
-/// Counts a dead letter of `subscription` entering `to`. One for another shard counts on arrival.
+/// Counts a dead letter of `subscription`. If `to` relays to another shard, it is counted later.
 void count_dead_letter(Core& core, Subscription& subscription, const Queue& to);
 std::uint64_t count_under_way(Core& core, const Queue& source);  // messages bound for other shards
 void purge_under_way(Core& core, const Queue& source);
-/// Drops the messages that the deleted `source` left for other shards. Returns true if it had any.
+/// Drops a deleted queue's messages that still await relay to other shards. Returns true if any.
 bool purge_orphans(Core& core, Namespace space, std::string_view source);
 /// Drops the messages of `source` that wait for a missing queue in another shard, and up to format
 /// version 16 also those that wait for a full queue. Call it before `source` is deleted.
 void end_refused(Core& core, const Queue& source, Ending ending);
-/// Redirects the messages of `source` that are stuck on their way to another shard. Call it after
-/// the subscription target or dead-letter queue of `source` changes.
+/// Call it after `source` gets a new subscription target or dead-letter queue. Redirects to the new
+/// queue the messages that are waiting because the old one, in another shard, cannot take them.
 void follow_links(Core& core, const Queue& source);
-/// Makes messages now waiting for other shards keep the delivery rules of format version 15. Call
-/// it when an upgrade skips version 16.
+/// Marks the messages now bound for other shards, so that they wait for room indefinitely and are
+/// never redirected, as in format version 15. Call it when an upgrade skips version 16.
 void mark_legacy_messages(Core& core);
 /// Stops relaying messages to queues of the `removed` shard. The messages wait until their target
 /// queue exists again, even those that are otherwise dropped when their target is missing.

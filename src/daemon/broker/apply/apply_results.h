@@ -1,18 +1,18 @@
 // broker/apply/apply_results.h: stores the results of jobs until their sender collects them.
 //
-// Results are kept in a ticket: a hidden queue "QUEUE#TICKET" in the namespace of transactions.
+// The results of a batch of jobs are kept in a hidden queue "QUEUE#TICKET", called a ticket.
 // Sending a job appends an entry to the ticket, so the entries are in the order of the sends:
 //
 //     collected | succeeded  failed  pending  succeeded  pending
-//               ^ floor              ^ GetResults stops here
+//               ^ low watermark      ^ GetResults stops here
 //
-// An entry begins as a copy of the job. A worker's report replaces its body by the output, and the
-// command that ends the job sets its outcome, once. All functions here ignore a message that is not
-// a job with a pending entry.
+// An entry begins as a copy of the job. A worker's report replaces its body by the output, and its
+// outcome is set once, when the job leaves its queue. All functions here ignore a message that is
+// not a job with a pending entry.
 //
-// A named ticket has two entries for each job, input and result, and its floor (low watermark) does
-// not rise. A retry enqueues the input again and resets the result to pending. A redrive does so
-// too, with the body of the dead letter as the new input.
+// If the client chose the ticket's name, each job has two entries, input and result, and the low
+// watermark does not rise. A retry enqueues the input again and resets the result to pending. A
+// redrive does so too, with the body of the dead letter as the new input.
 #pragma once
 
 #include <cstdint>
@@ -24,13 +24,13 @@
 
 namespace cmq::broker {
 
-/// Validates the jobs in `send`. Returns how many were already sent to their named batch (ticket).
+/// Validates the jobs in `send`. Returns how many of them are duplicates of jobs sent earlier.
 tl::expected<std::size_t, Refusal> check_jobs(Core& core, const Context& context,
                                               const Queue& queue, const Send& send);
-/// Returns whether `send` starts with a job that was already sent to its named batch (ticket).
+/// Returns whether the first job in `send` is a duplicate of a job sent earlier.
 bool repeats_jobs(Core& core, Namespace space, const Send& send);
-/// Adds a pending result for each of `jobs` to their batch (ticket), before they enter `queue`.
-/// Returns the metadata to store with the messages, which links them to the batch.
+/// Creates a placeholder for the result of each of `jobs`. Call it before they enter `queue`.
+/// Returns the metadata to store with the messages, by which their placeholders are found.
 Admission add_jobs(Core& core, const Context& context, const Queue& queue, const Send& send,
                    const Arrival& jobs);
 
@@ -55,11 +55,11 @@ std::optional<LeaseOutcome> fail_if_exhausted(Core& core, Queue& queue, Held& he
 
 /// Records job `held`'s dead-letter queue `to`, for a later retry. Call it just before the move.
 void note_dead_letter(Core& core, const Queue& queue, const Held& held, const Queue& to);
-/// Records in a job's result that the job or its dead letter moves to `to`. A request to retry the
-/// job then reports that queue and leaves the message there. Call it before moving any message.
+/// If message `held` is a job, records in the job's result that the message is now in queue `to`.
+/// A later retry of the job tells the client so, and leaves it there. Call it before every move.
 void note_moved_letter(Core& core, const Queue& from, const Held& held, const Queue& to);
-/// Makes a redriven job pending again and links `arrival` to its named batch (ticket), if the batch
-/// lists the job as unsuccessful. Call it before a moved message is appended to `queue`.
+/// If `arrival` is an unsuccessful job that is being redriven, resets the job's stored result to
+/// pending and links the message to it. Call it before a moved message is appended to `queue`.
 void rejoin_ticket(Core& core, Queue& queue, Arrival& arrival);
 
 /// Sets how many failed jobs halt the batch (ticket) of `send`, if `send` gives such a limit.
@@ -76,11 +76,13 @@ std::int64_t cancel_halted_jobs(Core& core, Queue& ticket, std::int64_t budget);
 std::optional<std::vector<std::uint64_t>> deliverable_beyond_quota(Core& core, Queue& queue);
 
 std::vector<Queue*> tickets_of(Core& core, const Queue& queue);  // sorted by name
-/// Schedules an expiry check of `queue`'s named job batches. Call it when the retention shrinks.
+/// Schedules an expiry check of the job results of `queue`. Call it when that queue's retention
+/// period shrinks. Covers only the batches of jobs whose name a client chose.
 void recheck_tickets(Core& core, const Queue& queue);
-/// Deletes the job batch `ticket` if it ended over a retention period ago; else schedules a check.
+/// Deletes `ticket`, the stored results of a batch of jobs, if all the jobs have ended and nothing
+/// has changed for a retention period. Otherwise sets the time at which to try again.
 void expire_ticket(Core& core, Queue& ticket, Stamp now);
-/// Deletes all job results of `queue`. Call it before it is deleted or stops storing results.
+/// Deletes all job results of `queue`. Call it before the queue is deleted or stops storing them.
 void end_tickets(Core& core, const Queue& queue);
 
 Outcome on(Core& core, const Context& context, const DeleteResults& command);

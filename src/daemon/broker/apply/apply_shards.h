@@ -22,17 +22,17 @@ Outcome on(Core& core, const Context& context, const EndRecovery& command);
 Outcome on(Core& core, const Context& context, const PauseShard& command);
 Outcome on(Core& core, const Context& context, const RetireShard& command);
 
-/// Returns a `moved` or `moving` refusal unless this shard serves the request's queue or topic.
+/// Refuses the request if its queue or topic is in another shard, or is being moved between shards.
 std::optional<Refusal> objection_to(const Core& core, const Command& command);
 std::optional<Refusal> objection_to(const Core& core, const Query& query);
 
 /// Flags the queues and schedules that this shard stores but does not serve. Call it after a change
 /// of the names that this shard serves.
 void mark_foreign(Core& core);
-/// Flags at start-up the queues and schedules stored but not served here. Changes no stored row.
+/// At start-up, marks in memory the queues and schedules that this shard stores but must not serve.
 void mark_foreign_at_start(Core& core);
-/// Discards this shard's outdated copies of the queues of the removed `shard`, so that taking over
-/// their names does not revive them. Call it right after the removal, and before mark_foreign.
+/// Deletes the stale copies of `shard`'s queues that a split left in this shard, so that they never
+/// come back into use. Call it right after `shard` is removed, before calling mark_foreign().
 void forget_shard(Core& core, ShardId shard, Stamp now);
 /// Deletes what a restored or repaired shard still has in namespaces that were deleted since.
 void trim_deleted_namespaces(Core& core, Stamp now);
@@ -46,9 +46,9 @@ Outcome on(Core& core, const Context& context, const NoteUsage& command);
 
 /// Chooses the shard for a new namespace. `wanted` is the shard that CreateNamespace asks for.
 tl::expected<ShardId, Refusal> choose_home(const Core& core, Namespace space, ShardId wanted);
-/// Marks a namespace for deletion on all its shards. Returns false instead if it is only here.
+/// Marks a namespace for deletion on all its shards. If no other shard has it, just returns false.
 bool close_namespace(Core& core, Namespace space);
-/// Returns whether this shard stores data of the namespace, or may soon pass some to a new shard.
+/// Returns whether this shard stores data of the namespace, or a shard split now involves it.
 bool is_in_use(const Core& core, Namespace space);
 /// Returns the assignment (shard and role) of a joining node.
 NodePost post_for(const Core& core, const AddNode& command);
@@ -58,7 +58,7 @@ NodePost post_for(const Core& core, const AddNode& command);
 class DirectoryEdit {
 public:
     explicit DirectoryEdit(Core& core) : core_(core), before_(look()) {}
-    void finish(LogIndex index) const;  // versions the cluster registry by `index`, if it changed
+    void finish(LogIndex index) const;  // if the cluster registry changed, raises its version
 
 private:
     struct Marks {

@@ -25,12 +25,12 @@ std::vector<std::string> key_file_warnings(Core& core);
 
 std::vector<LinkView> links_made_by(Core& core, Namespace space, const ListKeyLinks& maker);
 
-/// Creates records for the namespaces in use, and marks each node as yet to report its key file.
-/// Call it when the cluster upgrades to format version 14, which introduces tenants.
+/// Registers the namespaces in use, and notes that no node has reported its file of access keys
+/// yet. Call it when the cluster upgrades to format version 14, which introduces tenants.
 void begin_tenants(Core& core);
 
-/// Records the caller's access key as the creator of any subscription, schedule or dead-letter
-/// setting that `action` has made or redirected. Call it after the command has succeeded.
+/// Records the caller's access key as responsible for the subscription, schedule or dead-letter
+/// setting that `action` created, or whose delivery it changed. Call it after `action` succeeds.
 void record_link(Core& core, const Context& context, const Action& action);
 
 }  // namespace cmq::broker

@@ -1,8 +1,8 @@
 // broker/apply/losses.h: predicts which data a command would lose, without changing the state.
 //
-// One function counts each kind of loss (api/risk.h), from the messages and from the settings
-// before and after the change. A kind of loss is reported only if it is declared for the command,
-// or for a setting that the command changes in the harmful direction.
+// Each kind of loss, such as expiry, has its own function, which counts the affected messages from
+// the settings before and after the change. Each command and setting lists the losses that it can
+// cause, and when, such as "if lowered" (api/risk.h). Only the listed losses are reported.
 #pragma once
 
 #include <span>
@@ -17,7 +17,7 @@ namespace cmq::broker {
 /// because the answer could reveal how many messages such a queue has.
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange& question,
                        std::span<const std::string> declared = {}, const Rights& rights = {});
-/// Answers format version 17's query for a change's data loss: only expiry, overflow and history.
+/// Answers an older query for how many messages a change of settings would drop (format 17).
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekLoss& question);
 
 }  // namespace cmq::broker

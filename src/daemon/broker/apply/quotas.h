@@ -1,8 +1,8 @@
 // broker/apply/quotas.h: computes a namespace's usage, and checks commands against its quotas.
 //
-// Each block stores the sizes of its messages, each chunk their sum, and Store::stored_bytes the
-// sum per namespace. A message counts until its block marks it as gone. So it still counts while a
-// rewind can restore it, and after a purge or its expiry until timer ticks have swept it away.
+// Message sizes are summed per namespace in Store::stored_bytes. A message counts until it is
+// garbage-collected. So a deleted message still counts while it is kept for replay, and a purged or
+// expired message counts until a periodic sweep removes it.
 //
 // Only new messages are refused: dead letters, redrives and committed transactions already count.
 #pragma once
@@ -18,7 +18,7 @@ Usage usage_of(const Core& core, Namespace space);  // counts only this shard
 /// Returns the usage that counts against the quotas, including other shards' if cluster-wide.
 Usage charged_usage(const Core& core, Namespace space);
 
-/// Returns whether the quota allows another queue, topic or subscription; `space` encodes which.
+/// Checks the quota on queues, topics or subscriptions; the top bits of the id `space` say which.
 bool quota_allows_another(const Core& core, Namespace space);
 bool quota_allows_schedule(const Core& core, Namespace space);
 /// Returns whether the byte quota allows `bytes` more. `space` may be an internal namespace.

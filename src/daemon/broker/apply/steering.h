@@ -1,7 +1,7 @@
 // broker/apply/steering.h: enforces a queue's pause, rate limit and limit on messages in flight.
 //
-// Consumers and pushes both use receives, so one check covers both (M20). A subscription to a queue
-// takes a rate permit when the message arrives in that queue, even if it is in another shard.
+// Consumers and pushes both use receives, so one check covers both. If a subscription delivers to a
+// queue, a message counts against its rate when the message reaches that queue, in whichever shard.
 #pragma once
 
 #include <algorithm>
@@ -27,9 +27,9 @@ inline std::int64_t allowance(const Queue& queue, Stamp now) {
     return std::min(free_slots(queue), queue.throttle.permits(queue.attributes, now));
 }
 
-/// Returns whether the limits of a subscription with the backlog `waiting` let it forward one more
-/// message to `way`: its target queue, an outbox that relays to another shard, or null. Messages in
-/// an outbox count against the rate limit, as they have not taken their permits yet.
+/// Returns whether a subscription's limits let it forward one more message from its backlog,
+/// `waiting`. `way` is the queue to forward to; null if that is missing. If `way` relays to another
+/// shard, the messages still in it count against the rate limit, too.
 inline bool may_forward(const Queue& waiting, const Queue* way, Stamp now) {
     const auto allowed = allowance(waiting, now);
     if (allowed == endless_permits) return true;

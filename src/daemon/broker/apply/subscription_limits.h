@@ -1,8 +1,7 @@
 // broker/apply/subscription_limits.h: limits on the messages that wait for a subscription.
 //
 // The backlog is limited in number, total size and age. Beyond a limit the oldest messages are
-// dropped and counted, unless dead_letter_expired moves them to a dead-letter queue. Each block
-// stores the sizes of its messages, and each chunk stores their sum.
+// dropped and counted, unless the setting dead_letter_expired moves them to a dead-letter queue.
 #pragma once
 
 #include <cstddef>

@@ -15,7 +15,8 @@ inline std::string_view own_name_of(const Queue& ticket) {
     return std::string_view(ticket.name).substr(ticket.name.find(ticket_separator) + 1);
 }
 
-/// Returns whether the job batch `ticket` has a client-chosen name, and so also stores job inputs.
+/// Returns whether a batch of jobs stores their inputs as well as their results. Only batches with
+/// a client-chosen name do. `ticket` is the internal queue that stores the batch.
 inline bool keeps_inputs(const Queue& ticket) { return !is_ticket(own_name_of(ticket)); }
 
 inline std::uint64_t count_jobs(const Queue& ticket) {
@@ -36,7 +37,7 @@ bool may_name_ticket(const Core& core, const Context& context, const Queue& queu
 tl::expected<Queue*, Refusal> open_ticket(Core& core, const Context& context, const Queue& queue,
                                           std::string_view name);
 tl::expected<void, Refusal> check_new_ticket(Core& core, const Queue& queue, std::string_view name);
-/// Refuses a request that expects a job batch to have another size than its actual `jobs`.
+/// Returns the error for a client that has miscounted a batch of jobs. `jobs` is the true count.
 tl::unexpected<Refusal> refuse_position(std::uint64_t jobs);
 Queue& make_ticket(Core& core, const Context& context, const Queue& queue, std::string_view name);
 /// Postpones the expiry of the job batch `ticket`. Call it before the batch changes.
@@ -51,10 +52,10 @@ bool may_have_jobs(Core& core, Queue* queue, const Queue& ticket);
 /// Returns the byte quota that limits the stored job results of `queue`, if there is one.
 std::optional<std::int64_t> result_quota(const Core& core, const Queue& queue);
 
-/// The input or the result of one job, in the hidden queue (ticket) that stores its batch.
+/// A reference to the stored input or result of one job.
 struct TicketEntry {
     Queue& ticket;
-    std::uint64_t place;  // the entry's sequence number in the hidden queue `ticket`
+    std::uint64_t place;  // the entry's position among the stored entries of its batch of jobs
     Block& block;
 
     JobResult& result() const { return block.results.at(place - block.base()); }
@@ -72,8 +73,8 @@ struct TicketEntry {
 std::optional<TicketEntry> result_entry(Core& core, Queue& ticket, std::uint64_t job);
 std::optional<TicketEntry> input_entry(Core& core, const TicketEntry& result);
 bool is_unfinished(Core& core, Queue& queue, const TicketEntry& entry);
-/// Makes a job pending again, as the next message of `queue`. Returns `admission`, the metadata to
-/// store with that message, linked to the job's batch.
+/// Resets a job's result to pending, so that the job can be enqueued again as the next message of
+/// `queue`. Returns that message's metadata: `admission` plus a reference to the result.
 Admission reopen_job(Core& core, const Queue& queue, const TicketEntry& entry, BodyAt input,
                      Admission admission);
 

@@ -1,9 +1,9 @@
 // broker/apply/withholding.h: reserves a failed message for the worker best suited to retry it.
 //
-// A worker that has not tried the message is better suited than one that has, unless the worker is
-// broken. Otherwise the healthier worker (Standing) is better. A message is withheld from a receive
-// only if another worker in Receive::peers is strictly better, so workers never wait for each
-// other. The leader limits how long a message is withheld, through Receive::just_failed.
+// Workers are ranked by their recent failures (api/consumers.h). Those that have not tried the
+// message come first, unless they fail every job. A receive lists the other active workers, and the
+// message is withheld from it only if one of them ranks strictly higher, so workers never wait for
+// each other. The leader limits how long a message is withheld, by listing the recent failures.
 #pragma once
 
 #include <cstdint>
@@ -20,8 +20,8 @@ struct MessageChoice {
     std::vector<Held*> withheld{};
 };
 
-/// Chooses the ready messages that `receive` may take: none that another worker is better suited to
-/// retry, and none that an exceeded byte quota blocks. Changes nothing.
+/// Chooses the ready messages that `receive` may take. Skips failed messages reserved for a worker
+/// more likely to succeed, and messages that an exceeded byte quota blocks. Changes nothing.
 MessageChoice choose_messages(Core& core, Queue& queue, const Receive& receive);
 
 /// Records that `worker` has just received the message `held`.

@@ -14,7 +14,7 @@
 namespace cmq::broker::confirmation {
 
 inline constexpr std::string_view pending = "pending";
-inline constexpr std::string_view confirmed = "confirmed";          // by token, without a signature
+inline constexpr std::string_view confirmed = "confirmed";  // an unsigned request has confirmed it
 inline constexpr std::string_view authenticated = "authenticated";  // confirmed by a signed request
 inline constexpr std::string_view owner_only = "owner-only";  // only signed requests unsubscribe
 inline constexpr std::string_view unsubscribed = "unsubscribed";

@@ -31,7 +31,7 @@ std::optional<Refusal> check_dead_letter_link(const DeadLetterLink& link);
 std::optional<Refusal> check_schedule_link(std::string_view body, const Attributes& target);
 
 /// Returns whether `source`, a queue or subscription, prevents the deletion of its dead-letter
-/// queue. One made through SQS or SNS does not; it keeps the deleted queue's name.
+/// queue. A source configured through SQS or SNS does not; it keeps the deleted queue's name.
 bool needs_dead_letter_queue(const Attributes& source, bool has_sns_rules);
 
 Refusal dead_letter_queue_missing(std::string_view target);

@@ -5,10 +5,10 @@
 //
 //     1. the highest priority
 //     2. the fewest messages of its group in flight, of any priority    (fair queues only)
-//     3. the lowest Group::turn, which gives a round robin              (fair queues only)
+//     3. the group whose turn it is in a round robin                    (fair queues only)
 //     4. the oldest ready message
 //
-// The ranking is not checkpointed: a restart rebuilds it from the groups and the Held records.
+// The ranking is not checkpointed: a restart rebuilds it from the stored groups and messages.
 #pragma once
 
 #include <cstdint>
@@ -33,26 +33,27 @@ class Ranking {
 public:
     explicit Ranking(bool is_fair) : is_fair_(is_fair) {}
 
-    /// The two candidates for delivery, by sequence number, among the messages of one group and
-    /// priority. At least one is set.
+    /// The sequence numbers of a group's next new message and of its next message that is ready
+    /// again after a delay or a visibility timeout. At least one is set.
     struct Offer {
-        std::optional<std::uint64_t> fresh{};     // first one never delayed or received
-        std::optional<std::uint64_t> returned{};  // first one ready again after a delay or lease
+        std::optional<std::uint64_t> fresh{};
+        std::optional<std::uint64_t> returned{};
         std::uint64_t oldest() const;
     };
-    /// Returns the messages to deliver next, from the best-ranked group that has a message at or
-    /// above sequence number `floor`. A result may lie below `floor` until expired ones are swept.
+    /// Returns the candidates for the next delivery. Sequence numbers below `floor` have expired. A
+    /// group with only expired messages is skipped, but another may still offer an expired one.
     std::optional<Offer> best(std::uint64_t floor);
 
     /// Ranks a new or changed `group`, which must stay alive until `remove`.
     void place(const Group& group);
-    /// Updates the ranking when a message changes state; the tallies count it before and after.
+    /// Updates the delivery order after message `held` changes state, such as from ready to in
+    /// flight. `before` and `after` are per-state message counts that cover only this message.
     void recount(const Group& group, const Held& held, const Tally& before, const Tally& after);
     void remove(const Group& group);  // also removes the group's counts
 
 private:
-    /// The sort key of a chain (the messages of one group and priority): inverted priority,
-    /// messages in flight, round-robin position, oldest message, the chain's key.
+    /// Sorts the (group, priority) pairs for delivery: by inverted priority, messages in flight,
+    /// round-robin position, oldest message, and finally the pair's id.
     using Rank =
         std::tuple<std::uint32_t, std::uint32_t, std::uint64_t, std::uint64_t, std::uint64_t>;
     struct Chain {
@@ -63,12 +64,12 @@ private:
 
     std::optional<Offer> offer_of(const Chain& chain) const;
     void unrank(Chain& chain);
-    void rank_group(std::uint64_t key);  // re-ranks list `key`; in a fair queue, its whole group
+    void rank_group(std::uint64_t key);  // recomputes a message group's place in the delivery order
 
     const bool is_fair_;
     std::map<std::uint64_t, Chain> chains_;
     std::set<Rank> ranks_;
-    /// The messages that are ready again after a delay or a receive, by group-and-priority key.
+    /// The messages whose delay or visibility timeout has ended, sorted by group and priority.
     std::set<std::pair<std::uint64_t, LinePosition>> returned_;
 };
 

@@ -20,9 +20,9 @@ inline constexpr std::int64_t endless_permits = INT64_MAX;
 /// The state of a queue's pause and of its token bucket. One permit allows one delivery.
 struct Throttle {
     Stamp paused_until{};   // Stamp::max(): paused until a command resumes the queue
-    std::int64_t used = 0;  // tokens missing from the bucket at `used_at`, in 1/3,600,000ths
+    std::int64_t used = 0;  // the tokens missing at `used_at`, in fixed point (1 token = 3,600,000)
     Stamp used_at{};
-    /// When deliveries can resume; max if nothing blocks them, or only a command can unblock them.
+    /// When blocked deliveries resume; max if they are not blocked or the pause has no end.
     Stamp opens = Stamp::max();
 
     /// Returns how many messages may be delivered at `now`.
@@ -32,13 +32,13 @@ struct Throttle {
         return (capacity(queue) - used_by(queue.rate, now)) / permit_parts;
     }
 
-    /// Returns the most messages that can be delivered from `now` until `time`. A pause without an
-    /// end counts as over, because nobody knows how long it will last.
+    /// Returns an upper bound on the messages that can be delivered from `now` until `time`. If the
+    /// queue is paused indefinitely, the bound assumes that it is resumed at once.
     std::uint64_t permits_until(const Attributes& queue, Stamp now, Stamp time) const {
         const auto start = paused_until == Stamp::max() ? now : std::max(paused_until, now);
         if (time <= start) return 0;
         if (queue.rate == 0) return endless_permits;
-        // Whole hours are counted separately, because counting them in parts could overflow.
+        // Whole hours are counted separately, because rate times milliseconds could overflow.
         const auto hours = (time - start).count() / permit_parts;
         const auto rest = (time - start).count() % permit_parts;
         const auto parts = capacity(queue) - used_by(queue.rate, start) + queue.rate * rest;
@@ -81,7 +81,7 @@ struct Throttle {
     friend bool operator==(const Throttle&, const Throttle&) = default;
 
 private:
-    /// Parts per token: the milliseconds in an hour, so an hourly rate N refills N parts per ms.
+    /// The fixed-point scale of permits. It is an hour in ms, so N permits an hour add N per ms.
     static constexpr std::int64_t permit_parts = 3'600'000;
     /// The shortest wait for a refill. Each wait costs a log entry, so high rates work in batches.
     static constexpr std::chrono::milliseconds wait_min{10};

@@ -13,9 +13,9 @@ namespace cmq::broker {
 /// Checks the namespaces and access keys. errors  corrupt: a key lacks its namespace or parent key.
 Status audit_tenants(const Tenants& tenants);
 
-/// Drops the damaged checkpoint rows of namespaces and access keys, and makes the others
-/// consistent. A lost key returns when the broker reads a key file that declares it. `core` has the
-/// state's root row; `in_use` are the namespaces with queues or topics. Describes each loss.
+/// Drops the damaged namespaces and access keys from the checkpoint `rows`, and makes the others
+/// consistent. Returns a description of each loss. A lost key comes back if a key file declares it.
+/// `core` is the state being rebuilt; `in_use` are the namespaces with queues or topics.
 std::vector<std::string> salvage_tenants(RowMap& rows, const Core& core,
                                          std::set<Namespace> in_use);
 
