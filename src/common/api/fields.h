@@ -1,17 +1,17 @@
-// api/fields.h: how a struct lists its fields for the codec between nodes, the JSON encoders and
-// the client's decoder. The lists are in api/answer_fields.h. Their rows are in the order of JSON:
+// api/fields.h: how a struct lists its fields, once for both JSON and the binary encoding between
+// nodes. Each list (api/answer_fields.h) calls a visitor for every field, in JSON order:
 //
-//     visit(5, "heldMsgNum", view.held);                // the fifth between nodes, and in JSON
-//     visit({8, Since{16}}, "lastTime", view.last, Shown::seconds);
-//     visit(1, view.id);                                // only between nodes
-//     visit("pendingMsgNum", view.pending);             // only in JSON
-//     visit("qps", 5'000);                              // a temporary is written, and never read
+//     visit(5, "heldMsgNum", view.held);     // binary field 5, and the JSON member "heldMsgNum"
+//     visit({8, Since{16}}, "lastTime", view.last, Shown::seconds);  // new in encoding version 16
+//     visit(1, view.id);                     // only in the binary encoding
+//     visit("pendingMsgNum", view.pending);  // only in JSON
+//     visit("qps", 5'000);                   // a constant: written to JSON, but never parsed
 //
-// A visitor has three more members, of which the codec between nodes ignores the last two:
+// A visitor has three more methods, which affect only JSON:
 //
-//     has(name, condition)    guards rows: written on the condition, read if `name` is there
-//     flatten(name, optional) lists the fields of an optional struct, `name` among them, in place
-//     computed(value)         calls the encoder's or the decoder's own code for `value`
+//     has(name, condition)     returns `condition` if writing, or whether `name` exists if parsing
+//     flatten(name, optional)  inlines a struct's fields; they are parsed only if `name` exists
+//     computed(value)          writes or parses `value` with custom code
 #pragma once
 
 #include <cstdint>
@@ -41,7 +41,7 @@ struct Shown {
         digits = 1U << 3,     // The number is written as a JSON string.
         free_text = 1U << 4,  // The text may have control characters.
         any_bytes = 1U << 5,  // Control characters are allowed; invalid UTF-8 is replaced.
-        required = 1U << 6,   // JSON must have the field, even if it is new or a std::optional.
+        required = 1U << 6,   // JSON must have the field, even if it is otherwise optional.
         // The next two flags affect nested structs: omit details; use the field names of topics.
         brief = 1U << 7,
         topics = 1U << 8,
@@ -55,7 +55,7 @@ concept Extends = std::is_base_of_v<Base, T>;
 /// The base of the JSON visitors: calls `Visitor::field` for each field that has a JSON name.
 template <class Visitor>
 struct JsonFieldVisitor {
-    unsigned context = 0;  // the JSON format flags (Shown) of the enclosing fields
+    unsigned context = 0;  // formatting flags inherited from the outer JSON objects
     bool within(unsigned flag) const { return (context & flag) != 0; }
 
     void operator()(FieldPosition, const auto&) {}

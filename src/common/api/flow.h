@@ -46,7 +46,7 @@ struct FlowCounts {
 struct FlowRow {
     std::string type{};  // "topic", "subscription" or "queue"
     std::string name{};
-    FlowCounts counts{};     // counts.epoch is 0 if no object has this name
+    FlowCounts counts{};     // all 0 if the named queue or topic does not exist
     std::uint64_t left = 0;  // undeleted messages
 };
 

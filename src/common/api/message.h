@@ -18,10 +18,10 @@ using Sequence = Id<struct SequenceTag>;  // position in a queue, given at send,
 using MessageId = Id<struct MessageTag>;  // a 10-bit Raft group and a 53-bit counter; never 0
 using Handle = Id<struct HandleTag>;      // receipt handle, 1 .. 2^63-1
 
-/// What an internal queue stores: an ordinary queue, a topic, a subscription's backlog
-/// (broker/catalog/topics.h), or the uncommitted transactional messages of the queue with the same
-/// name. The last three kinds each live in a hidden companion of the customer's namespace, which no
-/// access key can name.
+/// What an internal queue stores: an ordinary queue's messages, a topic, a subscription's backlog,
+/// or a queue's uncommitted transactional messages. The kind is kept in the top two bits of the
+/// namespace number, so each kind has its own set of names. Access keys can name only namespaces
+/// of the kind `queue`.
 enum class Kind : std::uint8_t { queue, topic, subscription, transaction };
 inline constexpr int kind_shift = 62;
 constexpr Namespace space_of(Namespace space, Kind kind) {
@@ -39,9 +39,9 @@ enum class Protocol : std::uint8_t { pull = 1, queue = 2, http = 3, function = 4
 
 /// The schedule on which a failed push to an HTTP server is retried.
 enum class Retry : std::uint8_t { exponential_decay = 1, backoff = 2 };
-/// The format of a pushed message. With `envelope`, a subscribed queue gets SNS's JSON envelope, if
-/// the publish request has one. With `scf` (Tencent's Serverless Cloud Function; since format
-/// version 11), a function gets the tags as one string.
+/// The form in which a subscriber gets a message. `envelope` is Amazon SNS's JSON wrapper; a queue
+/// gets it only if the message was published with one. `scf` is the event of Tencent's Serverless
+/// Cloud Function, with the message's tags in one string (since cluster format version 11).
 enum class Content : std::uint8_t { json = 1, simplified = 2, envelope = 3, scf = 4 };
 
 /// The metadata that is sent and delivered with a message body. It is stored beside the body in the
@@ -86,8 +86,8 @@ struct Origin {
     std::string queue;
     Stamp born;
     std::uint32_t receives = 0;
-    std::string reason{};  // why the last attempt failed; empty: unknown. Since version 12
-    std::string errors{};  // the tail of the failed job's standard error. Since version 16
+    std::string reason{};  // why the last attempt failed, if known. Since cluster format version 12
+    std::string errors{};  // the tail of the consumer's stderr. Since cluster format version 16
 };
 
 /// Asks a worker to report a job's result. Both limits are 0 unless a sender waits for the result.

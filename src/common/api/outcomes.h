@@ -12,14 +12,14 @@ namespace outcomes {
 inline constexpr auto extended = "extended";
 inline constexpr auto retry = "retry";
 inline constexpr auto dead_lettered = "deadLettered";
-inline constexpr auto in_transit = "deadLetterInTransit";  // It is on its way to another shard.
+inline constexpr auto in_transit = "deadLetterInTransit";  // The dead letter is between two shards.
 inline constexpr auto at_next_receive = "deadLetterAtNextReceive";
-/// The dead-letter queue has no room for the message, which is retried meanwhile.
+/// The dead-letter queue is full, so the message stays in its own queue and is delivered again.
 inline constexpr auto waiting_for_room = "waitingForRoom";
 inline constexpr auto failed = "failed";  // The job failed for good, and is not dead-lettered.
 inline constexpr auto cancelled = "cancelled";  // The job's batch was halted, so it is not retried.
 inline constexpr auto gone = "gone";            // The message left its queue during the lease.
-inline constexpr auto not_held = "notHeld";     // The lease is not active; its outcome is unknown.
+inline constexpr auto not_held = "notHeld";     // The lease is over; the message's fate is unknown.
 }  // namespace outcomes
 
 namespace lease_ends {
@@ -32,7 +32,7 @@ struct LeaseOutcome {
     std::string outcome{};       // a constant from `outcomes`; empty before format version 18
     std::int64_t delay = 0;      // seconds from the end of the lease until the message is ready
     std::string dead_letters{};  // the dead-letter queue to which the message went, or will go
-    std::string ended_by{};      // what ended the lease (`lease_ends`), if it had already ended
+    std::string ended_by{};      // "release", "timeout" or "takeBack" if the lease had ended
     friend bool operator==(const LeaseOutcome&, const LeaseOutcome&) = default;
 };
 

@@ -21,8 +21,8 @@ enum class Reason : std::uint8_t {
     body_too_large,
     batch_size,       // A batch must have 1 to 16 items; Refusal::field names the parameter.
     batch_too_large,  // The bodies of a batch are too large in total.
-    /// A delay is out of range. Refusal::field names the parameter at fault, or gives the number of
-    /// delayed messages that would expire before delivery under a new retention.
+    /// A delivery delay is too long or negative; the error detail names the parameter. If a shorter
+    /// retention would expire delayed messages before they are due, the detail is their count.
     delay_out_of_range,
     queue_full,     // The queue holds its maximum number of messages.
     too_many_held,  // too many messages are in flight or delayed
@@ -45,7 +45,7 @@ enum class Reason : std::uint8_t {
     too_many_subscriptions,
     nobody_subscribes,
     nothing_matches,   // no subscription wants the message's tags or routing key
-    too_many_streams,  // Too many other clusters push to one queue.
+    too_many_streams,  // The queue is at its limit of remote clusters that push messages to it.
     dead_letters,      // The dead-letter settings break the rule that Refusal::field states.
     not_delayed,       // The message to cancel is no longer delayed, or never existed.
     too_many_groups,

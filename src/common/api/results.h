@@ -37,7 +37,8 @@ struct JobRun {
     std::int64_t status = 0;
     std::int64_t duration = 0;  // in milliseconds
     bool is_cut = false;        // The job's output was truncated at the message size limit.
-    bool is_open = false;  // The job left a process with its output pipe open. Since version 17.
+    /// A child process outlived the job and kept the job's output open. Since cluster format 17.
+    bool is_open = false;
 };
 
 struct JobResult {
@@ -48,8 +49,9 @@ struct JobResult {
     std::uint32_t attempts = 0;
     std::string reason{};         // why the last attempt failed
     std::optional<JobRun> run{};  // the worker's report on the last attempt, if it sent one
-    // Since version 17:
-    std::uint64_t line = 0, digest = 0;  // input line number and body hash; only in a named batch
+    // The remaining fields need cluster format version 17 or later.
+    /// The job's line in the sender's input, and its body's hash; 0 if its batch has no name.
+    std::uint64_t line = 0, digest = 0;
     std::uint32_t redeliveries_max = 0, redeliveries = 0;
     bool is_cancelled = false;  // The job was cancelled while it ran, so it is not retried.
     bool lacks_output = false;  // The job's stdout and stderr were dropped: the quota was full.
@@ -63,21 +65,22 @@ struct JobResult {
 /// The totals over all jobs of one ticket (a batch of jobs).
 struct TicketCounts {
     std::uint64_t jobs = 0;
-    std::uint64_t finished = 0;   // jobs that have ended; may omit jobs whose message has vanished
+    std::uint64_t finished = 0;   // ended jobs; may omit those whose message expired or was purged
     std::uint64_t succeeded = 0;  // jobs that succeeded and whose output is complete
     std::uint64_t collected = 0;
     // Since version 17:
     std::string name{};
     std::string owner{};  // id of the creator's access key before any rotation; may be empty
     std::uint64_t bytes = 0;
-    std::int64_t age = 0;      // seconds
+    std::int64_t age = 0;      // seconds since this batch of jobs was created
     bool is_complete = false;  // The sender has submitted all jobs of this named batch.
     // Since version 18:
     std::uint64_t halt_after = 0;  // The batch halts after this many failed jobs; 0: no limit.
-    /// Numbers of jobs since the batch was last retried. Truncated output counts as a failure.
+    /// How many of the ticket's jobs failed (truncated output counts as failure) or were cancelled.
+    /// Both counts restart when the user retries the ticket's jobs.
     std::uint64_t failed = 0, cancelled = 0;
     bool is_halted = false;
-    bool is_printed = false;  // The sending command has printed all current results of the batch.
+    bool is_printed = false;  // The client that submitted the jobs has printed all their results.
     /// Seconds since the batch of jobs last changed; empty before format version 18.
     std::optional<std::int64_t> unchanged_for{};
     /// Whether any `cmq` command has printed all job results since the batch last changed. Empty

@@ -1,7 +1,7 @@
-// api/risk.h: how a setting or an action declares what it can lose, or why it cannot.
+// api/risk.h: annotations that say whether an action, or a change to a setting, can destroy data.
 //
-// A declaration names only the kinds of loss that are possible. The broker then counts what is at
-// stake in its present state (broker/apply/losses.h).
+// An annotation lists only the kinds of data loss that are possible. How many messages a given
+// request would destroy is computed separately (broker/apply/losses.h).
 #pragma once
 
 #include <array>
@@ -30,7 +30,7 @@ struct Loss {
 inline constexpr auto loss_names =
     std::to_array<std::string_view>({"expiry", "overflow", "history", "tickets", "late", "givenUp",
                                      "undeliverable", "transactions", "removal"});
-/// The only kinds of data loss that a broker at format version 17 can predict (query PeekLoss).
+/// The kinds of data loss that a broker can predict while the cluster uses format version 17.
 inline constexpr unsigned counted_by_peek_loss = Loss::expiry | Loss::overflow | Loss::history;
 
 /// Returns whether `loss` will certainly drop existing undeleted messages or job results.
@@ -45,7 +45,7 @@ enum class When : std::uint8_t {
     tightened,  // A limit is lowered; 0 counts as unlimited.
     relaxed,    // A limit is raised; 0 counts as unlimited.
     changed,
-    set,  // The setting is given any value but 0, even its present value.
+    set,  // Data is at risk whenever the setting is assigned a nonzero value, even the same one.
 };
 
 /// Declares which kinds of Loss a setting or action can cause, and in which direction of change.
@@ -62,9 +62,10 @@ public:
     }
     friend constexpr Risk loses_nothing(std::string_view reason);
 
-    constexpr std::string_view reason() const { return reason_; }  // why nothing can be lost
+    /// Returns why the setting or action cannot destroy data; empty if it can.
+    constexpr std::string_view reason() const { return reason_; }
     constexpr unsigned kinds() const { return parts_[0].losses | parts_[1].losses; }
-    /// Returns the Loss bits for the data that changing a setting from `before` to `after` risks.
+    /// Returns a bit mask of the kinds of data loss that this change of a setting can cause.
     constexpr unsigned kinds(std::int64_t before, std::int64_t after) const {
         unsigned found = 0;
         for (const auto& [losses, when] : parts_)

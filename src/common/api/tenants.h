@@ -39,8 +39,8 @@ inline std::optional<QuotaScope> parse_quota_scope(std::string_view text) {
 struct Quotas {
     std::optional<std::int64_t> queues{}, topics{}, keys{}, stored_bytes{};
     std::optional<std::int64_t> messages_per_second{}, control_per_second{};
-    // Since version 16. The default values of `scope` (shard) and `suspended` (false) occur only in
-    // change requests, and are not stored.
+    // The remaining fields need cluster format version 16. A stored field is empty if it has its
+    // default value; only a request to change quotas states a default explicitly.
     std::optional<std::int64_t> subscriptions{}, schedules{}, delayed{};
     std::optional<QuotaScope> scope{};
     std::optional<bool> suspended{};
@@ -166,7 +166,8 @@ struct KeyDefinition {
     const std::string& series() const { return origin.empty() ? id : origin; }
 };
 
-/// Marks a revoked secret in the table of former key names; its Base64 HMAC-SHA256 follows.
+/// The prefix of a revoked secret's fingerprint (a Base64 HMAC-SHA256). The broker records such
+/// fingerprints, so that `cmq apply` can recognize a secret that was revoked.
 inline constexpr std::string_view revoked_secret_prefix = "revoked:";
 
 /// A message route (subscription, dead-letter policy or schedule) created with an access key.
@@ -180,11 +181,11 @@ struct KeyView {
     KeyDefinition key{};  // answers to queries omit the encrypted secret and token
     std::string namespace_name{};
     Stamp created{};
-    bool is_from_file = false;         // The key is from a node's key file, unchanged by commands.
+    bool is_from_file = false;         // A node's key file, not an API call, defines the key.
     std::optional<Stamp> last_used{};  // set by the answering node, not by the state machine
     bool has_origin_in_file = false;   // The key descends by rotation from a key in a node's file.
-    /// Whether the queried key id or key name once existed and was removed; set only by queries for
-    /// a key's history. `key.space` is then 0, unless another key has that id now.
+    /// Whether an access key with the requested id or name was deleted in the past. Only a lookup
+    /// that includes deleted keys sets this. If no such key exists now, the namespace is 0.
     bool was_removed = false;
     std::vector<std::string> unknown_rights{};  // a newer broker's rights, unknown to this client
 };
@@ -199,12 +200,13 @@ struct KeyList {
 /// The answer to a command that creates, changes or deletes a key.
 struct KeyChanged {
     KeyView view{};
-    LogIndex index{};  // Raft index of the change; nodes whose keys are this recent enforce it
-    std::vector<LinkView> links{};  // subscriptions and other routes that outlive a revoked key
+    LogIndex index{};  // Raft index of the change; a node enforces it after syncing up to here
+    std::vector<LinkView> links{};  // subscriptions, schedules etc. that a revoked key created
     // Filled in by the node that the client asked:
-    std::string secret{};                    // a new key's secret; it is never shown again
-    std::vector<std::uint64_t> lacking{};    // nodes that have not confirmed the change
-    std::vector<ShardId> unlisted_shards{};  // shards that did not report the key's message routes
+    std::string secret{};                  // a new key's secret; it is never shown again
+    std::vector<std::uint64_t> lacking{};  // nodes that have not confirmed the change
+    /// Shards that did not answer when asked which subscriptions, schedules etc. the key created.
+    std::vector<ShardId> unlisted_shards{};
 };
 
 /// The answer to DeclareKeys, by which a node reports the access keys in its key file.

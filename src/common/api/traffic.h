@@ -50,7 +50,7 @@ inline constexpr std::size_t traffic_series_max = 100;
 /// current sample, by queue id. The leader adds past samples (engine/serve/traffic_recorder.h),
 /// and keeps only the queues whose counts changed recently.
 struct TrafficHistory {
-    std::vector<TrafficSample> total{};  // summed counts, newest first; empty: no such queue
+    std::vector<TrafficSample> total{};  // sums over the selected queues, if any; newest first
     std::vector<TrafficSeries> series{};
 
     /// Merges in another shard's history. `total` then covers only the period that both sampled.

@@ -26,7 +26,7 @@ enum class Repetition : std::uint8_t {
     harmful,
 };
 
-/// Who may issue a command: clients, or only the broker. Leaders refuse forwarded internal ones.
+/// Who may issue a command: a client, or (`internal`) only the Raft leader itself.
 enum class Issuer : std::uint8_t { client, internal };
 
 /// The rate limit that a command is charged to (cluster/route/rate_limit.h).
@@ -35,16 +35,16 @@ enum class Cost : std::uint8_t {
     control,  // charged to the namespace's rate limit for administrative requests
     send,     // charged to the target queue's rate limit, once per message
     publish,  // charged to the target topic's rate limit, once per message
-    receive,  // charged to the queue as one message at first, and for the others after the reply
+    receive,  // uses the queue's rate limit: one message up front, any more after the reply
 };
 
-/// How a command affects stored messages. A receive waits for earlier `enqueues` commands on its
-/// TCP connection. The repair tool uses the other values to reconstruct message ids from the log.
+/// How a command affects stored messages. A receive waits for the commands before it on its TCP
+/// connection that enqueue messages. Offline repair uses the effects to recompute message ids.
 enum class Effect : std::uint8_t {
     other,
-    enqueues,     // The command adds messages to queues: those it carries, or a transaction's.
+    enqueues,     // The command enqueues messages, by sending them or committing a transaction.
     empties,      // The command removes all messages of the queue or topic that it names.
-    uses_ids,     // The command allocates message ids, and the log does not show how many.
+    uses_ids,     // The command allocates message ids; their count cannot be read from the log.
     may_use_ids,  // The command allocates message ids only if there are subscriptions.
 };
 
@@ -52,7 +52,7 @@ struct Endpoint;
 
 /// A non-owning view of a command's message bodies, message properties and push endpoint.
 struct Payload {
-    /// The command's message bodies, or null. Each takes one numbered position in the log entry.
+    /// The command's message bodies, or null. A body is later found by its index in the log entry.
     const std::vector<std::string_view>* bodies = nullptr;
     std::string_view properties{};  // encoded message properties; set only in a decoded command
     const Endpoint* endpoint = nullptr;  // where messages will be pushed to
@@ -75,8 +75,8 @@ struct Needs {
         needs.alternative = other;
         return needs;
     }
-    /// Returns a copy that marks the command's effect as outliving a temporary access key, because
-    /// the command manages keys or adds a message route, such as a subscription.
+    /// Returns these requirements plus a ban on temporary access keys, except the web console's. It
+    /// is for commands whose effect would outlast such a key, such as creating a subscription.
     constexpr Needs lasting() const {
         auto needs = *this;
         needs.is_lasting = true;
@@ -102,7 +102,7 @@ struct Needs {
     }
 
     Role role = Role::none;
-    std::optional<Verb> verb{}, second{};        // permissions that are both needed on the target
+    std::optional<Verb> verb{}, second{};        // required rights on the command's queue or topic
     std::optional<Verb> alternative{};           // a permission that suffices instead of `verb`
     std::array<std::string_view, 3> sends_to{};  // queues that the key must be allowed to send to
     bool is_lasting = false, grants_access = false;

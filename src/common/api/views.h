@@ -32,14 +32,15 @@ struct QueueView {
     std::uint64_t undecided = 0;  // messages whose transaction awaits commit or rollback
     /// How many `delayed` messages wait for a retry; nothing if the leader runs an older release.
     std::optional<std::uint64_t> retrying{};
-    std::optional<std::uint64_t> sent{};     // messages ever added; older brokers omit it
-    std::optional<DropCounts> drops{};       // dropped messages; nothing: not counted yet
-    std::vector<ShardId> unlisted_shards{};  // shards that did not report their dead-letter sources
+    std::optional<std::uint64_t> sent{};  // messages ever added; older brokers omit it
+    std::optional<DropCounts> drops{};    // dropped messages; empty before cluster format 16
+    /// Shards that did not answer when asked which of their queues dead-letter into this queue.
+    std::vector<ShardId> unlisted_shards{};
     std::uint64_t undeleted() const { return ready + in_flight + delayed; }
     /// Changes whenever the queue is rewound to replay messages; older brokers omit it.
     std::optional<std::uint64_t> generation{};
     std::optional<FailureSummary> failures{};  // empty until the cluster uses format version 18
-    /// The number of messages ever purged; empty from older brokers, or until drops are counted.
+    /// The number of messages ever purged; may be empty, and always is before cluster format 19.
     std::optional<std::uint64_t> purged{};
     /// Whether every ready message of a FIFO queue waits for an earlier one of its message group.
     /// Empty for other kinds of queue, and if the leader runs an older release.
@@ -74,8 +75,8 @@ struct ScheduleView {
     Stamp next, last;  // times of the next run (0: not yet known) and the last run (0: none)
     std::uint64_t runs = 0, missed = 0;
     std::string failure;  // why the last run failed
-    /// How far tests have advanced the broker's clock (MoveClock) since the schedule was added.
-    /// `cron` is matched against wall time plus this. Used only on the leader. Since version 16.
+    /// How far tests have advanced the broker's clock since the schedule was added. The leader
+    /// matches `cron` against wall time plus this. Since cluster format version 16.
     std::chrono::milliseconds advanced{0};
 };
 
@@ -119,7 +120,8 @@ struct RemainingDeadLetter {
     std::uint64_t job = 0;  // the job's position in its batch, from 1
     std::uint64_t id = 0;   // the id of the message in the dead-letter queue
     std::string queue{};
-    /// Why the dead letter stayed: edited, leased, moved, otherShard, olderRelease or forbidden.
+    /// Why retrying the job did not delete its dead letter: the message was "edited", "leased" or
+    /// "moved", is in an "otherShard" or from an "olderRelease", or access to it is "forbidden".
     std::string reason{};
 };
 
@@ -128,12 +130,13 @@ struct Moved {
     std::uint64_t count = 0;
     std::uint64_t left_alone = 0;  // messages not redriven: they have no existing source queue
     std::optional<std::uint64_t> next{};  // the sequence number to continue from; nothing: done
-    std::string full{};                   // the queue that had no room for the next message
+    std::string full{};                   // the destination queue, if it filled up during the move
     /// Moved messages that may still be in transit to another shard; set by the client's node.
     std::uint64_t pending = 0;
     // Since version 18:
-    std::uint64_t uncommitted = 0;           // moved messages whose transaction was never committed
-    std::uint64_t removed_dead_letters = 0;  // dead letters removed because their jobs were retried
+    std::uint64_t uncommitted = 0;  // moved messages whose transaction was never committed
+    /// For a command that retries failed jobs: how many of their old dead letters it deleted.
+    std::uint64_t removed_dead_letters = 0;
     std::vector<RemainingDeadLetter> remaining{};
 };
 
@@ -141,7 +144,7 @@ struct Moved {
 struct RewindPeeked {
     Stamp to;                 // the time to rewind to; pass it to the RewindQueue command
     std::uint64_t count = 0;  // deleted messages that the rewind would restore
-    /// Messages sent before this time may no longer be restorable; empty if the time is unknown.
+    /// A rewind may miss deleted messages that were sent before this time; empty if it is unknown.
     std::optional<Stamp> complete_since{};
 };
 

@@ -43,7 +43,7 @@ std::size_t bytes_before(std::string_view text, Matches matches) {
             if ((far[0] | far[1]) != 0) break;
         }
     }
-    // Most short texts have no match. Two overlapping words cover the remaining bytes.
+    // The last 0 to 15 bytes rarely match, so test them at once with two overlapping 8-byte loads.
     if (constexpr auto half = width / 2; text.size() >= half) {
         Halves words;
         std::memcpy(words.data(), text.data() + std::min(at, text.size() - half), half);

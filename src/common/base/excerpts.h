@@ -19,7 +19,7 @@ struct Excerpt {
 };
 using Excerpts = std::vector<Excerpt>;
 
-/// The minimum size at which output refers to a buffer (Excerpt); less is cheaper to copy.
+/// A response references a buffer of at least this size; a smaller buffer is cheaper to copy.
 inline constexpr std::size_t excerpt_bytes_min = 12 << 10;
 
 inline std::size_t whole_size(std::string_view text, const Excerpts& excerpts) {

@@ -28,8 +28,8 @@ std::string encode_invitation(const Invitation& invitation);
 /// errors  invalid: there is no token, or it is damaged or larger than 64 KiB.
 Result<Invitation> decode_invitation(std::string_view text);
 
-/// Returns the certificates of a PEM file, without any private key beside them.
-/// errors  those of read_text; invalid: the file has no certificates, or more than 32 KiB of them.
+/// Returns the certificates of a PEM file, without any private key beside them. Fails if the file
+/// cannot be read, has no certificates, or has more than 32 KiB of them.
 Result<std::string> authority_for_invitation(const std::filesystem::path& ca_file);
 
 /// Puts `text` in a private in-memory file, and returns its path. Needs no writable file system.

@@ -1,7 +1,7 @@
-// config/times.h: parses all times that users write, on the command line and in files.
+// config/times.h: parses the dates and times that users write on the command line and in files.
 //
-// The console has its counterpart in data/values.js; tests/console/times.json holds the cases of
-// both. A schedule's zone is read by the broker (schedule/next_run.h).
+// The web UI has its own parser (console/data/values.js). Both parsers are tested against
+// tests/console/times.json. For the time zones of cron schedules, see schedule/next_run.h.
 #pragma once
 
 #include <chrono>

@@ -26,9 +26,9 @@ struct Rule {
     std::string_view kind, severity;
     bool attention = false;  // The finding is a fault, but fails only `cmq doctor --strict`.
 };
-/// The kinds of problem that `cmq doctor` reports, with their severity, in report order. Warnings
-/// fail users' scripts and raise alerts, so add a new kind as a "suggestion", and set
-/// Rule::attention if it is a real fault.
+/// The kinds of problem that `cmq doctor` reports, with their severity, in report order. Give a new
+/// kind the severity "suggestion", since a new warning would fail users' scripts and raise alerts.
+/// A third value of `true` makes even a suggestion fail `cmq doctor --strict`.
 inline constexpr auto rules = std::to_array<Rule>({
     {"shard-down", "critical"},
     {"shard-recovering", "critical"},
@@ -83,7 +83,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"no-spare", "suggestion"},
     {"replicas-unset", "suggestion"},
     {"keys-too-wide", "suggestion"},
-    {"wrong-signatures", "suggestion"},  // no `attention`, since anyone can cause this finding
+    {"wrong-signatures", "suggestion"},  // does not fail --strict, since anyone can cause it
 });
 
 /// The label in `cmq doctor` and in metrics for the parts of the cluster that could not be checked.

@@ -1,5 +1,5 @@
-// diagnosis/report.h: what the diagnosis rules share: an index of the facts, the wording of
-// commands, and the findings so far.
+// diagnosis/report.h: helpers for the health checks of `cmq doctor`. They look up queues, build the
+// command lines that are suggested as fixes, and collect the problems found.
 #pragma once
 
 #include <chrono>
@@ -33,7 +33,7 @@ public:
     std::vector<const QueueFacts*> largest_in(ShardId shard) const;
     std::string namespace_name(broker::Namespace space) const;
 
-    /// Returns the command line "cmq VERB QUEUE OPTIONS", with --namespace if there are several.
+    /// Returns "cmq VERB QUEUE OPTIONS", plus --namespace if more than one namespace is known.
     std::string command(std::string_view verb, const QueueFacts& queue,
                         const std::string& options = {}) const;
     // Each of these returns a `cmq` command line that is suggested to the user to fix a problem.

@@ -1,10 +1,10 @@
-// net/local_socket.h: the Unix socket by which commands reach a development broker without TLS.
+// net/local_socket.h: the Unix socket by which the CLI reaches `cmq serve --dev` without TLS.
 //
 // The socket has a private directory in /tmp, as many programs cannot copy a data directory with a
-// socket in it. The name is a digest of the broker's endpoint, its network namespace, its identity
-// directory, and the ca.pem and certificate.pem there. So a client finds no socket if it wants
-// another endpoint, if the same address means another listener in its container, or if one of the
-// files has changed since the broker started.
+// socket in it. The private directory is named after a hash of the broker's URL, its network
+// namespace, its ca.pem and certificate.pem, and the inode of their directory. So a client finds no
+// socket if it wants another URL, if the same address means another listener in its container, or
+// if a certificate has changed since the broker started.
 //
 // The broker writes one byte to each new connection, and HTTP follows. As with a TLS handshake, a
 // client thus sends no request to a broker that hangs, and may still turn to another node.

@@ -1,10 +1,10 @@
-// wire/attachments.h: answers whose message bodies follow the JSON, unescaped. Pure.
+// wire/attachments.h: API responses in which the message bodies follow the JSON, unescaped.
 //
 //     {"code":0,...,"msgInfoList":[{"msgBodySize":5,...},{"msgBodySize":3,...}]} NUL hello bye
 //
-// A request asks for this with attachBodies=true. The bodies are in the order of their sizes, with
-// nothing between them. JSON has no NUL byte, so an answer without one has no attachments.
-// JsonWriter::attach writes them.
+// A request asks for this with attachBodies=true. The bodies are concatenated in the order in which
+// the JSON lists their messages. JSON has no NUL byte, so a response without one has no attached
+// bodies. JsonWriter::attach writes such responses.
 #pragma once
 
 #include <cstdint>

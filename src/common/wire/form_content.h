@@ -1,8 +1,8 @@
-// wire/form_content.h: the bodies and attributes of messages in a form. Pure.
+// wire/form_content.h: encodes message bodies and attributes as HTTP form parameters.
 //
-// The values of a form are UTF-8. Other bodies travel as Base64, marked by the attribute
-// cmq.encoding=base64, which applies to all bodies of the request. The broker stores the decoded
-// bytes and removes one mark. Text that has this attribute itself is sent with literalBody=true.
+// Form values must be UTF-8. If any body of a request is not, all are sent in Base64, with the
+// message attribute cmq.encoding=base64. The broker decodes them and removes that attribute once.
+// To send text that already has this attribute, a client adds literalBody=true to prevent decoding.
 #pragma once
 
 #include <cstdint>
@@ -30,8 +30,8 @@ bool has_base64_mark(const Fields& fields);
 
 /// Decodes, in place, the message bodies of a request with the attribute cmq.encoding=base64. Check
 /// the signature first. Accepts both alphabets of RFC 4648, with padding. If a body is not Base64,
-/// the attribute is treated as the sender's own data, and the form gets literalBody=true.
-/// errors  10360: a body is not Base64, and the form has literalBody=false.
+/// no body is decoded, and the parameter literalBody=true is added to say so. That case is an error
+/// instead if the client demanded decoding with literalBody=false.
 Decoded<void> decode_marked_bodies(auth::Parameters& form);
 
 }  // namespace cmq::protocol

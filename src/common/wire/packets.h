@@ -1,9 +1,8 @@
-// wire/packets.h: the packets of CMQ's TCP protocol, as far as clients write or read them. Pure.
+// wire/packets.h: the client's side of the TCP protocol of Tencent's Cloud Message Queue (CMQ).
 //
-// A packet is one Protocol Buffers message: a number, which the reply repeats, a command, and the
-// body of that command. The numbers of fields and commands are fixed, because the public client has
-// them. cmq adds one command: it carries any action of the HTTP API as a form, and the answer as
-// JSON.
+// A packet is one Protocol Buffers message: a request number, which the reply repeats, a command
+// code, and a payload. Field numbers and command codes must match Tencent's client library. This
+// broker adds one command, which carries any HTTP API request, URL-encoded, and its JSON response.
 #pragma once
 
 #include <chrono>
@@ -21,7 +20,7 @@ inline constexpr std::int32_t authenticate = 1020, send = 1021, batch_send = 102
                               batch_receive = 1024, remove = 1025, batch_remove = 1026,
                               publish = 1027, batch_publish = 1028, heartbeat = 1040,
                               end_transactions = 1041;
-/// The broker's request for the outcome of open transactions; end_transactions answers it.
+/// The command code by which the broker asks a producer to commit or roll back open transactions.
 inline constexpr std::int32_t check_back = 1042;
 inline constexpr std::int32_t action = 2000;  // cmq's extension; carries any HTTP API action
 }  // namespace command
@@ -36,14 +35,14 @@ inline constexpr std::uint32_t number = 1, command = 2, result = 3, error = 4, r
 struct Packet {
     std::int64_t number = 0;
     std::int32_t command = 0;
-    std::optional<std::string_view> body{};  // the command's payload, if the packet has one
+    std::optional<std::string_view> body{};  // the encoded arguments of the request, if any
 };
-/// Parses a packet. Returns nothing if it is malformed; a reply would need its request number.
+/// Parses a packet. Returns nothing if it is malformed; not even an error reply is possible then.
 std::optional<Packet> read(std::string_view bytes);
 std::string write(const Packet& packet);
 
-/// The request that authenticates a connection.
-/// `signature` is the Base64 of HMAC(secret key, client + secret_id).
+/// The request that authenticates a connection. `secret_id` is the access key's id, `client` is the
+/// client program's name, and `signature` is the Base64 of HMAC(secret key, client + secret_id).
 struct Introduction {
     std::string_view secret_id, signature, client;
 };
@@ -56,35 +55,34 @@ std::string_view action_name(const Packet& packet);
 /// executed. This extends the protocol; Tencent's client takes the packet for a heartbeat.
 std::string farewell();
 
-// An extension: a broker tells HTTP clients where it speaks this protocol, in an Alt-Svc field
-// (RFC 7838). A client that follows the offer introduces itself with the name of the cluster, so
-// that another broker at that port refuses it.
+/// The port of the broker's binary TCP protocol, as advertised to HTTP clients in an Alt-Svc header
+/// (RFC 7838). A client sends `cluster` when it authenticates at that port, so that a broker of
+/// another cluster can reject the connection.
 struct Offer {
     std::uint16_t port = 0;
     std::string cluster;
 };
 std::string write(const Offer& offer);
 std::optional<Offer> read_offer(std::string_view field);
-/// Returns the client name that cmq authenticates with. Any broker accepts an empty `cluster`.
+/// Returns the client name to log in with. Unless `cluster` is empty, other clusters reject it.
 std::string client_name(std::string_view cluster);
 bool is_for_other_cluster(const Introduction& introduction, std::string_view own);
 
-// A client's request packet is the result of `begin`, followed by that of an ask_ function.
+/// Encodes the start of a request packet: its id, `number`. The caller appends an encoded command.
 std::string begin(std::uint64_t number);
 std::string ask_heartbeat();
-std::string ask_action(std::string_view form);  // encodes an HTTP API call's form as a request
-/// Encodes a send request. Here and in ask_remove, several items make a batch command.
+std::string ask_action(std::string_view form);  // wraps a URL-encoded HTTP API call for TCP
+/// Encodes a request to send messages to `queue`; a batch request if there are several `bodies`.
 std::string ask_send(std::string_view queue, std::span<const std::string> bodies);
 std::string ask_remove(std::string_view queue, std::span<const std::uint64_t> handles);
 std::string ask_receive(std::string_view queue, std::uint32_t count, std::chrono::seconds wait);
 
-/// A reply, as clients read it.
 struct Reply {
     std::int64_t number = 0;
     std::int32_t command = 0, result = 0;
     std::string_view error{}, json{};
 };
-/// Parses a reply. Returns nothing if it is malformed, or is the broker's transaction check.
+/// Parses a reply. Returns nothing if it is malformed, or is really a request from the broker.
 std::optional<Reply> read_reply(std::string_view bytes);
 
 struct ReceivedMessage {

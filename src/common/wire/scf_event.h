@@ -1,5 +1,5 @@
-// wire/scf_event.h: the event that Tencent's Serverless Cloud Function (SCF) makes for messages of
-// CMQ, for pushes and for `cmq receive --runtime scf`. Pure. Source: SCF, "CMQ Topic Trigger".
+// wire/scf_event.h: builds the JSON event that passes messages to a Tencent Serverless Cloud
+// Function (SCF). Source: the SCF manual, "CMQ Topic Trigger".
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,8 @@ struct ScfRecord {
 
 enum class ScfTags : std::uint8_t { list, text };
 
-/// Returns the JSON event for `records`. `source` is a topic; with no `subscription`, a queue.
+/// Returns the JSON event that passes `records` to a Tencent Serverless Cloud Function. `source`
+/// names the topic that they came from, or their queue if `subscription` is empty.
 std::string scf_event_of(std::string_view source, std::string_view subscription,
                          std::span<const ScfRecord> records, ScfTags form);
 

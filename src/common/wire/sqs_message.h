@@ -1,5 +1,5 @@
-// wire/sqs_message.h: a stored message as SQS shows it, for the broker's answers and for the events
-// that `cmq receive` gives to functions. Pure.
+// wire/sqs_message.h: converts a stored message to Amazon SQS's representation, for the broker's
+// SQS responses and for the events that `cmq receive` passes to AWS Lambda handlers.
 #pragma once
 
 #include <algorithm>
@@ -60,14 +60,14 @@ MessageAttributes attributes_in(const broker::Properties& properties);
 /// Returns the attributes' MD5, which SQS clients verify (SQS Developer Guide, "Message metadata").
 std::string md5_of(const MessageAttributes& attributes);
 
-/// Formats a message id as a UUID, since some SQS libraries parse it. The UUID has the id's decimal
-/// digits after `salt` and `copy`, which make it unique; `copy` numbers a publish's copies.
+/// Formats a message id as a UUID, which some SQS libraries expect. To be unique, the UUID includes
+/// `salt`, which differs between clusters, and `copy`, which differs between a topic's subscribers.
 std::string message_id_of(broker::MessageId id, std::uint32_t salt, std::uint16_t copy = 0);
 std::string sequence_number_of(broker::MessageId id);  // 20 digits, so text order is numeric order
 
 struct ParsedId {
     std::uint64_t value = 0;
-    std::optional<std::uint16_t> copy{};  // tells a publish's copies apart; only SQS ids have it
+    std::optional<std::uint16_t> copy{};  // which subscriber's copy it is; only in SQS-style ids
 
     std::string digits() const { return std::to_string(value); }
 };

@@ -1,11 +1,10 @@
 // amazon/batch.h: runs SQS and SNS actions on one message, or on a batch of messages.
 //
-// The commands of a batch are submitted together, so they share a log entry:
+// The commands of a batch are submitted together, so they share a log entry. Deletes are merged
+// into one command, as are sends that differ only in their bodies. To keep a FIFO group in order,
+// each send lists the deduplication ids of the group's earlier sends, and fails without them.
 //
-//     deletes, and sends that differ only in their bodies    one command for all
-//     sends of a FIFO group                                  each names the sends before it
-//
-// If the broker refuses a combined command, its entries are submitted again one by one.
+// If the broker refuses a merged command, its messages are submitted again one by one.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +22,7 @@ struct Work {
     std::string_view order{};  // batch entries with the same non-empty value run in order
     std::size_t bytes = 0;
 };
-/// Returns a continuation that submits the command of `work`, then sends the client its result.
+/// Returns a continuation that has the broker execute `work`, then sends the client the result.
 Step finish_with(const Talk& talk, Work&& work);
 /// Runs the batch of up to ten entries in parameter `list`, and reports each success and failure.
 Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,

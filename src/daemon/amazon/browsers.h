@@ -18,8 +18,8 @@ bool is_from_foreign_page(const Request& request, const Options& options);
 /// Returns whether the Host header is an IP address, a configured name, or a local-only name.
 bool names_own_host(const Request& request, const Options& options);
 
-/// Checks whether a request without a signature may be served.
-/// errors  no_signature: the broker is not in development, or a web page may have sent the request.
+/// Checks whether a request without a signature may be served. Fails if the broker does not run in
+/// development mode (--dev), or if an untrusted web page may have sent the request.
 Checked<void> check_unsigned(const Request& request, const Options& options);
 
 /// Returns the CORS headers that let an allowed origin read the response, in the format of

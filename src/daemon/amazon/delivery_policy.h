@@ -23,7 +23,7 @@ void show_effective_delivery(const broker::Attributes& topic, const broker::Subs
 /// errors  invalid: Amazon would refuse the policy.
 Checked<void> check_delivery_ranges(std::string_view topic_policy, std::string_view own);
 
-/// Notes in the request context `talk`, for the log, the ignored parts of a DeliveryPolicy.
+/// Records which parts of an SNS DeliveryPolicy the broker ignores, so that they are logged.
 void note_unapplied_delivery(Talk& talk, std::string_view topic_policy);
 
 /// Returns `changes` plus the webhook settings that implement the DeliveryPolicy in it, as far as

@@ -1,4 +1,4 @@
-// amazon/envelope.h: the JSON documents that SNS delivers. Pure.
+// amazon/envelope.h: builds the JSON documents that SNS delivers to subscribers.
 //
 // A publish stores one JSON envelope for all subscribers, before the message has an id. Fields that
 // depend on the subscription or the id are filled in at delivery, by an SQS receive or a push.
@@ -18,8 +18,8 @@
 
 namespace cmq::amazon {
 
-/// The prefix of the message annotations "AWS.Message.http", ".https" and ".default". They hold the
-/// per-protocol texts of a structured SNS message that differ from its text for queues.
+/// An SNS publisher may give a different text for each protocol. The text for SQS is the message
+/// body; each other text is stored in a message attribute named this prefix plus the protocol.
 inline constexpr std::string_view text_note = "AWS.Message.";
 
 /// The stored values from which an HTTP subscription's SubscribeURL and UnsubscribeURL are built.

@@ -24,8 +24,7 @@ inline std::string root_arn_of(std::string_view account_id) {
     return std::string("arn:aws:iam::").append(account_id).append(":root");
 }
 
-/// Validates a topic attribute that is stored as a label. An empty value removes the attribute.
-/// errors  invalid, attribute_value.
+/// Checks a new `value` for the SNS topic attribute `name`. An empty value removes the attribute.
 Checked<void> check_topic_attribute(const Talk& talk, std::string_view topic, std::string_view name,
                                     std::string_view value);
 /// Adds EffectiveDeliveryPolicy and, if none is set, the default Policy to topic attributes `all`.
@@ -43,19 +42,20 @@ std::optional<std::string> first_difference(const Json& some, const Json& others
 /// Stores a dead-letter queue's ARN as a label in `changes`. The broker knows that queue only by
 /// name, so the label preserves the client's account and region. An empty `arn` removes the label.
 void keep_target_arn(Talk& talk, broker::AttributeChanges& changes, std::string_view arn);
-/// Puts the client's dead-letter ARN into the RedrivePolicy in `all`, unless the target changed.
+/// Restores the dead-letter queue's ARN, as the client wrote it, in the RedrivePolicy of the
+/// response attributes `all`. Does nothing if `queue` now has a different dead-letter queue.
 void show_target_arn(const broker::Attributes& queue, Json& all);
 
 bool is_kept_for_subscription(std::string_view name);
-/// Parses `kept`, the JSON of a subscription's SNS attributes without effect. Values are strings.
+/// Parses the JSON object of SNS attributes that a subscription only stores. Values are text.
 Json kept_in(std::string_view kept);
-/// Returns `kept`, the JSON of a subscription's SNS attributes that are stored but have no effect,
-/// updated with those among `attributes`. errors  invalid, attribute_value.
+/// Adds to the JSON object `kept` those SNS subscription `attributes` that the broker only stores,
+/// and returns the new JSON. Fails if a value is invalid or the result is too large.
 Checked<std::string_view> with_kept(Talk& talk, std::string_view kept,
                                     const Input::Pairs& attributes);
-/// Returns, as JSON, the attributes of a Subscribe request that are stored but have no effect;
-/// nothing if there are none. They include TopicArn and Endpoint if these name another account or
-/// region, and an endpoint (such as an e-mail address) that a queue stands in for.
+/// Returns, as JSON, the values of an SNS Subscribe request that are stored only to be read back;
+/// nothing if there are none. They include ARNs of another account or region, and e-mail, SMS or
+/// Lambda endpoints, whose messages the broker puts into a queue instead.
 Checked<std::optional<std::string_view>> kept_by_subscribe(Talk& talk);
 /// Returns whether `attributes` would change a value in `kept`, a subscription's stored SNS JSON.
 bool contradicts(std::string_view kept, const Input::Pairs& attributes);

@@ -17,7 +17,8 @@ struct Leniency {
 
     std::string_view name;
     Handling handling = Handling::exempt;
-    std::string_view detail;  // --strict-aws's error, when it warns, or why it does neither
+    /// Under --strict-aws: a refusal's error text, when a warning occurs, or why neither happens.
+    std::string_view detail;
 };
 
 inline constexpr auto leniencies = [] {

@@ -24,8 +24,8 @@ struct LinkToken {
     std::string signed_for(std::string_view topic, const auth::Known& key) const;
 };
 
-/// Returns the parameters of an unsigned request that confirms or ends a subscription with a token;
-/// nothing for any other request. `query` is the decoded query string of `request`.
+/// Returns the parameters of `request` if it is an unsigned call of an SNS SubscribeURL or
+/// UnsubscribeURL; nothing otherwise. `query` is the decoded query string of `request`.
 std::optional<auth::Parameters> link_in(const Request& request, const auth::Parameters& query);
 
 /// Verifies the token in an SNS URL's parameters; returns the subscriber. errors  invalid.

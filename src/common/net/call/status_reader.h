@@ -30,7 +30,7 @@ public:
 
     /// Returns the HTTP status code, ignoring 1xx responses; 0 until the status line has been read.
     int status() const { return status_ >= 200 ? status_ : 0; }
-    /// Returns whether the response has ended, or its end cannot be found.
+    /// Returns whether reading is over: the response is complete, or too malformed to continue.
     bool is_done() const { return state_ == State::done; }
     bool is_reusable() const { return is_done() && !closes_; }
     const std::string& body() const { return body_; }
