@@ -154,11 +154,6 @@ bool has_inbox(std::string_view protocol_name) {
            protocol_name == "lambda";
 }
 
-bool is_inbox_subscription(const broker::SubscriptionView& view) {
-    const auto protocol = view.name.substr(0, view.name.rfind('-'));
-    return has_inbox(protocol) && view.name.size() == protocol.size() + 1 + inbox_digest_digits;
-}
-
 Checked<std::string> inbox_for(std::string_view protocol_name, std::string_view endpoint) {
     if (endpoint.size() > broker::endpoint_bytes_max || !is_xml_text(endpoint))
         return refuse(errors::invalid, "Endpoint must be a text of up to 500 bytes.");

@@ -34,7 +34,6 @@ Step subscribe_queue(Talk& talk, const broker::Subscribe& command,
 bool has_inbox(std::string_view protocol_name);
 /// An e-mail, SMS or Lambda subscription's name ends in this many hex digits of its address's hash.
 inline constexpr std::size_t inbox_digest_digits = 24;
-bool is_inbox_subscription(const broker::SubscriptionView& view);
 /// Returns the name of the queue that stands in for an e-mail address, phone number or function,
 /// such as "email-ann-example-com". errors  invalid.
 Checked<std::string> inbox_for(std::string_view protocol_name, std::string_view endpoint);

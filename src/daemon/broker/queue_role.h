@@ -3,6 +3,7 @@
 //
 // An outbox's name has a letter for the kind of source, the source's name, and the target's name.
 // For example, ">q:orders>failed" holds messages from the queue "orders" for the queue "failed".
+// That of a subscription is ">t:TOPIC.SUBSCRIPTION>TARGET", and of a schedule ">n:SCHEDULE>TARGET".
 // A target is a queue, or a subscription to which a dead letter returns.
 #pragma once
 

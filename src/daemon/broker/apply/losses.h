@@ -18,6 +18,7 @@ namespace cmq::broker {
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange& question,
                        std::span<const std::string> declared = {}, const Rights& rights = {});
 /// Answers an older query for how many messages a change of settings would drop (format 17).
+/// It counts only expiry, a subscription's limits, and deleted messages that are kept for a rewind.
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekLoss& question);
 
 }  // namespace cmq::broker
