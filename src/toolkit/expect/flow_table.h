@@ -1,5 +1,5 @@
-// expect/flow_table.h: the table that shows where the messages of a failed test went. Pure: two
-// readings of the broker's running totals go in, text comes out.
+// expect/flow_table.h: the table that shows where the messages of a failed test went. It does no
+// I/O: it formats the difference between two snapshots of the broker's message counters.
 #pragma once
 
 #include <cstddef>

@@ -31,10 +31,9 @@ public:
     virtual void notify(std::condition_variable& changed) = 0;
 };
 
-/// The clocks and threads of the operating system.
 Scheduler& system_scheduler();
 
-/// The scheduler, stop signal and progress display of a command. They must outlive their users.
+/// A CLI command's scheduler, stop signal and progress display. All three must outlive this struct.
 struct Environment {
     Scheduler& scheduler;
     const StopSignal& interrupt;

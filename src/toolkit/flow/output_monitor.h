@@ -22,8 +22,8 @@ public:
     /// Returns whether standard output is a pipe or a socket, where bytes wait for a reader.
     virtual bool is_pipe() const = 0;
     virtual bool is_reader_gone() const = 0;
-    /// Returns whether the process that reads our standard output may read only after we exit;
-    /// false if it is known to be a stage of a shell pipeline. The call takes milliseconds.
+    /// Returns whether the reader of our stdout might be waiting for us to exit before it reads.
+    /// Returns false if the reader is known to be a stage of a shell pipeline. Takes milliseconds.
     virtual bool may_reader_await_exit() const = 0;
     /// Returns whether a stop signal came, or the reader of standard output has closed its end.
     virtual bool is_interrupted() const = 0;
@@ -46,7 +46,7 @@ std::unique_ptr<OutputMonitor> monitor_standard_output();
 inline constexpr auto reader_too_slow =
     "--timeout expired while waiting for the reader of standard output";
 
-/// The deadline that a command's --timeout sets. Thread-safe.
+/// The deadline of a CLI command, as given by --timeout. Thread-safe.
 class TimeLimit {
 public:
     /// Whether waiting for a slow but active reader of standard output counts against --timeout.
@@ -65,12 +65,12 @@ private:
 };
 
 /// Waits until printed messages have been read from standard output, so that they can be deleted,
-/// and tells the user why it waits. A timeout never counts as a read. A parent process might wait
-/// for cmq to exit before it reads; only to avoid that deadlock are unread messages deleted.
+/// and tells the user why it waits. A timeout never counts as a read. Unread messages are deleted
+/// in one case only: to avoid deadlock with a parent process that waits for cmq to exit first.
 class ReaderWait {
 public:
-    /// When cmq may give up on a reader of its output, such as a parent process, that seems to be
-    /// waiting for cmq to exit. `until_first_read` allows that only while nothing has been read.
+    /// The cases in which cmq stops waiting for its output to be read, if the reading process seems
+    /// to be waiting for cmq to exit. `until_first_read` means only while nothing has been read.
     enum class Exception : std::uint8_t { never, until_first_read, also_after_stall, always };
 
     /// The references must outlive this object. `noun` names the printed items in notices.
@@ -83,17 +83,17 @@ public:
           exception_(exception),
           deadline_(deadline) {}
 
-    /// Returns how many of the bytes that this process wrote have certainly been read.
+    /// Returns how many bytes of our stdout the process at the other end has certainly read.
     std::uint64_t taken_bytes();
-    /// Waits until `is_done`. Returns false if the reader of standard output closes the pipe, seems
-    /// to be waiting for cmq to exit, or is idle after a stop signal or the expiry of --timeout.
+    /// Waits until `is_done`. Returns false if the reader of stdout closes the pipe or seems to be
+    /// waiting for cmq to exit. After a signal or --timeout, also returns false if reading stalls.
     bool until(const std::function<bool()>& is_done);
     /// Waits until all bytes now in the output pipe are read, whoever wrote them; false on failure.
     bool until_read();
     /// Returns whether a blocked write should go on waiting; for OutputMonitor::while_write_waits.
     bool keeps_writing();
 
-    /// Assumes that reading has begun, so the user is told of a stall, not of a missing reader.
+    /// Makes notices about unread stdout say that its reader has paused, not that it never began.
     void assume_begun() { has_begun_ = true; }
     /// Sets the text after "waiting, because" in the notice that standard output is not being read.
     void explain(std::string reason) { reason_ = std::move(reason); }

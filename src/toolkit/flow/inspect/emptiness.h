@@ -28,7 +28,7 @@ Result<QueueStatus> queue_status(client::Client& client, const std::string& queu
 /// Returns a notice about the delayed messages that an "empty" queue still has; empty if none.
 std::string left_behind(const client::QueueDetails& details, const std::string& queue);
 
-/// How long a command waits on a queue that makes no progress before it looks for the cause.
+/// How long a queue may make no progress before a waiting CLI command looks for the cause.
 inline constexpr std::chrono::seconds stall_time{5};
 
 /// Returns why queue `name` delivers nothing; empty if no cause is found or access is denied.

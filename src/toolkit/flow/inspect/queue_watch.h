@@ -29,8 +29,8 @@ public:
     QueueWatch(client::Client& client, std::string queue, client::WatchOptions options = {})
         : client_(client), queue_(std::move(queue)), options_(std::move(options)) {}
 
-    /// Asks the broker to start buffering the queue's arrivals. If the queue does not exist yet,
-    /// the call fails; a successful retry includes all messages since the queue's creation.
+    /// Asks the broker to start buffering the queue's arrivals. Fails if the queue does not exist
+    /// yet. If a later call succeeds, the watch covers all messages since the queue was created.
     Status start();
     /// Calls `take` for each unread message that arrived before this call. After `take` has
     /// returned false, only `close` may be called. Fails with `unavailable` if messages were
@@ -41,7 +41,7 @@ public:
 
     bool is_started() const { return is_sampling_ || !options_.cursor.empty(); }
     bool is_sampling() const { return is_sampling_; }
-    /// Returns the sequence number after the last message read; 0 if an older broker is polled.
+    /// Returns the sequence number after the last message read; 0 if the broker lacks watches.
     std::uint64_t position() const { return position_; }
 
 private:
@@ -63,9 +63,9 @@ bool delivers_envelopes(client::Client& client, std::string_view topic,
 /// Returns the warning that `subscription` (TOPIC.NAME) delivered a body without an SNS envelope.
 std::string bare_body_warning(const std::string& subscription, const std::string& queue);
 
-/// On a development broker, warns if a queue that should get SNS JSON envelopes gets a published
-/// message without one. Direct sends have no envelope either, so it warns only if subscription
-/// deliveries outnumber the envelopes. It ignores errors, as a warning must not fail a test.
+/// Warns if a subscription delivers a message without the SNS JSON envelope that its queue expects.
+/// Direct sends lack an envelope too, so the class compares two counts: deliveries and envelopes.
+/// It works only on a development broker, and ignores errors so that it never fails a user's test.
 class EnvelopeWatch {
 public:
     /// `client` must outlive the watch. `ignored` names queues, topics and subscriptions to skip.

@@ -38,19 +38,18 @@ public:
                    const TakePeeked& found, const std::function<bool()>& is_interrupted = {}) const;
 
 private:
-    /// Each id as the user typed it, keyed by the decimal message id and, for an SQS id, which copy
-    /// of a published message it names. A text is cleared once its message is found.
+    /// The ids not yet found, as the user typed them; a found id's string is cleared. The key is
+    /// the decimal message id, plus a copy number if an SQS id names one copy of a topic message.
     std::map<std::pair<std::string, std::optional<std::uint64_t>>, std::string> texts_;
 };
 
-/// The options by which a user selects messages: `--id` and `--match`.
 struct Selection {
     std::vector<std::string> ids{}, conditions{};
     bool only_delayed = false;  // selects only delayed messages, unless ids are given
 
     void describe(Arguments& arguments);
     bool is_given() const { return !ids.empty() || !conditions.empty() || only_delayed; }
-    /// Warns on `err` of likely mistakes in --match. errors  invalid: a malformed id or condition.
+    /// Fails with `invalid` for a malformed id or condition. Warns of likely --match mistakes.
     Status check(std::ostream& err) const;
 };
 
@@ -58,7 +57,8 @@ struct Selection {
 struct SelectedBatch {
     std::vector<client::Selected> messages{};
     std::vector<std::string> origins{};  // each message's source queue; empty: not a dead letter
-    std::uint64_t uncommitted = 0;       // count of dead letters from uncommitted transactions
+    /// How many messages were dead-lettered because their producer never committed its transaction.
+    std::uint64_t uncommitted = 0;
 };
 
 struct SelectionResult {
@@ -72,19 +72,19 @@ struct SelectionPass {
     Environment environment;
     const Selection& selection;
     std::string queue{};
-    std::string attempt{};  // the operation as errors name it, such as "delete messages of"
+    std::string attempt{};  // the verb in errors: "could not <attempt> <queue>"
     std::string origin{};   // selects only dead letters from this queue; empty: any message
     std::size_t batch_size = broker::selected_max;
     /// The explanation shown to the user if an operation succeeds for only some selected messages.
     std::string why_unhandled = "the rest stayed, or left the queue meanwhile";
 
-    /// Calls `take` for each batch of selected messages. An interrupt ends the scan early, with no
-    /// ids reported missing. errors  broker errors, with advice added; errors of `take`.
+    /// Calls `take` for each batch of selected messages. If a signal ends the scan early, the
+    /// result lists no --id value as missing. Passes on errors from `take` or the broker.
     Result<SelectionResult> run(const std::function<Status(const SelectedBatch&)>& take) const;
 
     /// Fails unless the operation succeeded for every message named by --id; `handled` counts the
-    /// successes. The code is `partial` if there were any, else `not_found` if an id is missing,
-    /// else `exists`. Lists the missing ids on `err` if there are several.
+    /// successes. The code is `partial` if some succeeded, `not_found` if an id matched no message,
+    /// or else `exists` (messages were found but not handled). Lists multiple unknown ids on `err`.
     Status verdict(const SelectionResult& result, std::uint64_t handled, std::ostream& err) const;
 
     /// Adds the queue name, the failed operation and advice (such as to upgrade) to `error`.

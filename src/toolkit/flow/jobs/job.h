@@ -1,8 +1,8 @@
-// flow/jobs/job.h: one run of a worker's program: what it gets, where its output goes, and whether
-// it has failed. The broker is not involved; flow/receive/machine.h acts on the outcome.
+// flow/jobs/job.h: runs a worker's program once: supplies its input, routes its output, and decides
+// whether it failed. The broker is not involved; flow/receive/machine.h acts on the outcome.
 //
-// A program that runs for too long gets SIGTERM, and SIGKILL after a grace period; so do its
-// descendants. In AWS Lambda mode a program gets a batch, and its output may name the messages that
+// If the program runs too long, it and its descendants get SIGTERM, then SIGKILL after a grace
+// period. In AWS Lambda mode the program gets a batch, and its output may name the messages that
 // failed (flow/serverless/lambda_event.h).
 #pragma once
 
@@ -32,7 +32,6 @@ enum class Coding { none, base64 };
 /// The reason that a dead letter shows if its body could not be decoded.
 inline constexpr std::string_view not_base64 = "the body is not base64";
 
-/// The user's options for running a worker's program.
 struct JobRules {
     static constexpr auto grace_period = Child::grace_default;  // between SIGTERM and SIGKILL
 
@@ -82,9 +81,9 @@ inline tl::unexpected<Error> stream_closed(const std::string& name) {
     return fail(Code::io, "standard " + name + " is closed; nothing more is received");
 }
 
-/// Runs the worker's program once for `messages` (several only with LambdaRules). `function` is the
-/// serverless function process that runs the job, or null if no serverless runtime is emulated.
-/// errors  io, internal: the program cannot be started.
+/// Runs the worker's program once for `messages` (several only in AWS Lambda mode). `function` is
+/// the serverless function process that runs the job, or null if no serverless runtime is emulated.
+/// Fails with Code::io or Code::internal if the program cannot be started.
 Result<JobRun> run_job(const JobOptions& options, const Environment& environment,
                        std::span<const client::Message> messages, WarmFunction* function);
 

@@ -21,7 +21,6 @@ Status write_fully(int descriptor, std::string_view bytes);
 /// The type of write_fully, so that tests can replace that function.
 using WriteOutput = std::function<decltype(write_fully)>;
 
-/// Whether `descriptor` is a pipe or a socket that its reader has closed.
 bool is_broken_pipe(int descriptor);
 
 /// Copies a job's standard output or error to a descriptor: at once, line by line, or when the job
@@ -36,7 +35,7 @@ public:
     bool has_rest() const { return !waiting_.empty(); }
     /// Prints the buffered output. Call it within Progress::print_above, which hides the progress.
     void finish();
-    /// Returns the first write error (io), after which nothing more is printed.
+    /// Returns the first write error, as Code::io. Nothing is printed after such an error.
     const Status& status() const { return status_; }
 
 private:
@@ -47,8 +46,9 @@ private:
     const WriteOutput& write_;
     int to_;
     Together together_;
-    Descriptor spilled_;   // a temporary file with the start of a large unfinished line or output
-    std::string waiting_;  // the unprinted output; only its non-empty tail if it spilled to disk
+    Descriptor spilled_;  // a temporary file with the start of a large unfinished line or output
+    /// Unprinted output in memory. If earlier output is in a temporary file, this is never empty.
+    std::string waiting_;
     Status status_;
 };
 

@@ -1,9 +1,9 @@
 // flow/jobs/warm_function.h: a serverless function's process, which handles events one by one.
 //
-// To flow/jobs/job.h each invocation looks like a run of a program, which exits with 0 once the
+// Each invocation is presented to the caller as one run of a program, which exits with 0 once the
 // function has answered. A process that has ended or was signalled is replaced at the next
-// invocation. The new process gets a new port, so that leftovers of the old process cannot answer
-// in its place.
+// invocation. Each process fetches its events from its own local HTTP port, so that descendants of
+// an old process cannot answer in place of the new one.
 #pragma once
 
 #include <memory>
@@ -31,8 +31,8 @@ public:
     ~WarmFunction() override;
 
     /// Offers the event `options.input` to the process, and returns once the process has fetched
-    /// it. The output readers of `options` are called only from here and from `wait_until`.
-    /// errors  those of start_child; internal: a new process did not fetch the event.
+    /// it. Fails if a new process cannot start, or with Code::internal if it does not fetch the
+    /// event. The stdout and stderr callbacks in `options` run only here and in `wait_until`.
     Status invoke(ChildOptions options);
     std::optional<ChildEnd> wait_until(Steady until) override;
     void signal(int number) override;

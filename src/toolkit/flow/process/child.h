@@ -23,9 +23,9 @@ Status check_program(const std::string& name);
 
 /// Starts `words[0]`; each word is one argument, and there is no shell. `variables` are added to
 /// our environment. The program inherits ignored signals (nohup) except those that we ignore for
-/// our own purposes. `prepare` runs in the new process, and may only make system calls; if it
-/// returns false, the start fails with its errno.
-/// errors  invalid: the arguments or the environment are too long; io.
+/// our own purposes. `prepare` runs in the new process, and may only make system calls; to abort
+/// the start, it sets errno and returns false. Fails with Code::invalid if the arguments or the
+/// environment are too long, or with Code::io for any other error.
 Result<pid_t> start_program(std::vector<std::string> words,
                             const std::map<std::string, std::string>& variables,
                             const std::function<bool()>& prepare);
@@ -34,7 +34,7 @@ struct ChildEnd {
     enum class How : std::uint8_t { exited, killed, unknown };
     How how = How::unknown;
     int number = 0;               // the exit status, or the number of the fatal signal
-    bool is_output_open = false;  // A process that the program left behind holds the output pipe.
+    bool is_output_open = false;  // A surviving descendant still has the output pipe open.
     bool is_good() const { return how == How::exited && number == 0; }
     int status() const;          // Returns the status as a shell does: 128 + the signal if killed.
     std::string text() const;    // for example "exited with 3" or "was killed by signal 9"
@@ -97,12 +97,12 @@ using StartChild = std::function<Result<std::unique_ptr<Child>>(const ChildOptio
 /// Kills all programs that start_child has started or will start, with descendants. Thread-safe.
 void kill_children();
 
-/// If this process was started as a watchdog, which kills a child program when cmq dies, does that
-/// work and returns true.
+/// Returns false unless this process was started as a watchdog. A watchdog monitors cmq, kills
+/// cmq's child program if cmq dies, and then returns true.
 bool run_as_watchdog();
 
-/// If this process has PID 1, forks and returns in the child; the parent stays behind to reap
-/// orphans and forward signals. Call it before any thread starts. errors  io.
+/// If this process has PID 1, forks and returns in the child; the parent stays to reap orphans and
+/// forward signals. Call it before any thread starts. Fails with Code::io if the fork fails.
 Status leave_process_one();
 
 }  // namespace cmq::cmd

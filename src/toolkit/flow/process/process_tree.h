@@ -17,8 +17,8 @@
 
 namespace cmq::cmd {
 
-/// Returns whether /proc shows another process with the read end of `pipe`. An ancestor, which
-/// might read only after we exit, counts only if it was given the pipe as its input.
+/// Returns whether, according to /proc, another process has `pipe` open for reading. An ancestor
+/// counts only if the pipe is its input, because otherwise it may be waiting for us to exit.
 bool has_concurrent_reader(int pipe);
 
 /// Counts the processes whose command line has all of `arguments` before any `--`, and none of

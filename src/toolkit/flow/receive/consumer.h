@@ -47,10 +47,10 @@ public:
     /// option.
     static Result<Consumer> open(Options options);
 
-    /// Receives and prints messages. Call this or `execute` (which runs a program for them), once.
-    /// Fails with `empty` if no message came, `timed_out`, `io` if standard output was closed,
-    /// `partial` if some messages failed, `internal` if all did, or a broker error. After a stop
-    /// signal, ignore the result.
+    /// Receives and prints messages. A consumer runs once, through either `print` or `execute`. The
+    /// error codes are `empty` (no message came), `timed_out`, `io` (stdout was closed), `partial`
+    /// (some messages failed) and `internal` (all messages failed). Broker errors are passed on.
+    /// After a stop signal, ignore the result.
     Status print(const Environment& environment, OutputMonitor& output, MessagePrinter printer);
     Status execute(const Environment& environment, const StartChild& start = start_child,
                    const WriteOutput& write = write_fully);

@@ -14,7 +14,7 @@ inline constexpr std::uint64_t unlimited = UINT64_MAX;
 /// The limits of a consumer's run. The consumer ends at the first limit that it reaches.
 struct End {
     std::uint64_t count = unlimited;  // the most messages to receive
-    /// True for --drain, which expects all initially ready messages and reports if fewer arrive.
+    /// True for --drain: `count` messages were ready at the start, and receiving fewer is reported.
     bool are_ready = false;
     bool is_one_batch = false;  // The consumer ends after the first batch of messages.
     /// How long to wait for the next message; if unset, the queue's long-poll setting applies.
@@ -22,7 +22,7 @@ struct End {
     std::optional<Duration> empty_for{};  // The run ends once the queue is empty for this long.
     /// How long to wait for a first message before an empty queue may end the run.
     std::optional<Duration> first_wait{};
-    /// How long the broker may be unreachable; if unset, as long as the wait for a message lasts.
+    /// How long to tolerate an unreachable broker. If unset, the timeout for a message applies.
     std::optional<Duration> outage = std::chrono::seconds{30};
 
     static End after(std::uint64_t count, std::optional<Duration> wait) {
@@ -38,8 +38,8 @@ struct End {
     }
     static End never() { return {.outage = forever}; }
 
-    /// Returns whether this consumer may receive a failed message again. It may not if it stops
-    /// after a fixed number of messages, because the retry would take the place of another message.
+    /// Returns whether this consumer may receive a failed message again. A consumer with a message
+    /// limit must not, because the retry would take the place of another message.
     bool allows_retries() const { return count == unlimited; }
     /// Returns whether the consumer runs without a message limit set by the user (--count).
     bool is_stream() const { return count == unlimited || are_ready; }

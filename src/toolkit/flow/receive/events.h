@@ -30,9 +30,9 @@ struct Now {
     Stamp wall{};  // needed because the steady clock stops while the computer sleeps
 };
 
-/// The thread and connection that run a task. Each parallel worker has its own (`slot`); all share
-/// those for prefetching (`receives`), deletes and releases (`settles`), and lease renewals. Each
-/// lane starts its tasks in order; the shared ones may pipeline them.
+/// Selects the thread and connection that run a task. `slot` is a parallel worker's own thread. The
+/// other three are shared: `receives` prefetches, `settles` deletes and releases, and `renewals`
+/// renews leases. Each thread starts its tasks in order; shared threads may pipeline them.
 enum class Lane : std::uint8_t { slot, receives, settles, renewals };
 
 struct Receive {
@@ -63,8 +63,9 @@ struct Release {
 struct Look {
     enum class For : std::uint8_t { attributes, emptiness, rate, shortfall };
     For purpose = For::attributes;
-    std::uint64_t held = 0;      // our in-flight messages; ignored in judging if the queue is empty
-    std::uint64_t activity = 0;  // arrivals and removals of messages so far; detects a stale answer
+    std::uint64_t held = 0;  // messages this consumer holds; the emptiness test ignores them
+    /// The consumer's count of receives and removals. If it changes meanwhile, the result is stale.
+    std::uint64_t activity = 0;
 };
 struct ListWorkers {};
 /// A task that prints or forwards messages, or runs a job for them.
@@ -95,14 +96,14 @@ struct Received {
 struct Extended {
     Extend task{};
     Result<Stamp> until{};
-    /// The time left of a visibility timeout that the job set itself; no renewal was then sent.
+    /// If the job set its own visibility timeout, the time remaining; the lease was not renewed.
     std::optional<std::chrono::seconds> own_timeout{};
 };
 struct Deleted {
     Delete task{};
     Result<std::vector<client::NotDeleted>> refused{};
     bool is_assumed = false;  // An answer was lost, and the delete is assumed to have worked.
-    /// New messages that the same request received after deleting; nothing if the answer was lost.
+    /// The result of the receive that was combined with the delete; unset if the response was lost.
     std::optional<std::vector<client::Message>> next{};
 };
 struct Released {
@@ -125,9 +126,10 @@ struct Rejected {
 struct Passed {
     Start task{};
     std::size_t count = 0;
-    std::vector<Key> confirmed{};  // messages read from our stdout, or stored by the target queue
+    /// Messages safe to delete: a process read them from our stdout, or they reached another queue.
+    std::vector<Key> confirmed{};
     std::vector<Rejected> rejected{};
-    Status status{};  // An error ends the consumer.
+    Status status{};  // an error in printing or forwarding, which ends the consumer
 };
 struct JobEnded {
     Start task{};
@@ -137,7 +139,7 @@ struct JobEnded {
     std::optional<client::QueueDetails> queue{};  // the queue's details, if fetched again
     Steady deadline = Steady::max();  // the --timeout deadline, which may have been postponed
 };
-/// A parallel worker's final report: which of its remaining messages were delivered or failed.
+/// A parallel worker's report at shutdown: which of its pending messages to delete or release.
 struct Finished {
     std::vector<Key> confirmed{};
     std::vector<Rejected> rejected{};
@@ -152,7 +154,7 @@ struct Answered {
     std::uint32_t slot = 0;
     Answer answer{};
 };
-/// An event: these messages were read from our standard output, or stored by the target queue.
+/// An event: our stdout's reader or another queue now has these messages, so they may be deleted.
 struct Confirmed {
     std::vector<Key> keys{};
 };
@@ -169,7 +171,7 @@ struct TimePassed {};
 
 using Event = std::variant<TimePassed, Answered, Confirmed, ReaderIs, Signalled>;
 
-/// A line for standard error. The kinds waiting, resumed and gave_up report on a broker outage.
+/// A line for standard error. Kinds `waiting`, `resumed` and `gave_up` describe a broker outage.
 struct Notice {
     enum class Kind : std::uint8_t { line, news, waiting, resumed, gave_up };
     Kind kind = Kind::line;

@@ -50,7 +50,8 @@ struct Rules {
     // The following fields apply only when a program is run for the messages.
     std::uint64_t worker_id = 0;  // identifies this worker to the broker; 0: it is anonymous
     std::optional<LambdaRules> lambda{};
-    bool prints_output = false;  // Print each program's output, unless it goes to the producer.
+    /// Print each job's output, unless the message's sender asked to get it back as a result.
+    bool prints_output = false;
 };
 
 /// Returns whether prefetching pays: receiving from `queue` before earlier messages are deleted.
@@ -97,18 +98,19 @@ struct Slot {
     std::uint32_t plain_deletes = 0;
     bool is_idle = false;  // This worker's last receive returned no message.
     bool rests = false;  // This worker has stopped receiving: no message came in the allowed time.
-    Steady retry_overdue = Steady::max();  // when the last failed job's redelivery is overdue
+    /// When the last failed message should have been redelivered: its retry time plus two seconds.
+    Steady retry_overdue = Steady::max();
     std::uint32_t& count(Phase phase) { return counts.at(static_cast<std::size_t>(phase)); }
     std::uint32_t count(Phase phase) const { return counts.at(static_cast<std::size_t>(phase)); }
 };
-/// The state of the pause that a worker takes after repeated failures. A worker that fails each job
-/// at once is always free, so it would otherwise use up the attempts of jobs that others could do.
+/// The state of the pause that a worker takes after repeated failures. Without a pause, a broken
+/// worker would fail quickly through the queue, using up retries of jobs that others could do.
 struct BackOff {
     std::set<std::string> failed{};  // up to three messages that failed since the last success
     Duration pause{0};
     Steady until{};
-    Steady others_work_until{};  // when to check again for consumers whose jobs succeed
-    bool is_alone = false;  // Since our last failed job, we found no consumer whose jobs succeed.
+    Steady others_work_until{};  // when to recheck if healthier consumers justify the pause
+    bool is_alone = false;       // The last check found no healthier consumer to leave the jobs to.
 };
 
 /// The state of a consumer's state machine. The caller initializes `rules`, `queue` and `now`.
@@ -130,12 +132,13 @@ struct State {
     Steady next_turn = Steady::max();  // the earliest time to renew a lease or release a message
     std::vector<Slot> slots = std::vector<Slot>(rules.slots);
     std::vector<Release> deferred{};  // releases of failed messages, postponed until shutdown
-    std::unordered_set<std::string> left_behind{};  // messages --drain processed but left undeleted
+    /// For --drain: messages that were processed but not deleted, and so may be received again.
+    std::unordered_set<std::string> left_behind{};
 
     std::uint64_t wanted = rules.end.count;  // how many more messages to request from the broker
     std::uint32_t window = 1;                // the prefetch window, in batches of messages
     bool keeps_up = !rules.is_paced;  // The latest message was printed or forwarded promptly.
-    /// Messages were released or left out of a response, so prefetched ones would be out of order.
+    /// Prefetching would reorder messages: some were released, or did not fit a broker response.
     bool has_gap = false;
     ReaderIs reader = ReaderIs::reading;
     Steady next_attributes = queue ? begun + std::chrono::seconds{10} : Steady{};
@@ -148,7 +151,7 @@ struct State {
     std::optional<std::pair<Steady, std::uint64_t>> empty_since{};
     bool has_found_empty = false;
     std::uint64_t lost = 0;  // an upper bound on the messages leased to us in lost responses
-    /// After a lost receive response: when its messages are visible again. --drain waits for that.
+    /// When messages whose receive response was lost become visible again; `--drain` awaits them.
     Steady hidden_until{};
 
     // The following fields track whether the broker is reachable.
@@ -157,7 +160,7 @@ struct State {
     std::optional<Steady> gone_since{};
     Steady answered_at = begun, paused_until{};
 
-    // Messages printed or forwarded; those whose delete failed; those never read from our stdout.
+    // Message counts: printed or forwarded; failed to delete; printed but left unread in the pipe.
     std::uint64_t passed = 0, undeleted = 0, unread = 0;
     bool is_delete_unanswered = false, is_release_unanswered = false;
 

@@ -1,5 +1,5 @@
-// flow/receive/own_timeouts.h: notices a visibility timeout that a Lambda handler sets for its own
-// message, so that a renewal or a release does not replace it.
+// flow/receive/own_timeouts.h: notices when a Lambda handler changes its message's visibility
+// timeout, so that renewing or releasing the message does not overwrite that timeout.
 #pragma once
 
 #include <chrono>
@@ -15,8 +15,8 @@
 
 namespace cmq::cmd::receiving {
 
-/// Detects visibility timeouts that Lambda handlers set on their own messages, by asking the broker
-/// through the caller's client. Thread-safe.
+/// Queries the broker to detect whether a Lambda handler has changed the visibility timeout of its
+/// message. Thread-safe.
 class OwnTimeouts {
 public:
     explicit OwnTimeouts(std::string queue) : queue_(std::move(queue)) {}
@@ -27,12 +27,12 @@ public:
     /// Returns nothing if it set none, or if the broker does not find the message.
     std::optional<std::chrono::seconds> left(client::Client& client, const std::string& handle);
 
-    /// Returns the time left of a visibility timeout that the Lambda handler set on its message.
-    /// Returns nothing if there is none or it ends soon; the caller must then renew the lease.
+    /// If the Lambda handler set its own visibility timeout, returns the time remaining. Returns
+    /// nothing if the lease needs renewal: the handler set no timeout, or that timeout ends soon.
     std::optional<std::chrono::seconds> before_renewal(client::Client& client,
                                                        const std::string& handle);
-    /// Reads the new end of the lease from the broker. The response to the renewal is not enough,
-    /// because a test may have stopped the broker's clock.
+    /// Looks up the renewed lease's expiry, against which later changes are detected. It is stored
+    /// as a message age, which unlike a timestamp stays valid if a test stops the broker's clock.
     void after_renewal(client::Client& client, const std::string& handle) { left(client, handle); }
 
 private:

@@ -21,7 +21,7 @@ class Printer final : public Handler {
 public:
     struct Options {
         Coding coding = Coding::none;
-        /// Exit only once stdout was read. This deadlocks if the reader first waits for our exit.
+        /// Do not exit until stdout has been read. Deadlocks if the reader waits for our exit.
         bool awaits_reader = false;
     };
 

@@ -1,8 +1,7 @@
-// flow/receive/requests.h: performs the broker requests of one lane (a thread with its connection).
+// flow/receive/requests.h: performs the broker requests of one of the consumer's threads.
 //
-// A lane that pipelines makes its first request through its client, which finds an endpoint that
-// works. Later requests are pipelined. A pipelined request that fails is retried through the
-// client.
+// The first request is an ordinary synchronous call, which finds an endpoint that works. Later
+// requests may be pipelined. A pipelined request that fails is retried as a synchronous call.
 #pragma once
 
 #include <chrono>

@@ -1,7 +1,7 @@
 // flow/receive/shell.h: gives the consumer's state machine its threads, clients and clock.
 //
-// Each parallel worker has a thread and a client; the first uses the caller's thread. Three more
-// threads prefetch, delete or release, and renew leases; the last also runs the timer. A thread
+// Each parallel worker has a thread and a client; worker 0 uses the caller's thread. Prefetching
+// has its own thread, as do deletes (with releases) and lease renewals (with timeouts). A thread
 // that completes an operation advances the state machine itself, so no other thread has to wake.
 #pragma once
 
@@ -30,7 +30,6 @@ class Handler {
 public:
     virtual ~Handler() = default;
 
-    /// Processes a batch of messages, and returns the outcome for the consumer's state machine.
     virtual Answered::Answer start(Start task) = 0;
     /// Does background work while the worker is idle. It may block until `has_task` returns true.
     virtual void attend(const std::function<bool()>& /*has_task*/) {}
@@ -38,7 +37,6 @@ public:
     virtual Finished finish() = 0;
 };
 
-/// Runs the consumer's state machine, and performs its tasks with threads and clients.
 class Shell {
 public:
     using Connect = std::function<Result<client::Client>(client::Options)>;
@@ -48,13 +46,14 @@ public:
         std::optional<client::QueueDetails> queue{};  // the queue's details, if they were fetched
         std::vector<Handler*> handlers{};             // one for each parallel worker
         OwnTimeouts* own_timeouts = nullptr;
-        /// An optional check, called on any thread, whether our standard output was closed.
+        /// Returns whether our standard output was closed. Optional; may be called on any thread.
         std::function<bool()> is_reader_gone{};
         /// An optional function that runs every few seconds, to renew a temporary subscription.
         std::function<void(client::Client&)> keep_alive{};
     };
 
-    /// `clients`, one per worker, must outlive this. `connect` opens those of background threads.
+    /// `clients` has one client per worker, and must outlive this object. Background threads open
+    /// their own clients with `connect`.
     Shell(std::span<client::Client> clients, client::Options broker, Connect connect);
 
     /// Runs the consumer to its end, and returns its exit status. Call it once.
@@ -62,7 +61,7 @@ public:
     /// Cancels long polls. Thread-safe. Repeat it until `run` returns, as a poll may be starting.
     void cancel();
 
-    // Passes an event to the consumer's state machine. A Handler calls it during `run`.
+    // Passes an event to the consumer's state machine. Call it only while `run` is in progress.
     void post(Event event);
     /// Retries `request` while its error is transient, the lease of the message `key` holds, and
     /// the consumer is not stopping.

@@ -15,10 +15,10 @@ namespace cmq::cmd::receiving {
 /// published message share their id, and can meet in a dead-letter queue.
 std::string identity_of(const client::KnownMessage& message);
 
-/// Counts the messages for which a worker ran its program, and those that failed or stay undeleted.
+/// Counts the messages that a worker has processed, and how many failed or were not deleted.
 class Tally {
 public:
-    /// The latest run of the user's command for a message that this worker has not deleted.
+    /// The result of the latest attempt to process a message that has not been deleted.
     struct Run {
         enum class Result : std::uint8_t { succeeded, failed, undeleted };
         std::string handle{};
@@ -35,17 +35,17 @@ public:
     std::uint64_t failed() const { return failed_; }
     std::uint64_t undeleted() const { return undeleted_; }
 
-    /// Records that the program was executed for `message`, replacing any earlier attempt's result.
+    /// Records an attempt to process `message`, replacing the result of any earlier attempt.
     void note_run(const client::Message& message, bool has_failed, Steady now);
-    /// Records the deletion, unless a later delivery of the message has been processed since.
+    /// Records that `message` was deleted. Ignored if a newer delivery of it is already recorded.
     void note_deleted(const client::Message& message);
-    /// Records that the message was not deleted, unless a later delivery has been processed since.
-    /// `lease` is the outcome that the broker reported.
+    /// Records that `message` was not deleted; `lease` says what the broker did with it instead.
+    /// The call is ignored if a newer delivery of the message is already recorded.
     void note_left(const client::Message& message, const client::LeaseOutcome& lease,
                    bool was_last_attempt, Steady ready_again);
 
-    /// Removes from the failure count each message that `was_taken` says another worker received.
-    /// Leaves `lost` messages in the count, since that many may have expired or been purged.
+    /// Stops counting a message as failed if another worker received it, as judged by `was_taken`.
+    /// `lost` is how many messages expired or were purged; that many still count as failed.
     void forgive(const std::function<bool(const Run&)>& was_taken, std::uint64_t lost);
     /// Describes for the user what became of the undeleted messages. `others` is the phrase for
     /// messages without a final outcome, such as "will be delivered again".

@@ -19,9 +19,9 @@ inline bool has_reader(const State& state) {
 }
 
 // Defined in machine.cpp: the state machine's output, the shutdown, and the exit status
-/// Stops receiving, and begins the shutdown. The first error `why` becomes the exit status.
+/// Stops receiving and begins the shutdown. The exit status is the first error passed as `why`.
 void stop(State& state, Status why = {});
-/// Queues the task `work` for the parallel worker `slot`, to run on the thread that `lane` selects.
+/// Schedules `work` on behalf of worker number `slot`. `lane` selects the thread that runs it.
 void give(State& state, Lane lane, std::uint32_t slot, Work work);
 void say(State& state, std::string line);
 /// Adds a line for standard error, which is dropped if it repeats the previous line.
@@ -33,12 +33,12 @@ void wake_at(State& state, Steady time);
 /// receives never long-poll, and their empty responses never make the consumer exit.
 void ask(State& state, std::uint32_t slot);
 Error out_of_time(const State& state);
-/// Returns how many new messages to receive in the request that deletes `deleted` messages, saving
-/// a round trip. If the response is lost, the new messages stay invisible until their leases end.
-/// The result is therefore 0 for a consumer that might exit before then.
+/// A delete request can also receive new messages, saving a round trip. Returns how many to ask
+/// for; `deleted` is the number being deleted. Returns 0 if the consumer might exit soon, because a
+/// lost response would hide the new messages until their leases end.
 std::uint32_t claim_with_delete(State& state, std::uint32_t slot, std::size_t deleted);
 void on(State& state, std::uint32_t slot, Lane lane, Received&& answer);
-/// Accepts the messages that were received in the same request as a delete.
+/// Handles the new messages in the response to a combined delete-and-receive request.
 void note_next(State& state, std::uint32_t slot, Deleted& answer);
 /// Widens the prefetch window by one batch if a receive returned a full batch and output keeps up.
 void resize_window(State& state, const std::vector<client::Message>& messages);
@@ -48,8 +48,8 @@ void on(State& state, std::uint32_t slot, Looked&& answer);
 
 // Defined in holding.cpp: received messages, their leases, their processing, deletes and releases
 /// Returns how many messages a worker has requested or is handling, which limits its prefetching.
-/// Failed messages do not count. Printed messages count while we wait for them to be read from a
-/// pipe; with --no-ack, we wait for that only once the queue is empty.
+/// The count excludes failed messages. It includes printed messages still unread in the stdout
+/// pipe, although with --no-ack it does so only after the queue has run empty.
 std::uint32_t load(const State& state, const Slot& slot);
 bool is_busy(const State& state);
 void set_phase(State& state, Held& held, Phase phase);
@@ -79,16 +79,16 @@ void on(State& state, Released&& answer);
 
 // Defined in outcomes.cpp: handling a job's result, and the back-off of a worker that keeps failing
 void on(State& state, std::uint32_t slot, JobEnded&& answer);
-/// Reports the outcome of a failed job's release. Returns false if the release must be repeated.
+/// Tells the user what became of a failed message. Returns false if its release must be repeated.
 bool report_release(State& state, Held& held, const Released& answer);
 void report_delete(State& state, const Held& held, const Deleted& answer);
 /// Returns whether this consumer, after repeated failures, must pause receiving to leave jobs to
-/// healthier workers. Asks the broker for its workers if it is not known whether any is healthier.
+/// healthier consumers. If necessary, asks the broker whether the queue has such a consumer.
 bool backs_off(State& state, std::uint32_t slot);
 void on(State& state, WorkersListed&& answer);
-/// Once the queue is empty, removes from this consumer's failure count the messages that another
-/// consumer has received since. The result is an estimate: the broker says how many messages
-/// expired or were purged, but not which.
+/// Once the queue is empty, stops counting a message as failed here if another consumer took it
+/// over. This is an estimate: the message may instead have expired or been purged, and the broker
+/// reports only how many were.
 void forgive_taken_jobs(State& state);
 /// Returns the exit status for the jobs: an error if any failed or was not deleted.
 Status verdict_on_jobs(const State& state);

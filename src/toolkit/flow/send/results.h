@@ -1,7 +1,7 @@
 // flow/send/results.h: waits for a batch of jobs (a "ticket"), and prints their results.
 //
-// The broker keeps the results in send order, so the client holds at most one page. If the user
-// named the batch, they stay on the broker. Otherwise each is deleted once read from our stdout.
+// The broker keeps results in send order, so the client can fetch them a few at a time. Results of
+// a named batch stay on the broker. Others are deleted once a process reads them from our stdout.
 #pragma once
 
 #include <chrono>
@@ -29,7 +29,7 @@
 namespace cmq::cmd {
 
 std::vector<std::string> result_keys();  // Returns the result fields that templates may use.
-/// Fails with `invalid` if `pattern` uses a key not in `keys`. `reason` ends the error text.
+/// Fails with `invalid` and the text "{name} <reason>" if a placeholder is not one of `keys`.
 Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason);
 /// Returns the tickets (batches of jobs) of `queue`. Fails with `invalid` if the broker is too old.
 /// attempt   the action, as in the error text "could not <attempt> <queue>"
@@ -38,13 +38,13 @@ Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
                                                        const std::string& queue,
                                                        std::string_view attempt,
                                                        const std::string& features);
-/// Fails with `invalid` if the broker is too old to halt or restart a batch of jobs (ticket).
+/// Fails with `invalid` if the broker's version cannot cancel or restart a batch of jobs.
 Status check_broker_halts(client::Client& client, const std::string& queue,
                           const std::string& feature);
 /// Returns `cmq results QUEUE TICKET`, with the options that reach the same broker and namespace.
 std::string results_command(const Context& context, const std::string& queue,
                             const std::string& ticket);
-/// Adds advice to `error` if a quota caused it, and stored job results of `queue` count towards it.
+/// If `error` is a quota error and job results stored for `queue` use that quota, adds advice.
 Error with_quota_advice(const Context& context, client::Client& client, const std::string& queue,
                         Error error);
 
@@ -58,7 +58,6 @@ struct ResultOptions {
     Status check(const Form& form, const std::string& ticket) const;
 };
 
-/// Fetches the results of a batch of jobs (a ticket) from the broker, and prints them.
 class ResultCollector {
 public:
     /// `context`, `client`, `stop` and `clock` must outlive the collector.
@@ -68,12 +67,12 @@ public:
                     std::unique_ptr<OutputMonitor> output = monitor_standard_output());
 
     void note_sent(std::span<const std::string> ids);  // counts sent jobs, by their message ids
-    /// Prints results until all are in, a signal comes, or `has_other_work` returns true. Fails if
-    /// a request fails, or with Code::partial if --halt cancelled the batch; then stop sending.
+    /// Prints results until all are in, a signal comes, or `has_other_work` returns true. After any
+    /// error the caller must stop sending jobs. Code::partial means --halt cancelled the batch.
     Status collect(const std::function<bool()>& has_other_work);
-    /// Prints the remaining results; if detached or interrupted, prints the command to get them.
-    /// Fails with Code::partial if some jobs failed or another client took results, with
-    /// Code::internal if no job succeeded, or with the error of a failed request.
+    /// Prints the remaining results. With --detach or after a signal, instead shows how to fetch
+    /// them later. Fails with Code::partial if some jobs failed or another client took results,
+    /// with Code::internal if no job succeeded, or with the error of a failed request.
     Status finish();
     /// Requeues the unsuccessful jobs, waiting while the queue is full, then prints the results.
     Status retry();
@@ -94,8 +93,8 @@ private:
     bool follows_new_ticket();
     void skip_through(std::uint64_t job);
     Status note_halt();
-    /// Returns whether to stop reading input because --halt cancelled the batch. Stays false until
-    /// we have read as many jobs as the broker has in the batch, so that all their results print.
+    /// Returns whether to stop reading jobs from the input because --halt cancelled the batch. Jobs
+    /// that the broker already has are still read, because only then are their results printed.
     bool refuses_input() const { return is_halted_ && printable_ >= counts_.jobs; }
     void explain_stall();
     Status print_result(const client::JobResult& result);
@@ -124,23 +123,24 @@ private:
     std::deque<Unread> unread_{};
     broker::TicketCounts counts_{};  // the batch's job counts, from the latest page of results
     std::uint64_t sent_ = 0, last_id_ = 0;
-    std::uint64_t closed_jobs_ = 0;  // sent jobs whose batch another client collected and closed
+    std::uint64_t closed_jobs_ = 0;  // sent jobs whose results another client took and deleted
     std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, cancelled_ = 0, without_program_ = 0;
     std::optional<std::uint64_t> collected_earlier_{};  // number of results taken by earlier runs
     std::string first_without_program_;
     std::uint64_t through_ = 0;  // The results of all jobs up to this number are printed.
-    std::uint64_t printable_ = UINT64_MAX;  // Results print only up to this job, the last one sent.
+    std::uint64_t printable_ = UINT64_MAX;  // the last job number whose result may be printed
     std::set<std::uint64_t> window_{};  // for --unordered: the lowest job numbers not yet printed
-    std::uint64_t window_end_ = 0;      // for --unordered: the highest number ever put in `window_`
+    std::uint64_t window_end_ = 0;      // for --unordered: the highest job number awaited so far
     /// For --unordered: the latest request for results covered job numbers in (after, end].
     std::uint64_t page_after_ = 0, page_end_ = 0;
     std::uint64_t finished_before_ = 0;  // finished jobs as of the start of this round of polling
-    /// The last job whose result was read from our stdout but not acknowledged to the broker, or 0.
+    /// The last job number whose result has left the stdout pipe but is unacknowledged; 0 if none.
     std::uint64_t unacknowledged_ = 0;
     bool is_waiting_ = false;  // Some results are still outstanding.
     bool is_halted_ = false, is_sender_ = false;
-    bool is_broker_older_ = false;  // The broker predates format version 18, so cannot do --halt.
-    Steady next_look_{};  // Until then, sending more jobs takes priority over polling for results.
+    /// The broker predates format version 18, so it cannot cancel a batch when jobs fail (--halt).
+    bool is_broker_older_ = false;
+    Steady next_look_{};  // when to poll for results even if more jobs are waiting to be sent
     Steady stalled_since_ = clock_.steady();
     std::optional<Error> failure_{};  // the error that ended the collection of results
 };
@@ -151,7 +151,8 @@ class BatchSender {
 public:
     using Restart = std::optional<client::Ticket::PrintedBy>;
 
-    /// If `restarts` is set and the batch's results were already printed, the batch starts afresh.
+    /// With `restarts`, an earlier batch of the same name is deleted and its jobs run again,
+    /// provided that its results were already printed.
     explicit BatchSender(ResultCollector& results, Restart restarts = {})
         : results_(results), restarts_(restarts) {
         results.is_sender_ = true;
@@ -160,9 +161,10 @@ public:
     Status add(OutgoingMessage job);
     /// Sends the jobs that were added, and waits while the queue is full.
     Status flush();
-    /// Marks the batch complete, unless `read` is an input error, and prints the remaining results.
+    /// Marks the batch complete and prints its remaining results. `read` is the status of reading
+    /// the jobs from the input; after an error there, the batch stays incomplete.
     Status finish(const Status& read);
-    std::uint64_t sent() const { return results_.sent_; }  // includes duplicates of an earlier run
+    std::uint64_t sent() const { return results_.sent_; }  // includes jobs the broker already had
 
 private:
     Status send(std::span<const OutgoingMessage> jobs);

@@ -32,7 +32,7 @@ struct LambdaRules {
     Runtime runtime = Runtime::none;
     std::string account_id{};  // the account in ARNs; empty: the default
     bool is_sns = false;       // Events have the SNS format, with one record each.
-    bool has_timing = false;   // A failed message waits as long for its retry as on AWS Lambda.
+    bool has_timing = false;   // Failed messages are retried with AWS Lambda's delays.
 };
 
 struct LambdaEvent {
@@ -40,7 +40,7 @@ struct LambdaEvent {
     std::vector<std::string> ids{};  // the messageId or msgId of each record
 };
 
-/// Returns the event for `messages`. Its Lambda records show them as SQS's ReceiveMessage would.
+/// Returns the event for `messages`. For Lambda, each has the fields of SQS's ReceiveMessage.
 LambdaEvent lambda_event_of(const std::string& queue, const LambdaRules& rules,
                             std::span<const client::Message> messages);
 

@@ -1,5 +1,6 @@
-// flow/serverless/runtime_api.h: the HTTP API from which one process of a function fetches its
-// events, on a loopback port of its own.
+// flow/serverless/runtime_api.h: the loopback HTTP API from which a serverless function's process
+// fetches events, as on AWS Lambda or Tencent SCF (Serverless Cloud Function). Each process has its
+// own port. The diagram shows the server's states; "offer" means that cmq supplies an event.
 //
 //     idle --offer--> offered --GET next--> running --POST response, error--> answered
 //      ^                 +--POST init/error--> broken                            |
@@ -55,7 +56,7 @@ public:
     Stage stage() const { return stage_; }
     /// Returns whether the function is ready for events. Only Tencent SCF functions report that.
     bool is_ready() const { return !is_scf() || has_reported_; }
-    /// Returns the response to the last event. errors  internal: the function failed or gave none.
+    /// Returns the response to the last event; Code::internal if the function failed or was silent.
     const Result<std::string>& answer() const { return answer_; }
 
 private:

@@ -1,8 +1,8 @@
 // flow/testing/expecting.h: checks expectations against a broker, for `cmq expect`.
 //
-// Each queue is watched once, from the start of the command, and its messages go to all its
-// expectations as they are read. The class Expecting records what it observes (record.h), and waits
-// or moves the broker's clock as step.h decides.
+// An expectation is an assertion about a queue's messages. Each queue is watched from the start of
+// the test, and each message is checked against all assertions on its queue. Observations are kept
+// in record.h's types; step.h decides when to wait and when to advance the broker's clock.
 #pragma once
 
 #include <chrono>
@@ -38,7 +38,6 @@ private:
     std::vector<std::string> all_;
 };
 
-/// Runs the checks of `cmq expect` against a broker.
 class Expecting {
 public:
     /// `consume` deletes matching messages, so each can satisfy only one expectation. A message
@@ -52,9 +51,9 @@ public:
               testing::Settings settings);
 
     bool watches_any() const;
-    /// Returns whether the broker is too old to record arrivals, so we may miss deleted messages.
+    /// Returns whether an older broker forces us to poll, which misses quickly deleted messages.
     bool is_sampling() const;
-    /// Reads the messages that have arrived in the watched queues. Call it often outside `check`.
+    /// Reads new messages from the watched queues. Call it often, except while `check` is running.
     void poll();
     /// Waits for the verdict on the expectation with this index; call it for each in turn.
     /// An unmet expectation is a normal result; an error means that it could not be checked.
@@ -62,9 +61,9 @@ public:
     /// With --strict, after `check`: returns the verdict on dropped messages, refused requests and
     /// leftover messages that no expectation covers. Returns nothing if `check` returned an error.
     std::optional<expect::Outcome> check_rest();
-    /// After the last `check`: returns warnings about expectations that may have passed wrongly.
+    /// After the last `check`: returns warnings about assertions that may have passed wrongly.
     std::vector<std::string> doubts();
-    /// Deletes the messages that met this expectation. errors  as cmd::consume.
+    /// Deletes the messages that satisfied assertion `index`. Fails with `exists` if one remains.
     Status consume(std::size_t index);
     /// Stops watching the queues and deletes the temporary subscriptions. Fails if one remains.
     Status close();
@@ -72,12 +71,11 @@ public:
 private:
     using Time = testing::Time;
 
-    /// The temporary subscription and the matched messages of one expectation.
     struct Case {
         std::optional<LiveSubscription> live;  // the temporary subscription, if a topic is checked
-        /// Sequence numbers of the matching messages that --consume will delete, by unique name.
+        /// Sequence numbers of the messages that --consume will delete, by unique message key.
         std::map<std::string, std::uint64_t> claimed;
-        std::set<std::uint64_t> delayed;  // sequence numbers of matches that were not yet visible
+        std::set<std::uint64_t> delayed;  // sequence numbers of matching but delayed messages
     };
     /// A matching message that --consume cannot delete yet, because it is in flight or delayed.
     struct Deferred {
@@ -89,13 +87,13 @@ private:
         std::vector<std::size_t> cases;  // indexes of the queue's expectations, ascending
         Status health;
         std::vector<Deferred> deferred;
-        std::uint64_t surplus = 0;  // extra messages read after the verdict, only to count them
+        std::uint64_t surplus = 0;  // messages read only for counting, after the checks ended
         bool is_cut = false;        // Reading stopped early, so message counts are lower bounds.
     };
 
     struct Scheduled {
         std::set<std::string> bodies{};
-        /// Every message with a lower sequence number is deleted or came from a recurring schedule.
+        /// The sequence number at which to resume looking for a message that no schedule sent.
         std::uint64_t checked = 0;
     };
 
@@ -128,10 +126,12 @@ private:
     std::map<std::string, Source> sources_;  // by queue
     /// The bodies that recurring schedules send, by target queue; unset until they are fetched.
     std::optional<std::map<std::string, Scheduled>> scheduled_;
-    /// For each consumer id: when the consumer was checked, and whether it was running its job.
+    /// By consumer id: when we last tested whether it is processing a message, and the result.
     std::map<std::uint32_t, std::pair<Time, bool>> running_;
-    std::optional<Time> held_;     // when we last paused the broker's clock; a pause lasts 10 s
-    std::optional<Status> ended_;  // for --strict: any error of the test run; unset until it starts
+    /// When --strict last froze the broker's clock. The freeze lapses after 10 s unless renewed.
+    std::optional<Time> held_;
+    /// The status of the single pass in which --strict checks all assertions; unset before it runs.
+    std::optional<Status> ended_;
 };
 
 }  // namespace cmq::cmd

@@ -12,7 +12,7 @@
 
 namespace cmq::cmd::testing {
 
-/// The name of the extra check of `cmq expect --strict`, in output and reports.
+/// The name in reports of the check that `cmq expect --strict` adds to the user's assertions.
 inline constexpr auto rest_name = "nothing is dropped, refused or left over";
 
 std::string name_of(const expect::Expectation& expectation);
@@ -25,13 +25,14 @@ std::string describe_success(const Entry& entry, bool is_whole);
 /// include, and `activity` is the broker's activity when the check ended.
 std::string describe_failure(Record& record, std::size_t index, const std::string& details,
                              broker::Activity activity = {});
-/// Returns the --strict failure text for dropped, refused and leftover messages; empty if none.
+/// Returns why `cmq expect --strict` fails apart from the user's assertions: dropped messages,
+/// rejected requests, or messages left in queues. Returns an empty string if there are none.
 std::string failure_of_rest(Record& record);
-/// After the last check: returns warnings about expectations that may have passed wrongly.
+/// At the end of a test, returns warnings about assertions that may have passed wrongly.
 std::vector<std::string> doubts_of(const Record& record);
 
-/// Describes the broker's pending work, except ready messages that the test allows to remain, and
-/// the test's own subscriptions.
+/// Describes the broker's pending work. The text omits the test's own subscriptions, and any ready
+/// messages that the test allows to remain.
 std::string describe_pending(const Record& record, broker::Activity activity);
 /// Describes how much simulated time was used and allowed: "advanced the clock by 10m of 1h".
 std::string describe_steps(const Turn& turn);

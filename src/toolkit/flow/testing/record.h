@@ -30,8 +30,8 @@ struct Settings {
     std::vector<std::string> ignored{};
 };
 
-/// A snapshot of the broker, taken between `asked` and `answered` (real time since the start). The
-/// test reads the queues afterwards, so if the snapshot shows no work, no message is still to come.
+/// A snapshot of the broker. `asked` and `answered` are real times since the test began. The queues
+/// are read after each snapshot, so if the broker was idle, no message has been missed.
 struct Observation {
     Time asked{}, answered{};
     broker::Activity activity{};
@@ -40,25 +40,25 @@ struct Observation {
     std::set<std::uint32_t> running{};       // ids of consumers whose job is still running
 };
 
-/// The state of one expectation during a test.
+/// The state of one assertion about a queue's messages during a test.
 struct Entry {
     Entry(const expect::Expectation& its, Time latest)
         : expectation(its), judge(its), queue(its.queue), deadline(latest) {}
-    /// Returns whether a further message can still change the verdict or the report.
+    /// Returns whether another message could change this assertion's result or its report.
     bool is_listening() const;
-    /// Returns whether arriving messages are still counted, for the total in the success report.
+    /// Returns whether arrivals are still counted, so that a passed check can report their number.
     bool is_counting() const { return health && !is_decided; }
     bool has_failed() const { return judge.verdict_so_far() == expect::Judge::Verdict::failed; }
 
     expect::Expectation expectation;
     expect::Judge judge;
-    std::string queue;  // the queue to watch, or a topic's temporary subscription
+    std::string queue;  // the queue to watch; for a topic, a subscription that the test creates
     Status health;      // an error: the expectation cannot be judged
-    /// How far the broker's clock may have moved by the end of this expectation; 0: not at all.
+    /// The limit on how far the test advances the broker's clock for this assertion; 0: not at all.
     Time deadline;
-    Time needed{0};  // the simulated time at which the latest of the expected messages arrived
-    std::optional<Time> began;        // when the check of this expectation began, in real time
-    std::set<std::string> schedules;  // schedules that fired just before a message arrived
+    Time needed{0};  // how far the test had advanced the clock when the last match arrived
+    std::optional<Time> began;        // the real time at which checking this assertion began
+    std::set<std::string> schedules;  // schedules that may have sent the checked messages
     bool is_decided = false, listens_to_end = false;
 };
 
@@ -66,7 +66,7 @@ struct Entry {
 struct Lease {
     Time began{};
     Time renewed{};  // when a receive or an extension last renewed the lease
-    Time touched{};  // when its holder last renewed or ended any lease on the same queue
+    Time touched{};  // when this consumer last renewed or ended any lease in this queue
     Time length{};   // the lease's duration, counted from its last renewal
     Time due_in{};
     std::uint64_t extensions = 0;
@@ -82,19 +82,18 @@ struct Turn {
     Time advance{}, advanced{};  // how far the broker's clock may move, and has moved
     Time within{}, quiet_period{}, shortest{}, busy_limit{};
     Time began{};
-    Time rested{};  // when we last moved the broker's clock or (unless --strict) saw it idle
+    Time rested{};  // when we last moved the clock or (unless --strict) saw an idle broker
     Time active{};  // when the broker was last seen busy
     Time sound{};   // the latest real time at which the test had no failure yet
     std::uint64_t progress = 0;   // the broker's work counter as last seen; a change means activity
-    bool has_stepped = true;      // The next poll restarts the broker's idle and busy timers.
-    bool has_waited_out = false;  // The expectation's time limit has expired at least once.
-    /// The test is advancing the broker's clock only to fire recurring schedules, with no pauses.
+    bool has_stepped = true;      // The clock just moved, so idle and busy times start anew.
+    bool has_waited_out = false;  // The assertion's real-time limit has expired at least once.
+    /// Only recurring schedules are due, so the test advances the clock without waiting in between.
     bool runs_schedules_only = false;
     bool was_too_busy = false, has_ended_at_warning = false;
     expect::Judge::Verdict verdict = expect::Judge::Verdict::open;
 };
 
-/// Everything that one run of `cmq expect` has observed and decided.
 struct Record {
     Record(const std::vector<expect::Expectation>& expectations, Settings its);
 
@@ -107,13 +106,14 @@ struct Record {
     void warn_of_unreceived();
 
     bool is_ignored(const std::string& name) const;  // true also for other namespaces
-    /// Returns whether messages may be left in `queue` even if no expectation names it.
+    /// Returns whether `queue` may hold messages when the test ends, even if no assertion names it.
     bool is_exempt(const std::string& queue) const;
     /// Returns the messages that would fail a --strict test by still being in their queues.
     broker::Activity unfinished() const;
     /// Returns the ready messages that a consumer has yet to process.
     broker::Activity unreceived() const;
-    /// Returns what fails a strict test: dropped messages, refused requests, expired leases used.
+    /// Returns the --strict failures: dropped messages, refused requests and uses of expired
+    /// leases.
     std::vector<broker::Incident> faults() const;
     std::vector<broker::Incident> undecided() const;
     Time lease_grace() const { return settings.lease_grace.value_or(std::chrono::seconds{3}); }
@@ -127,11 +127,12 @@ struct Record {
     Turn turn;
     Observation last;
     std::uint64_t arrivals = 0;
-    /// The source queue of each dead letter, by queue and message; "" if the test expected it.
+    /// Maps each dead-letter queue and message to the message's source queue. The source is empty
+    /// if the test expected that dead letter.
     std::map<std::string, std::map<std::string, std::string>> dead_letters;
     std::map<std::pair<std::string, std::uint64_t>, Lease> leases;  // by queue, lease number
     std::set<std::string> past_grace;  // queues where the test let an idle consumer's lease expire
-    /// The queues that held ordinary messages (not from a schedule) at any simulated time jump.
+    /// The queues that held a message not sent by a schedule when the test advanced the clock.
     std::set<std::string> unscheduled;
     std::set<std::string> fired;                  // schedules fired by the latest clock advance
     std::set<std::string> ever_fired;             // schedules fired by any clock advance so far
@@ -145,7 +146,7 @@ private:
 
     struct Counted {
         broker::Incident incident{};
-        std::uint64_t before = 0;  // how often the incident had occurred before the test began
+        std::uint64_t before = 0;  // the event's count when the test began
     };
     std::map<std::string, Counted> incidents_;
     bool has_observed_ = false;

@@ -3,17 +3,17 @@
 // The test waits while the broker is busy, and fails if it stays busy. Each expectation (assertion)
 // has two limits: `advance` for simulated time, and `within` for waiting in real time.
 //
-// By default, expectations are checked one by one. While the broker is idle, its clock jumps to the
-// next timer that `advance` allows, but never expires a lease. Then the check ends once the
-// expectation is met or `within` has passed.
+// By default, expectations are checked one by one. While the broker is idle, the test advances the
+// broker's clock to the next timer, within the `advance` limit. Leases do not expire when it does
+// so. The check then ends once the expectation is met or `within` has passed.
 //
-// With --strict, all are checked at once, and the clock moves only by jumps. A jump may expire a
-// lease that nobody renewed for --lease-grace, unless `cmq receive` is still running its job. While
-// the broker is idle, the first rule that applies decides:
+// With --strict, all are checked at once, and the clock stands still unless the test advances it.
+// That may expire a lease that nobody renewed for --lease-grace, unless `cmq receive` is still
+// processing the message. While the broker is idle, the first rule that applies decides:
 //
 //  1. If ready messages still need a consumer, wait up to `within`.
-//  2. If `advance` allows it, jump to the next timer.
-//  3. If messages are missing, in flight or in an open transaction, wait up to `within`.
+//  2. If the next timer is within the `advance` limit, move the clock to it.
+//  3. If an expected message is missing, or a lease or transaction is open, wait up to `within`.
 //  4. If an expectation forbids messages and sets `within`, wait that long.
 //  5. End once the broker has been idle for long enough (one second by default).
 #pragma once
@@ -40,8 +40,8 @@ void begin_turn(Record& record, std::size_t index, Time now);
 /// empty if the test runs without --strict and the current assertion uses no simulated time.
 Step step(Record& record, Observation observation);
 
-/// Finishes the assertion that is being checked, even after an error. Returns whether it is known
-/// to have passed or failed. Not for --strict, which checks all assertions at once.
+/// Ends the check of the current assertion; call it even after an error. Returns true if there is a
+/// verdict (pass or fail). Not for --strict, which checks all assertions at once.
 bool decide_entry(Record& record);
 
 }  // namespace cmq::cmd::testing

@@ -18,8 +18,8 @@ namespace cmq::cmd {
 /// Formats a duration in whole seconds: "1m" for 59.98 s. A time below 1 s keeps its milliseconds.
 std::string rounded_duration(std::chrono::milliseconds time);
 
-/// Describes up to ten items of the broker's running or pending work: "billing: 1 retry in 1m; the
-/// clock is frozen". The text is safe for a terminal, and empty if there are no items.
+/// Describes up to ten items of the broker's work, such as "billing: 1 retry in 1m", and says if
+/// its clock is frozen. The text is safe for a terminal, and empty if there are no items.
 std::string describe_activity(const broker::Activity& activity);
 
 /// Polls until the broker is idle, and returns its last status. Explains a long wait on `notices`.

@@ -20,7 +20,6 @@
 
 namespace cmq::cmd {
 
-/// The limit that `--rate` sets on moving or copying messages.
 struct Rate {
     std::optional<Frequency> limit{};
     std::optional<Steady> deadline{};  // the command's deadline; no wait goes beyond it
@@ -64,7 +63,7 @@ struct Ends {
     Outbox::Pace pace() const {
         return to.attributes.fifo ? Outbox::Pace::single : Outbox::Pace::ahead;
     }
-    /// Returns the send destination, valid while this lives. `attempt` names the action in errors.
+    /// Returns the queue to send to; it must not outlive `*this`. Errors say "could not <attempt>".
     Outbox::Target as_target(std::string attempt, const StopSignal& interrupt) const;
 };
 
@@ -72,8 +71,8 @@ struct Transferred {
     std::uint64_t count = 0;  // messages stored at the target
     Status ended;
 };
-/// Moves the messages that were ready at the start to another broker.
-/// `timeout` is the duration given with --timeout; `ends` must already hold the matching deadline.
+/// Moves the messages that are ready now from the source broker to the target broker. `timeout` is
+/// the value of --timeout; the caller must already have set that deadline in `ends`.
 Transferred transfer_messages(Ends& ends, const Environment& environment, const Rate& rate,
                               std::optional<std::chrono::milliseconds> timeout, std::ostream& err);
 
@@ -123,7 +122,8 @@ private:
         std::uint64_t id = 0, sequence = 0;
     };
     std::map<std::string, Unstored> unstored_;  // unconfirmed sends, by OutgoingMessage::origin
-    std::vector<Place::Range> stored_late_;     // messages the target stored after a failed send
+    /// Messages that were stored although an earlier one failed; a resumed copy skips them.
+    std::vector<Place::Range> stored_late_;
     Outbox outbox_;
 };
 
