@@ -18,20 +18,20 @@ struct RemainingAccess {
         bool expires_with_key = false;
     };
     std::vector<Item> items{};
-    /// The ids of the revoked key and its rotated versions that were used to edit other keys. Such
-    /// an edit may have added rights.
+    /// When an access key is revoked: those of its ids (each rotation gives it a new one) under
+    /// which other keys were edited. Such an edit may have added rights.
     std::set<std::string> key_editors{};
-    Status search{};  // an error if looking for remaining access failed; `items` may lack some
+    Status search{};  // an error if the search for `items` failed; the list may be incomplete
 };
 
-/// Returns the access that will outlive the key `id`, or nothing if that is not the caller's key.
-/// Call it before the revocation, since a disabled or deleted key can no longer ask the broker.
+/// Lists what will still give access after the key `id` is revoked, such as keys created with it.
+/// Returns nothing unless `connection` uses that key. Call it first: a revoked key cannot ask.
 std::optional<RemainingAccess> access_after_own_revocation(const client::Options& connection,
                                                            const std::string& id);
 
-/// Prints the access that outlives a key, if any is known. Call it after the key was disabled or
-/// deleted, or got an expiry or other rights. A failed search is only a warning, since the
-/// revocation is in force.
+/// Warns of what still gives access after a key is revoked, such as keys created with it. Call it
+/// after disabling or deleting the key, or changing its expiry or rights. If the broker cannot be
+/// asked, that is only a warning, since the revocation is in force.
 void report_remaining_access(const client::Options& connection, const broker::KeyChanged& changed,
                              std::ostream& err, std::optional<RemainingAccess> found = {});
 

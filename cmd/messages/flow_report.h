@@ -16,9 +16,9 @@ public:
     /// Reads the broker's message totals at the start of a test. `client` must outlive the report.
     FlowReport(client::Client& client, const std::vector<expect::Expectation>& expectations);
 
-    /// Returns `cmq expect --strict` warnings of lost messages; none if the broker keeps no totals.
+    /// Returns warnings of messages lost during the test; none if the broker does not count them.
     std::vector<std::string> warnings(const std::vector<std::string>& ignored) const;
-    /// Prints where messages went if any of `outcomes` failed, and appends that to their errors.
+    /// If a test failed, prints a table of where messages went, and adds it to each failure's text.
     void add_to(std::vector<expect::Outcome>& outcomes, std::ostream& err) const;
 
 private:

@@ -15,16 +15,16 @@
 namespace cmq::cmd {
 
 /// Returns the value of --junit in a command line, or an empty path. `words` begin with the program
-/// name. Also works if `cmq with` runs the `cmq expect`, or if other arguments are invalid.
+/// name. Also works for a command nested in `cmq with`, or if other arguments are invalid.
 std::filesystem::path junit_file_of(const std::vector<std::string>& words);
 
 /// Fails with `invalid` if writing the report to `file` would overwrite `input`.
 Status check_junit(const std::filesystem::path& file, const std::filesystem::path& input);
-/// Writes a placeholder report that says "did not finish", creating its directory. errors  io.
+/// Creates `file` and its directory, with a report that says "did not finish". Can fail with `io`.
 Status begin_junit(const std::filesystem::path& file);
-/// Adds `cause` to the report in `file`, if that still says that the test run "did not finish".
+/// Adds `cause` to the report in `file`, but only if the report says "did not finish".
 void explain_unfinished_junit(const std::filesystem::path& file, const std::string& cause);
-/// Writes the final report. errors  io.
+/// Writes the JUnit report of a finished test run. Fails with `io` if `file` cannot be written.
 Status finish_junit(const std::filesystem::path& file,
                     const std::vector<expect::Outcome>& outcomes);
 

@@ -9,7 +9,7 @@
 namespace cmq::cmd {
 
 /// Warns if `body` names an existing file as in curl (`@FILE`) or the AWS CLI (`file://FILE`),
-/// unless it follows `--`. `how` is the cmq syntax to suggest instead, with FILE as a placeholder.
+/// except after a `--` argument. `how` is the cmq syntax to suggest, with FILE as a placeholder.
 void warn_of_file_as_body(const Context& context, const std::string& body, std::string how);
 
 /// Warns that a `body` of `-` means standard input even after `--`, where scripts expect a literal.

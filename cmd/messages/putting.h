@@ -10,7 +10,8 @@
 
 namespace cmq::cmd {
 
-/// Renames each attribute NAME:TYPE to NAME, and adds AWS.Type.NAME for any type but String.
+/// Moves type suffixes out of attribute names: "price:Number" becomes "price", and a new attribute
+/// "AWS.Type.price" gets the value "Number". The type String needs no such attribute.
 Status split_types(client::MessageAttributes& attributes);
 
 /// The common part of `send` and `publish`: reads messages from arguments, files and the input.
@@ -27,7 +28,7 @@ struct Putting : Command {
     CsvRules csv;
 
     virtual Outbox::Target to() const = 0;
-    /// Checks that the queue or topic exists. errors  not_found.
+    /// Fails with `not_found` if the destination queue or topic does not exist.
     virtual Status find(client::Client& client) const = 0;
     /// Returns whether batches are sent one at a time, which keeps their order, or are pipelined.
     virtual Outbox::Pace pace(Context&, client::Client&) { return Outbox::Pace::ahead; }
@@ -81,7 +82,7 @@ private:
     Status check(const Context& context) const;
     /// Adds the W3C trace context in $TRACEPARENT and $TRACESTATE to all messages' attributes.
     void add_trace();
-    /// Refuses non-UTF-8 without --exact or --base64: it is more often misencoded text than binary.
+    /// Refuses invalid UTF-8, which is usually a mistake, unless --exact or --base64 was given.
     Status check_text(std::string_view text) const;
     Records kind_of_records() const;
     /// Sends `records` in batches, each as soon as it is full or no further input is available.

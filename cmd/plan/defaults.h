@@ -15,23 +15,22 @@ namespace cmq::cmd {
 /// Whether `cmq apply` keeps the settings that its file omits, or resets them to their defaults.
 enum class Omitted { keep, reset };
 
-/// An object's settings from a `cmq apply` file, plus defaults that reset the omitted settings.
 template <class Changes>
 struct Defaulted {
     Changes changes{};  // the `cmq apply` file's settings, plus defaults for those it omits
     Words keys{};       // the names of the omitted settings that are reset to their defaults
 };
 
-/// Returns whether `given` sets no message size limit. A new queue then takes 1 MiB via SQS.
+/// Returns whether `given` sets no message size limit. A new queue then allows 1 MiB SQS messages.
 bool leaves_sizes_open(const broker::AttributeChanges& given);
 
-/// Returns `given`, plus the default for each omitted setting that `present` has at another value.
+/// Returns `given` with omitted settings set to their defaults, unless already so in `present`.
 Defaulted<broker::AttributeChanges> queue_defaults(
     const broker::AttributeChanges& given, const broker::Attributes& present,
     const std::optional<broker::TransactionPolicy>& transactions);
 Defaulted<broker::AttributeChanges> topic_defaults(const broker::AttributeChanges& given,
                                                    const broker::Attributes& present);
-/// Returns `given`, plus the default for each omitted setting that `present` has at another value.
+/// Returns `given` with omitted settings set to their defaults, unless already so in `present`.
 /// An omitted signing secret is left as it is, because the broker cannot remove one.
 Defaulted<client::SubscribeOptions> subscription_defaults(
     const client::SubscribeOptions& given, const client::SubscriptionDetails& present);

@@ -5,7 +5,7 @@
 
 namespace cmq::cmd {
 
-/// Writes the queues, topics, subscriptions and schedules of one namespace.
+/// Prints a namespace's queues, topics, subscriptions and schedules as YAML for `cmq apply`.
 Status write_all(Context& context, client::Client& client);
 /// Writes each namespace with its quotas, keys and resources. Needs a key with the operator role.
 Status write_namespaces(Context& context, client::Client& client);

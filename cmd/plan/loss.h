@@ -11,13 +11,13 @@
 namespace cmq::cmd {
 
 struct LossForecast {
-    std::string certain{};        // "would drop 2 of 5 messages": a loss that --refuse-loss refuses
-    std::string possible{};       // a warning of messages that may be lost, but need not be
-    std::uint64_t undeleted = 0;  // unconsumed messages and job batches to be lost; 1 if unknown
+    std::string certain{};        // describes a sure or uncountable loss; --refuse-loss then fails
+    std::string possible{};       // describes a loss that depends on future events
+    std::uint64_t undeleted = 0;  // unconsumed messages and job result sets lost; 1 if uncountable
     std::uint64_t expiring = 0;   // messages that a shorter retention may drop later
 };
 
-/// Asks the broker what `changes` would drop. `name` is a queue, or TOPIC.SUBSCRIPTION.
+/// Asks the broker which messages `changes` would drop. `name` is a queue, or TOPIC.SUBSCRIPTION.
 Result<LossForecast> forecast_loss(client::Client& client, const std::string& name,
                                    const broker::AttributeChanges& changes,
                                    client::DeclaredQueues declared = {});

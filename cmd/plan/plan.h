@@ -1,7 +1,6 @@
 // cmd/plan/plan.h: what `cmq apply` must do so that a broker matches a file.
 //
-//     file --> Description --make_plan, which asks the broker--> Plan --> checked, shown, or done
-//
+// The file is parsed and compared with the broker. The resulting steps are checked, shown or run.
 // Planning changes nothing. A run is not atomic, so whatever would stop it halfway is detected
 // during planning.
 #pragma once
@@ -16,7 +15,7 @@
 
 namespace cmq::cmd {
 
-/// A `cmq apply` file calls a namespace that has a number but no name "namespace-NUMBER".
+/// In a `cmq apply` file, an unnamed namespace is written as this prefix followed by its number.
 inline constexpr std::string_view unnamed_namespace_prefix = "namespace-";
 
 struct NamespacePlan {

@@ -21,12 +21,12 @@ namespace cmq::cmd {
 struct Step {
     enum class Action { create, send, change, keep, remove };
     Action action = Action::keep;
-    std::string kind, name;                 // "queue", "orders"
-    std::vector<Difference> differences{};  // settings that change; if new, the non-default ones
+    std::string kind, name;                        // "queue", "orders"
+    std::vector<Difference> differences{};         // changed settings; on create, non-default ones
     std::function<Status(client::Client&)> run{};  // makes the change; empty if there is none
     std::string loses{};                           // what a removal loses, such as "3 messages"
-    std::uint64_t undecided = 0;                   // open transactions that a removal deletes
-    Words omitted{};        // settings that the file omits, and that keep a non-default value
+    std::uint64_t undecided = 0;                   // open transactions lost if a queue is deleted
+    Words omitted{};        // non-default settings left alone, as the `cmq apply` file omits them
     Words hidden{};         // settings that could not be compared with the broker's
     broker::Usage adds{};   // what the step adds to the namespace's quota usage
     std::string refusal{};  // why the caller may not run the step; empty if allowed
@@ -53,10 +53,10 @@ struct PlanOptions {
     Omitted omitted = Omitted::keep;
     std::filesystem::path secrets{};  // the directory for the secrets of new keys
     Occasion occasion = Occasion::apply;
-    const SeedHistory* history = nullptr;  // settings of earlier broker starts; null in `cmq apply`
+    const SeedHistory* history = nullptr;  // what past start-ups applied; null in `cmq apply`
 };
 
-/// The options, connection and caller that all planning functions share.
+/// What `cmq apply` needs to plan its changes: options, a connection and the user's access key.
 struct PlanContext {
     PlanOptions options;
     client::Options connection;

@@ -11,7 +11,7 @@ namespace cmq::cmd {
 /// deletion of `source`. Returns an empty string if the cluster has one shard.
 inline std::string outbox_notice(client::Client& client, const std::string& source) {
     const auto space = client.tenants().name_space();
-    if (space && space->shards.empty()) return {};  // After an error the notice is shown anyway.
+    if (space && space->shards.empty()) return {};  // If the lookup failed, assume several shards.
     return " Messages that wait for another shard are still delivered; to discard them, first "
            "run: cmq queue purge " +
            source + '.';

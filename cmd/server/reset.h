@@ -1,10 +1,9 @@
 // cmd/server/reset.h: resets a development broker to its seed: what --seed and --queue declare.
 //
-//     cmq reset, curl --> POST /_cmq/reset --> the main thread of `cmq serve` --> its own API
-//
-// Declared queues and subscriptions are emptied in place if consumers can receive from them, so
-// that long polls continue. Everything else is deleted, and the seed is applied again. Any step can
-// be repeated.
+// `cmq reset` or curl posts to /_cmq/reset. The main thread of `cmq serve` then does the work
+// with ordinary client requests to its own broker.
+// Declared queues and pull subscriptions are emptied rather than deleted, so that long polls
+// continue. Everything else is deleted, and the seed is applied again. Any step can be repeated.
 #pragma once
 
 #include "base/result.h"
@@ -16,9 +15,9 @@
 namespace cmq::cmd {
 
 /// Resets the development broker `served` to `seed`, the queues and topics declared for start-up.
-/// context   connects to the broker, and prints the steps.
-/// at_start  the declarations as read at start-up; used if their file cannot be read again.
-/// Fails with `exists` on a node that joined a cluster without declarations of its own.
+/// `context` connects to the broker and prints the steps. `at_start` holds the declarations as read
+/// at start-up, and is used if their file cannot be read again. Fails with `exists` if this node
+/// was started without --seed or --queue and joined an existing cluster.
 Status reset_broker(Context& context, const Served& served, Seed seed, const Description& at_start);
 
 }  // namespace cmq::cmd

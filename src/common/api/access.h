@@ -1,4 +1,4 @@
-// api/access.h: what a key may do. Rights only allow: there are no deny rules.
+// api/access.h: what a client's access key may do. There are only allow rules, no deny rules.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,8 @@
 
 namespace cmq::broker {
 
-/// An operation that a key can be granted. Each verb implies `inspect`, and `receive` implies
-/// `browse`, which users know as "peek" (since format version 16). The numbers are stored on disk.
+/// An operation that a key can be granted. Each implies `inspect`, and `receive` implies `browse`
+/// ("peek" to users). Granting `browse` needs format version 16. The numbers are stored on disk.
 enum class Verb : std::uint8_t { inspect = 1, send = 2, receive = 3, manage = 4, browse = 5 };
 
 /// A key's administrative role. Each role includes those before it: an admin may do everything in
@@ -41,7 +41,7 @@ struct Rights {
     Rights within(const Rights& other) const;
 };
 
-/// Returns rights that grant every verb on every name.
+/// Returns rights that allow every operation (send, receive, ...) on every queue and topic.
 Rights all_verbs();
 
 std::string_view name_of(Verb verb);
@@ -50,7 +50,7 @@ std::optional<Role> parse_role(std::string_view text);
 /// Parses "send:invoices" or "receive:billing-*". Returns nothing for a bad verb or pattern.
 std::optional<Grant> parse_grant(std::string_view text);
 std::string to_text(const Grant& grant);
-/// Describes a valid grant, for error messages of the form "X is not ...".
+/// The syntax of a permission such as "send:orders", as explained to users in error messages.
 inline constexpr std::string_view grant_syntax =
     "VERB:NAME, where VERB is inspect, peek, send, receive or manage, and NAME is a queue or topic "
     "and "

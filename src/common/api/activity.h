@@ -14,8 +14,8 @@
 
 namespace cmq::broker {
 
-/// What messages are undergoing or waiting for. The kinds before `retry` are work in progress, so
-/// the broker is not idle. The numbers are sent between nodes.
+/// The state of pending messages: being worked on (the values before `retry`, which mean that the
+/// broker is not idle), or waiting for something. Nodes exchange the enumerators' numeric values.
 enum class ActivityKind : std::uint8_t {
     in_flight,
     pushing,
@@ -38,19 +38,19 @@ inline constexpr std::array<std::string_view, 15> activity_kinds{
     "inFlight", "pushing", "receiving", "crossing", "firing",  "splitting", "retry", "delay",
     "schedule", "pause",   "rate",      "expiry",   "blocked", "noRoom",    "ready"};
 
-/// The messages of one queue, subscription or schedule that have the same ActivityKind.
+/// A group of messages in the same state (such as delayed) in one queue, subscription or schedule.
 struct ActivityItem {
     std::string name{};  // queue, subscription or schedule; NAMESPACE/NAME in other namespaces
     ActivityKind kind = ActivityKind::ready;
     std::uint64_t messages = 0;
-    std::optional<std::chrono::milliseconds> due_in{};  // time until the next of them is due; > 0
-    std::string target{};                               // the queue they are moving to, if any
-    /// Counts the queue's receives, deletes and lease extensions. Only set if `kind` is `in_flight`
-    /// and a test has stopped the broker's clock; `due_in` then runs until the next lease expires.
+    std::optional<std::chrono::milliseconds> due_in{};  // time until the next message is due; > 0
+    std::string target{};                               // the messages' destination queue, if any
+    /// A running total of the queue's receives, deletes and lease extensions. Only set for messages
+    /// in flight while a test stops the clock; `due_in` is then the time until a lease expires.
     std::uint64_t touches = 0;
     // The next two fields are not sent to clients.
     std::uint64_t queue = 0;  // the id of the queue
-    /// The destination's namespace; 0 unless the messages wait for delivery to another shard.
+    /// For messages that wait to move to another shard, their target queue's namespace; else 0.
     std::uint64_t target_space = 0;
 
     bool is_work() const { return kind < ActivityKind::retry; }
@@ -58,24 +58,25 @@ struct ActivityItem {
 
 inline constexpr std::size_t activity_items_max = 1'000;
 
-/// An event that fails `cmq expect --strict`. It is reported while a test controls the clock.
+/// An event that makes `cmq expect --strict` fail. Reported only while a test controls the clock.
 struct Incident {
     std::string name{};  // queue, subscription or topic; NAMESPACE/NAME in other namespaces
     /// "dropped" (messages), "refused" (sends), "late" (a lease was used after it had expired), or
     /// "undecided" (transactions that are neither committed nor rolled back).
     std::string kind{};
     std::string reason{};
-    std::uint64_t count = 0;  // a running total with an arbitrary start, or open transactions now
+    /// Events so far, from an arbitrary start. For the kind "undecided": transactions open now.
+    std::uint64_t count = 0;
 };
 
-/// The names of the counters that a broker reports to `cmq expect`. `failed` and `undeleted` count
-/// messages that are back in their queue now. The others count events since the clock was stopped.
+/// Names of counters for the test command `cmq expect`. `failed` and `undeleted` count messages now
+/// back in their queue. The others count events since the test stopped the broker's clock.
 namespace remarks {
 inline constexpr auto failed = "failed";  // messages whose last delivery is known to have failed
 inline constexpr auto undeleted = "undeleted";  // messages that were received, but not deleted
-/// Messages whose lease expired `abandonments_max` times, in a queue without a receive limit.
+/// Names the count of messages whose lease expired five times, in a queue with no receive limit.
 inline constexpr auto abandoned = "abandoned";
-/// Published messages that only the temporary subscriptions of `cmq expect` or `cmq tail` got.
+/// Names the count of published messages that reached no one but `cmq expect` or `cmq tail`.
 inline constexpr auto watched_only = "watchedOnly";
 }  // namespace remarks
 inline constexpr std::uint64_t abandonments_max = 5;
@@ -99,24 +100,24 @@ struct ActiveLease {
     std::uint64_t queue = 0;           // the id of the queue; used only on the leader
 };
 
-/// A snapshot of what a broker is working on, and of what waits for a time or a consumer.
+/// A snapshot of a broker's work in progress, and of messages that await a due time or a consumer.
 struct Activity {
     std::vector<ActivityItem> items{};  // work in progress first, then by due time
     bool is_frozen = false;             // The broker's clock is stopped.
-    /// A number that changes when a message is received, or starts or ends a move between shards.
+    /// Changes whenever a message is received, and whenever a move between shards starts or ends.
     std::uint64_t progress = 0;
     std::vector<Incident> incidents{};
     bool is_held = false;  // A client, such as `cmq expect`, has taken control of the clock.
-    /// The broker reports `leases` and `remarks`. Only newer brokers do, with their clock stopped.
+    /// Whether leases and warnings are reported. Only newer brokers do so, if a test stops time.
     bool tracks_leases = false;
     std::vector<ActiveLease> leases{};
-    /// Warnings for `cmq expect`, such as of messages received but never deleted. They have a list
-    /// of their own, because older clients would treat them as errors if they were in `incidents`.
+    /// Warnings for `cmq expect`, for example that a message was received but never deleted. They
+    /// are kept apart from the errors in `incidents`, or older clients would treat them as errors.
     std::vector<Incident> remarks{};
 
     bool is_idle() const { return std::ranges::none_of(items, &ActivityItem::is_work); }
 
-    /// Sorts the items, and truncates each list to activity_items_max.
+    /// Sorts `items` (work in progress first, then by due time), and caps the length of every list.
     void keep_first() {
         std::ranges::stable_sort(items, {}, [](const ActivityItem& item) {
             return std::tuple(!item.is_work(), !item.due_in, item.due_in);

@@ -110,7 +110,7 @@ void fields(auto& visit, Extends<QueueCounts> auto& queue) {
     visit({18, Since{18}}, "consumerNum", queue.consumers);
 }
 
-/// Visits a topic's fields. `queue` holds its name and settings, and `waiting` its message count.
+/// Visits a topic, which is stored as the internal queue `queue` and holds `waiting` messages.
 void topic_fields(auto& visit, auto& queue, auto& waiting, auto& topic) {
     visit("topicName", queue.name);
     visit("topicId", queue.id);
@@ -200,7 +200,7 @@ void fields(auto& visit, Extends<SubscriptionCounts> auto& counts) {
     visit(3, "deadLetterMsgNum", counts.dead_lettered);
     visit(4, "droppedMsgNum", counts.dropped);
     visit(5, "failure", counts.failure, Shown::if_set | Shown::free_text);
-    // Only JSON gets the next two fields from this list; call_codec.cpp encodes them for nodes.
+    // "paused" and "dropList" have no binary position here; call_codec.cpp encodes them for nodes.
     visit("paused", counts.is_paused, Shown::if_set);
     visit("dropList", counts.drops, Shown::if_set);
 }
@@ -356,7 +356,7 @@ void fields(auto& visit, Extends<TraceEntry> auto& entry) {
     visit("detail", entry.detail, Shown::any_bytes);
 }
 
-// The cluster.
+// The field lists of answers about the cluster and its nodes.
 
 void fields(auto& visit, Extends<NodeHealth> auto& health) {
     visit("disk_free_bytes", health.disk_free_bytes);
@@ -369,7 +369,7 @@ void fields(auto& visit, Extends<NodeHealth> auto& health) {
 
 void fields(auto& visit, Extends<NodeView> auto& node) {
     visit(1, "id", node.id);
-    visit.computed(node, node.id);  // adds the JSON fields "number" and "incarnation"
+    visit.computed(node, node.id);  // splits the id: node number, and restarts with lost state
     visit(2, "address", node.address);
     visit(3, "endpoint", node.endpoint);
     visit(4, "zone", node.zone);
@@ -442,7 +442,7 @@ void fields(auto& visit, Extends<ClusterView> auto& cluster) {
     visit(3, cluster.leader);
     visit(4, cluster.term);
     visit(5, cluster.commit);
-    visit.computed(cluster);  // the cluster's Raft groups
+    visit.computed(cluster);  // adds the JSON field "groups": each Raft group's status
     visit(6, "format_version", cluster.format);
     if (has_shards) {
         visit({7, Since{13}}, "shards", cluster.shards, Shown::required);

@@ -36,11 +36,10 @@ inline constexpr FormatVersion last_fixed_format{11}, first_tagged_format{12};
 /// command line, 0 means unlimited for both.
 enum class Unit { seconds, bytes, count, limit, rate };
 
-/// Describes one numeric attribute.
 template <class Values, class Changes>
 struct NumberRow {
     std::string_view name;    // the HTTP parameter; capitalized in Tencent Cloud API 3.0
-    std::string_view option;  // command-line option, and without dashes the JSON key; empty: none
+    std::string_view option;  // CLI option, if any; the JSON key is its name without dashes
     std::string_view title;   // the label in `cmq queue show` and the like; may be empty
     std::string_view help;
     Unit unit;
@@ -49,10 +48,10 @@ struct NumberRow {
     std::int64_t Values::*value;
     FormatVersion since;  // the format version that introduced the attribute
     unsigned tag;         // identifies the attribute in encodings; never changed or reused
-    Risk risk;            // what changing the attribute can lose, or why it loses nothing
+    Risk risk;            // which data a change of this attribute may destroy, or why none
 };
 
-/// Describes a boolean attribute, which is false by default. The members are as in NumberRow.
+/// Describes a boolean setting of a queue, topic or subscription. The setting is false by default.
 template <class Values, class Changes>
 struct BooleanRow {
     std::string_view name, option, title, help;
@@ -88,7 +87,7 @@ struct AttributeTable {
     using Values = ItsValues;
     using Changes = ItsChanges;
 
-    FormatVersion oldest;  // the first format version; its attributes are always encoded
+    FormatVersion oldest;  // the oldest disk format version; attributes that old are always encoded
     std::span<const NumberRow<Values, Changes>> numbers;
     std::span<const TextRow<Values, Changes>> texts;
     std::span<const BooleanRow<Values, Changes>> booleans;
@@ -115,7 +114,8 @@ bool is_listed(const auto& row, const auto& values) {
     return row.since <= topic_format || values.*row.value;
 }
 
-/// A copy of `rows` sorted by tag. Attributes with fixed positions are encoded in this order.
+/// A copy of the attribute table `rows`, sorted by each attribute's numeric id (`tag`). Attributes
+/// from format versions up to 11 are encoded in this order, without their ids.
 template <const auto& rows>
 inline constexpr auto by_tag = [] {
     auto sorted = rows;
@@ -162,7 +162,8 @@ void decode_value(std::optional<Value>& change, Decoder& in) {
     decode_value(change.emplace(), in);
 }
 
-/// Calls `visit(row, value)` for each attribute that `fields` changes, or sets to a non-default.
+/// Calls `visit(description, value)` for each attribute that is set in `fields`: given, if `fields`
+/// is a change request; different from its default, if `fields` holds stored settings.
 template <class Table, class Fields>
 void for_each_set(const Table& table, const Fields& fields, auto visit) {
     table.for_each([&](const auto& row) {
@@ -175,7 +176,7 @@ void for_each_set(const Table& table, const Fields& fields, auto visit) {
     });
 }
 
-/// Returns the attributes that `changes` move from `present` in a direction that can lose data.
+/// Compares `changes` with the `present` settings, and returns the changes that can lose data.
 template <class Table>
 std::vector<RiskTaken> risks_of(const Table& table, const typename Table::Values& present,
                                 const typename Table::Changes& changes) {
@@ -209,8 +210,8 @@ void encode_tagged(const auto& table, const auto& fields, FormatVersion version,
     for (const auto& [tag, bytes] : entries) out.varint(tag).raw(bytes);
 }
 
-/// Reads attributes, encoded as tag-value pairs, into `fields`, where they must be at their
-/// defaults. Makes `in` fail at a tag that is out of order or unknown in the format `version`.
+/// Reads attributes, encoded as tag-value pairs, into `fields`, which the caller must pass with
+/// default values. Makes `in` fail at a tag that is out of order or unknown in format `version`.
 template <class Table, class Fields>
 void decode_tagged(const Table& table, Fields& fields, FormatVersion version, Decoder& in) {
     if (version <= last_fixed_format) return;
@@ -227,7 +228,7 @@ void decode_tagged(const Table& table, Fields& fields, FormatVersion version, De
                 decode_value(fields.*row.value, in);
             }
         });
-        if (!is_known || tag < least) in.raw(in.left() + 1);  // reading past the end fails
+        if (!is_known || tag < least) in.raw(in.left() + 1);  // overrun `in` to mark it failed
         least = tag + 1;
     }
 }
@@ -249,7 +250,7 @@ constexpr bool has_distinct_rows(const auto& table) {
     return matches == table.size();
 }
 
-/// Converts to any type, so that field_count can try initializers.
+/// Converts to any type. Used to count a struct's fields by testing how many initializers it takes.
 struct AnyField {
     template <class Field>
     operator Field() const;

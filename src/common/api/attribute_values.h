@@ -40,21 +40,21 @@ struct AttributeChanges {
     std::optional<bool> dedup_by_group{};    // deduplicates only within each message group
     /// The labels to change, by name; a label without a value is removed.
     std::vector<std::pair<std::string_view, std::optional<std::string_view>>> labels{};
-    /// Validates the values by the rules of SQS: the visibility timeout may be 0, and dead-letter
-    /// queues may be shared. Since format version 12, they may also be chained.
+    /// Validates by SQS's rules: the visibility timeout may be 0, and several queues may use one
+    /// dead-letter queue. Since format version 12, a dead-letter queue may have one of its own.
     bool sqs_ranges = false;
     // Since format version 12. The next two attributes are fixed when the queue is created.
     std::optional<bool> priorities{};  // delivers the highest priority first
-    std::optional<bool> fair{};        // prefers the message group with the fewest in flight
+    std::optional<bool> fair{};        // serves first the group with the fewest in-flight messages
     /// Validates the values by this broker's own ranges instead of the CMQ API's (limits.h), and
     /// lets dead-letter queues be shared and chained. Since format version 12.
     bool any_range = false;
     std::optional<bool> sqs_redrive{};  // dead-letters as SQS does. Since format version 13
-    /// Lets SQS and SNS messages have 1 MiB, whatever `max_message_bytes` is. A request that sets
-    /// only `max_message_bytes` turns this off. Since format version 13.
+    /// Allows SQS and SNS messages of up to 1 MiB, overriding `max_message_bytes`. Setting
+    /// `max_message_bytes` without this field ends the override. Since format version 13.
     std::optional<bool> sqs_sizes{};
     // Since format version 16.
-    std::optional<bool> results{};  // senders may fetch workers' results
+    std::optional<bool> results{};  // stores consumers' output for the senders to fetch
     /// `rate` limits the deliveries per hour; `pause` suspends deliveries for that many seconds.
     std::optional<std::int64_t> max_in_flight{}, rate{}, pause{};
     // Since format version 17.
@@ -86,7 +86,7 @@ struct SubscriptionChanges {
     std::optional<std::string_view> redrive_policy{};  // SNS's RedrivePolicy, stored verbatim
     /// The queue for messages that cannot be delivered to the subscribed queue. It need not exist.
     std::optional<std::string_view> redrive_queue{};
-    /// The subscription follows the rules of SNS: no message waits for a queue that does not exist.
+    /// Follows SNS's rules: if the target queue is missing, delivery fails instead of waiting.
     std::optional<bool> sns_rules{};
     /// SNS attributes that are stored and returned but mostly have no effect, as a JSON object.
     std::optional<std::string_view> kept{};
@@ -96,12 +96,13 @@ struct SubscriptionChanges {
     /// The seconds to wait before each retry of a push, from SNS. Since format version 16.
     std::optional<std::string_view> retry_delays{};
     std::optional<std::int64_t> burst{};  // the rate limit's burst size. Since format version 17
-    std::optional<std::string_view> accepted{};  // muted `cmq doctor` findings; format version 17
+    /// The kinds of finding that `cmq doctor` omits. Since format version 17.
+    std::optional<std::string_view> accepted{};
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
 
-/// Asks how many messages new queue or subscription settings would drop. Since format version 17.
+/// Asks how many messages would be dropped if these settings were applied. Since format version 17.
 struct PeekLoss {
     std::string queue{};
     std::optional<std::int64_t> retention{}, rewind{}, pause{}, max_age{};  // seconds
@@ -120,13 +121,13 @@ struct PredictedLoss {
     std::string text{};       // describes the loss; printed after "would drop" or "may drop"
     std::vector<std::string> settings{};  // API names of the settings that can cause the loss
 };
-/// A forecast of the messages that a change would drop; the answer to PeekLoss and PeekChange.
+/// The broker's forecast of the messages that a command, such as a change of settings, would drop.
 struct LossPeeked {
     std::uint64_t stored = 0, dropped = 0;  // undeleted messages: all, and those to be dropped
     std::uint64_t rewindable = 0;  // deleted messages that the change makes impossible to replay
-    /// The retention in seconds, if deliveries would be paused for longer than that; otherwise 0.
+    /// The message retention in seconds, if a delivery pause would outlast the retention; else 0.
     std::int64_t outlasted = 0;
-    std::vector<PredictedLoss> losses{};  // each kind of loss; empty for format version 17 queries
+    std::vector<PredictedLoss> losses{};  // data at risk, by cause; needs format version 18
 };
 
 /// Name-value pairs that clients attach to a queue. The broker does not interpret them.
@@ -152,14 +153,14 @@ struct Attributes {
     /// Dead-lettering follows the rules of SQS: a message that has reached `max_receives` moves to
     /// the dead-letter queue only at the next receive. Since format version 13.
     bool sqs_redrive = false;
-    /// Messages from SQS and SNS may have 1 MiB, whatever `max_message_bytes` is. Since version 13.
+    /// Allows SQS and SNS messages up to 1 MiB despite `max_message_bytes` (format version 13 on).
     bool sqs_sizes = false;
     bool results = false;  // senders may fetch the results of their jobs. Since format version 16
     std::int64_t max_in_flight = 0, rate = 0;  // limits; `rate` is deliveries per hour; 0: none
     /// For how many seconds deliveries are paused, or `forever`. API answers give the time left;
     /// the stored value is the one last set, and Throttle::paused_until is what takes effect.
     std::int64_t pause = 0;
-    std::int64_t burst = 0;  // deliveries that `rate` allows at once; 0: one second's worth
+    std::int64_t burst = 0;  // the rate limit's burst size, in deliveries; 0: one second's worth
     std::string accepted{};  // the kinds of finding that `cmq doctor` omits, comma-separated
     friend bool operator==(const Attributes&, const Attributes&) = default;
 };
@@ -176,12 +177,12 @@ struct SubscriptionAttributes {
     std::string confirmation{}, links{}, redrive_policy{}, redrive_queue{};
     bool sns_rules = false;
     std::string kept{};
-    /// The retention in seconds. The initial value is not used: until set, the topic's applies.
+    /// Seconds to keep messages. Ignored in favor of the topic's retention until a user sets it.
     std::int64_t retention = backlog_retention.usual;
     /// The limit on deliveries per hour (0: none), and the seconds for which deliveries are paused.
     std::int64_t rate = 0, pause = 0;
     std::string retry_delays{};
-    std::int64_t burst = 0;  // deliveries that `rate` allows at once; 0: one second's worth
+    std::int64_t burst = 0;  // the rate limit's burst size, in deliveries; 0: one second's worth
     std::string accepted{};  // the kinds of finding that `cmq doctor` omits, comma-separated
 };
 
@@ -192,13 +193,13 @@ struct OldSecret {
     friend bool operator==(const OldSecret&, const OldSecret&) = default;
 };
 
-/// How often the broker asks a producer about a transaction neither committed nor rolled back.
+/// The interval and maximum number of status checks that ask a producer about an open transaction.
 struct TransactionPolicy {
     std::int64_t query_interval = 0;  // seconds
     std::int64_t max_queries = 0;
 };
 
-/// How many messages the broker has dropped, by the name of the reason. No count is 0.
+/// How many messages the broker has dropped, by reason. Reasons without any drops are left out.
 using DropCounts = std::vector<std::pair<std::string, std::uint64_t>>;
 inline std::uint64_t total_of(const DropCounts& drops) {
     std::uint64_t total = 0;

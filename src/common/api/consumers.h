@@ -48,7 +48,7 @@ struct ConsumerView {
 /// there goes to another worker (broker/apply/withholding.h). 0: the consumer is not a worker.
 using WorkerId = Id<struct WorkerTag>;
 
-/// A worker's health, judged by how its jobs have ended; lower is better. The numbers are stored.
+/// A worker's health, judged by how its jobs ended; lower is better. Stored data uses these values.
 enum class Standing : std::uint8_t {
     succeeding = 0,
     untried = 1,
@@ -67,11 +67,11 @@ struct HealthyWorker {
     bool is_busy = false;  // The worker holds a message, or has just finished one.
 };
 
-/// Counts the ready messages that `worker` is not given, as other workers fail fewer jobs.
+/// Counts the ready messages that are held back from `worker` and left to more reliable workers.
 struct Withholding {
     std::uint64_t worker = 0, messages = 0;
     /// Why messages are withheld. True: the worker has failed three different jobs in a row.
-    /// False: they have only one attempt left, which is saved for a worker more likely to succeed.
+    /// False: each message has only one attempt left, which is saved for a more reliable worker.
     bool is_failing = false;
 };
 
@@ -81,7 +81,8 @@ struct ConsumerList {
     std::uint64_t unattributed = 0;         // messages in flight that no listed consumer holds
     bool tracks_workers = false;            // The broker tracks failed jobs (format version 18).
     std::vector<HealthyWorker> healthy_workers{};
-    std::vector<Withholding> withholdings{};  // workers that are passed over; format version 19
+    /// The unreliable workers from which ready messages are held back. Since format version 19.
+    std::vector<Withholding> withholdings{};
 };
 
 }  // namespace cmq::broker

@@ -1,5 +1,5 @@
-// api/diagnosis.h: the action Diagnose, the facts that shards supply for it, and its findings. The
-// rules are in diagnosis/diagnosis.h.
+// api/diagnosis.h: the request behind `cmq doctor`, the facts that shards supply for it, and the
+// problems that it reports. diagnosis/diagnosis.h derives the problems from the facts.
 #pragma once
 
 #include <chrono>
@@ -21,7 +21,7 @@ inline constexpr std::chrono::hours drop_window{1};  // how long dropped message
 
 /// A request for the problems and suggestions (`cmq doctor` findings) that the caller may see.
 struct Diagnose {
-    std::chrono::seconds idle{unattended_time.usual};  // how long messages may wait unreceived
+    std::chrono::seconds idle{unattended_time.usual};  // warn of messages unreceived for this long
     Namespace space{};                                 // the caller's namespace
     Rights rights{};
     std::vector<std::string> subjects{};  // names of queues etc. whose findings are listed in full
@@ -48,8 +48,8 @@ struct Diagnosis {
     std::vector<std::string> unchecked{};  // the checks that could not run, each as "WHAT: WHY"
 };
 
-/// Asks a shard for a page of diagnostic facts about the queues of the request's namespace, or of
-/// all if that is 0. Only nodes send this request. Since format version 16.
+/// Asks a shard for a page of diagnostic facts about the queues of the request's namespace.
+/// Namespace 0 means every namespace. Only nodes send this request. Since format version 16.
 struct CollectFacts {
     std::uint64_t from = 0;  // the queue id at which the page starts
 };
@@ -66,8 +66,8 @@ struct OldestAttempt {
 
     std::uint64_t id = 0, receives = 0;
     State state = State::ready;
-    /// The time since the message was first received, minus the queue's initial retry delay once it
-    /// has failed. If the queue was paused since then, counts from the end of the pause.
+    /// The time since the message was first received. After a failed attempt, the queue's initial
+    /// retry delay is subtracted. Time before the end of the queue's latest pause does not count.
     std::chrono::seconds age{0};
 };
 
@@ -82,10 +82,11 @@ struct Throughput {
 
 /// A point in a queue's expiry forecast: how many messages expire by then unless they are consumed.
 struct ExpiryStep {
-    std::chrono::seconds in{0};   // time from now until all of `messages` have expired
-    std::uint64_t messages = 0;   // messages that expire within `in`, counted cumulatively
-    std::uint64_t reachable = 0;  // how many can be delivered in time, given pause, rate and delays
-    bool is_near = false;         // The messages are in the last quarter of their retention.
+    std::chrono::seconds in{0};  // time from now until all of `messages` have expired
+    std::uint64_t messages = 0;  // messages that expire within `in`, counted cumulatively
+    /// How many messages can be delivered before expiry, despite pauses, rate limits and delays.
+    std::uint64_t reachable = 0;
+    bool is_near = false;  // The messages are in the last quarter of their retention.
 };
 
 /// The diagnostic facts about one queue, topic, subscription or other holder of messages.
@@ -97,7 +98,7 @@ struct QueueFacts {
     std::uint64_t id = 0;
     Namespace space{};  // the namespace as users see it, not an internal one derived from it
     Type type = Type::queue;
-    /// The object's name. A buffer of messages bound for another shard has their source's name.
+    /// The name of the queue, topic etc. An outbox for another shard is named after its source.
     std::string name{};
     std::string target{}, dead_letters{};  // destination and dead-letter queue; empty: none
     std::string failure{};                 // why the last delivery failed
@@ -128,10 +129,10 @@ struct QueueFacts {
     std::chrono::seconds oldest{0};    // the age of the message that expires first
     /// How long the push endpoint has been failing; set only if the endpoint has worked before.
     std::optional<std::chrono::seconds> failing_for{};
-    std::optional<std::uint64_t> body_bytes{};  // the message body's size, if `type` is `schedule`
+    std::optional<std::uint64_t> body_bytes{};  // for a schedule: the size of the body it sends
     bool delay_fits = false;                    // The delivery delay is below the retention.
-    /// One of the queue's next 64 messages was dead-lettered because its visibility timeout
-    /// expired. Since format version 19.
+    /// For a dead-letter queue: one of its next 64 messages came here because its visibility
+    /// timeout expired in the source queue. Since format version 19.
     bool has_timed_out_letter = false;
 };
 
@@ -139,7 +140,7 @@ struct ShardFacts {
     std::vector<QueueFacts> queues{};
     std::optional<std::uint64_t> next{};  // the queue id that starts the next page, if there is one
     bool is_partial = false;  // Some queues or topics are unavailable during a split or recovery.
-    // Only on the first page:
+    // The remaining fields are set only in the first page of a shard's paginated answer.
     std::vector<NamespaceView> namespaces{};
     std::vector<std::string> key_warnings{}, file_operators{};
 };

@@ -50,7 +50,6 @@ enum class Row : std::uint8_t {
     none_deleted,
 };
 
-/// Identifies an API error. Converts implicitly from either of the two enums that name errors.
 struct ErrorId {
     constexpr ErrorId(broker::Reason reason) : value(static_cast<int>(reason)), is_reason(true) {}
     constexpr ErrorId(Row row) : value(static_cast<int>(row)) {}
@@ -68,12 +67,12 @@ struct ErrorRow {
     Code status;
     std::string_view text;  // the text on the wire, which never changes; %s stands for a parameter
     std::string_view sentence{};  // a clearer wording for users; empty if `text` is clear
-    std::string_view remedy{};    // a CLI hint; KIND NAME stands for, say, "queue orders"
+    std::string_view remedy{};    // a CLI hint; its placeholder "KIND NAME" becomes "queue q1"
     std::string_view console{};   // the wording for the web console, if it needs its own
 };
 std::span<const ErrorRow> error_table();
-/// Returns the description of the API error `id`. The reasons out_of_range, batch_size and
-/// too_many_filters are not valid here: each maps to several errors, depending on Refusal::field.
+/// Returns the description of the API error `id`, which must not be a broker::Reason that maps to
+/// several errors depending on the parameter: out_of_range, batch_size or too_many_filters.
 const ErrorRow& error_row(ErrorId id);
 /// Returns whether `error` is the broker's refusal `id`, judged by its error number.
 bool is(const Error& error, ErrorId id);
@@ -93,11 +92,11 @@ inline constexpr std::string_view plan_failure = "cannot compute the next run: "
 Error error_of(int code, std::string_view message);
 /// Returns whether a broker's error `message` begins with the number of `id`, as in "(10100)".
 bool has_number(std::string_view message, ErrorId id);
-/// Returns whether the error number of `id` occurs in a raw `answer`; a cheap test before parsing.
+/// Returns whether the raw `answer` contains the numeric code of error `id`; a test before parsing.
 bool may_have_number(std::string_view answer, ErrorId id);
 bool says_majority_lost(std::string_view answer);
 bool says_console_off(std::string_view answer);
-/// Returns whether another cluster's error `message` says that a push to it had an invalid value.
+/// Returns whether the error `message` from a remote cluster says that we sent it an invalid value.
 bool says_bad_value(std::string_view message);
 
 /// The cause of a failed delivery, parsed from the error text that the broker recorded for it.

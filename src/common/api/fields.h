@@ -31,20 +31,19 @@ struct FieldPosition {
     Since since;
 };
 
-/// How a field appears in JSON. By default it is required unless it is a std::optional, a time is
-/// in milliseconds, and the client rejects a text with control characters.
+/// Flags for how a field appears in JSON. Without flags, all fields but a std::optional are
+/// required. Times are in milliseconds, and the client rejects texts with control characters.
 struct Shown {
     enum : unsigned {
-        added = 1U << 0,      // An older broker omits the field.
+        added = 1U << 0,      // The field may be absent, since older brokers do not send it.
         if_set = 1U << 1,     // The field is omitted if it is empty, false or 0.
         seconds = 1U << 2,    // The time is in seconds.
         digits = 1U << 3,     // The number is written as a JSON string.
         free_text = 1U << 4,  // The text may have control characters.
         any_bytes = 1U << 5,  // Control characters are allowed; invalid UTF-8 is replaced.
         required = 1U << 6,   // JSON must have the field, even if it is otherwise optional.
-        // The next two flags affect nested structs: omit details; use the field names of topics.
-        brief = 1U << 7,
-        topics = 1U << 8,
+        brief = 1U << 7,      // A nested struct is written in short form, with fewer fields.
+        topics = 1U << 8,     // A nested struct uses "topicName" for "queueName", and so on.
     };
 };
 

@@ -15,14 +15,16 @@ namespace cmq::broker {
 
 inline constexpr std::size_t flow_rows_max = 10'000, flow_text_bytes_max = 400;
 
-/// The kinds of FlowError that `cmq expect --strict` warns of: a program looked up a missing queue;
-/// a published message matched only a webhook that had not confirmed its subscription.
+/// Two kinds of event that `cmq expect --strict` warns of: a program looked up a missing queue; a
+/// published message matched only a webhook that had not confirmed its subscription.
 inline constexpr std::string_view flow_lookup = "lookup", flow_unconfirmed = "unconfirmed";
 
-/// Counts one kind of event that kept messages from their consumers, and describes the latest.
+/// Counts one kind of problem in message delivery, and describes its latest occurrence.
 struct FlowError {
-    std::string kind{};       // "attempt", "delete", "duplicate", "drop", "filter", "refusal ..."
-    std::string text{};       // describes the latest such event to users
+    /// What went wrong: "attempt" (a delivery failed), "delete" (a delete failed), "duplicate",
+    /// "drop", "filter" (no subscription matched), or "refusal ..." (a request was refused).
+    std::string kind{};
+    std::string text{};       // describes the latest occurrence of the error to users
     std::uint64_t count = 0;  // how many events of this kind have occurred
 };
 

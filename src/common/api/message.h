@@ -14,7 +14,7 @@
 namespace cmq::broker {
 
 using QueueId = Id<struct QueueTag>;      // never reused
-using Sequence = Id<struct SequenceTag>;  // position in a queue, given at send, from 0
+using Sequence = Id<struct SequenceTag>;  // a message's position in its queue, counted from 0
 using MessageId = Id<struct MessageTag>;  // a 10-bit Raft group and a 53-bit counter; never 0
 using Handle = Id<struct HandleTag>;      // receipt handle, 1 .. 2^63-1
 
@@ -40,8 +40,8 @@ enum class Protocol : std::uint8_t { pull = 1, queue = 2, http = 3, function = 4
 /// The schedule on which a failed push to an HTTP server is retried.
 enum class Retry : std::uint8_t { exponential_decay = 1, backoff = 2 };
 /// The form in which a subscriber gets a message. `envelope` is Amazon SNS's JSON wrapper; a queue
-/// gets it only if the message was published with one. `scf` is the event of Tencent's Serverless
-/// Cloud Function, with the message's tags in one string (since cluster format version 11).
+/// gets it only if the publish request included that form. `scf` is the input format of Tencent's
+/// Serverless Cloud Functions, with the message's tags in one string (since format version 11).
 enum class Content : std::uint8_t { json = 1, simplified = 2, envelope = 3, scf = 4 };
 
 /// The metadata that is sent and delivered with a message body. It is stored beside the body in the
@@ -90,7 +90,7 @@ struct Origin {
     std::string errors{};  // the tail of the consumer's stderr. Since cluster format version 16
 };
 
-/// Asks a worker to report a job's result. Both limits are 0 unless a sender waits for the result.
+/// Asks a worker to report a job's result. The `_max` fields are 0 unless a sender awaits it.
 struct ReportWanted {
     std::uint32_t output_bytes_max = 0;
     std::uint32_t attempts_max = 0;  // attempts allowed; 0: the dead-letter policy decides
@@ -119,7 +119,7 @@ struct Delivery {
     /// Distinguishes `id` from the same message id in another cluster; 0 for messages from before
     /// format version 13.
     std::uint32_t salt = 0;
-    std::optional<ReportWanted> report{};  // how to report the job's result, if the queue keeps any
+    std::optional<ReportWanted> report{};  // set if the consumer should report a processing result
 };
 
 }  // namespace cmq::broker

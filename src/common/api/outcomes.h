@@ -32,11 +32,12 @@ struct LeaseOutcome {
     std::string outcome{};       // a constant from `outcomes`; empty before format version 18
     std::int64_t delay = 0;      // seconds from the end of the lease until the message is ready
     std::string dead_letters{};  // the dead-letter queue to which the message went, or will go
-    std::string ended_by{};      // "release", "timeout" or "takeBack" if the lease had ended
+    /// If the lease was already over, why: "release", "timeout" or "takeBack" (receive undone).
+    std::string ended_by{};
     friend bool operator==(const LeaseOutcome&, const LeaseOutcome&) = default;
 };
 
-/// The dead-letter reason of a transaction never committed or rolled back. Since format version 18.
+/// The dead-letter reason of a transaction that its producer left open. Since format version 18.
 inline constexpr auto uncommitted_reason = "uncommitted transaction";
 
 }  // namespace cmq::broker

@@ -21,8 +21,8 @@ enum class Reason : std::uint8_t {
     body_too_large,
     batch_size,       // A batch must have 1 to 16 items; Refusal::field names the parameter.
     batch_too_large,  // The bodies of a batch are too large in total.
-    /// A delivery delay is too long or negative; the error detail names the parameter. If a shorter
-    /// retention would expire delayed messages before they are due, the detail is their count.
+    /// A delivery delay is too long or negative; Refusal::field names the parameter. If lowering a
+    /// queue's retention would expire messages that are still delayed, the field has their count.
     delay_out_of_range,
     queue_full,     // The queue holds its maximum number of messages.
     too_many_held,  // too many messages are in flight or delayed
@@ -81,10 +81,10 @@ enum class Reason : std::uint8_t {
     no_transactions,  // transactions would break the order of a FIFO queue's groups
     watch_gap,        // A client tailing the queue has missed messages; Refusal::field says why.
     not_permitted,    // The key lacks a right, which Refusal::field may name.
-    // The next reasons come from the state machine.
+    // The state machine produces the following reasons.
     namespace_missing,
     namespace_exists,
-    namespace_in_use,  // The namespace cannot be deleted; Refusal::field says what uses it.
+    namespace_in_use,  // Cannot delete the namespace; Refusal::field says what still uses it.
     too_many_namespaces,
     key_missing,
     key_exists,
@@ -94,7 +94,7 @@ enum class Reason : std::uint8_t {
     // done.
     moved,      // The queue or topic belongs to another shard, which Refusal::shard names.
     moving,     // A shard split is moving the queue or topic, or its shard is not serving yet.
-    no_spares,  // Too few nodes are free for a shard; Refusal::field may say how many it needs.
+    no_spares,  // Too few spare nodes for a shard; Refusal::field may give the number needed.
     shard_missing,
     cannot_split,       // The shard cannot be split; Refusal::field says why.
     shard_unavailable,  // The shard that Refusal::field names is unavailable.

@@ -11,7 +11,7 @@
 
 namespace cmq::broker {
 
-/// A ticket identifies a batch of jobs. An unnamed ticket is 32 random hex digits in lower case.
+/// The length of a generated ticket (the id of a batch of jobs), in random lower-case hex digits.
 inline constexpr std::size_t ticket_digits = 32;
 constexpr bool is_ticket(std::string_view text) {
     return text.size() == ticket_digits &&
@@ -19,7 +19,7 @@ constexpr bool is_ticket(std::string_view text) {
 }
 
 /// The longest name that a user can give a ticket (a batch of jobs). A named ticket keeps its
-/// inputs and results until it is deleted. Since version 17.
+/// inputs and results until it is deleted. Since format version 17.
 inline constexpr std::size_t ticket_name_bytes_max = 64;
 constexpr bool is_ticket_name(std::string_view text) {
     constexpr std::string_view allowed =
@@ -55,10 +55,10 @@ struct JobResult {
     std::uint32_t redeliveries_max = 0, redeliveries = 0;
     bool is_cancelled = false;  // The job was cancelled while it ran, so it is not retried.
     bool lacks_output = false;  // The job's stdout and stderr were dropped: the quota was full.
-    // Since version 18:
-    bool is_counted_failure = false;  // The job is included in its batch's count of failed jobs.
+    // The remaining fields need format version 18 or later.
+    bool is_counted_failure = false;  // The job is counted as failed in its job batch's totals.
     bool is_redriven = false;
-    std::string dead_letters{};  // the queue that got the job's latest dead letter; empty: none
+    std::string dead_letters{};  // the dead-letter queue that the job last went to; empty: none
     std::optional<std::uint64_t> dead_letter{};  // sequence number of its dead letter, if known
 };
 
@@ -68,23 +68,24 @@ struct TicketCounts {
     std::uint64_t finished = 0;   // ended jobs; may omit those whose message expired or was purged
     std::uint64_t succeeded = 0;  // jobs that succeeded and whose output is complete
     std::uint64_t collected = 0;
-    // Since version 17:
+    /// The name of this batch of jobs. This field and the following ones need format version 17.
     std::string name{};
-    std::string owner{};  // id of the creator's access key before any rotation; may be empty
+    /// The access key that created this job batch (its original id, if rotated); may be empty.
+    std::string owner{};
     std::uint64_t bytes = 0;
     std::int64_t age = 0;      // seconds since this batch of jobs was created
-    bool is_complete = false;  // The sender has submitted all jobs of this named batch.
-    // Since version 18:
+    bool is_complete = false;  // All jobs were submitted. Only for job batches that a user named.
+    // The remaining fields need format version 18 or later.
     std::uint64_t halt_after = 0;  // The batch halts after this many failed jobs; 0: no limit.
-    /// How many of the ticket's jobs failed (truncated output counts as failure) or were cancelled.
-    /// Both counts restart when the user retries the ticket's jobs.
+    /// How many jobs of this batch failed or were cancelled. A job whose output was truncated
+    /// counts as failed. Both counts restart when the user retries the batch.
     std::uint64_t failed = 0, cancelled = 0;
     bool is_halted = false;
     bool is_printed = false;  // The client that submitted the jobs has printed all their results.
     /// Seconds since the batch of jobs last changed; empty before format version 18.
     std::optional<std::int64_t> unchanged_for{};
-    /// Whether any `cmq` command has printed all job results since the batch last changed. Empty
-    /// until the cluster uses format version 19.
+    /// Whether the CLI has shown a user all results of this batch of jobs since the batch last
+    /// changed. Empty until the cluster uses format version 19.
     std::optional<bool> is_read{};
 };
 

@@ -30,7 +30,7 @@ struct Loss {
 inline constexpr auto loss_names =
     std::to_array<std::string_view>({"expiry", "overflow", "history", "tickets", "late", "givenUp",
                                      "undeliverable", "transactions", "removal"});
-/// The kinds of data loss that a broker can predict while the cluster uses format version 17.
+/// The only kinds of data loss that format version 17 can predict; later versions predict more.
 inline constexpr unsigned counted_by_peek_loss = Loss::expiry | Loss::overflow | Loss::history;
 
 /// Returns whether `loss` will certainly drop existing undeleted messages or job results.
@@ -38,23 +38,23 @@ inline bool drops_stored(const PredictedLoss& loss) {
     return loss.is_certain && loss.count > 0 && loss.kind != "history";
 }
 
-/// The kind of change to a setting that can lose data. For a boolean, off is lower than on.
+/// Says how a setting must change to put data at risk. Turning a boolean off counts as `lowered`.
 enum class When : std::uint8_t {
     lowered,
     raised,
     tightened,  // A limit is lowered; 0 counts as unlimited.
     relaxed,    // A limit is raised; 0 counts as unlimited.
     changed,
-    set,  // Data is at risk whenever the setting is assigned a nonzero value, even the same one.
+    set,  // Any assignment of a nonzero value puts data at risk, even if the value is unchanged.
 };
 
-/// Declares which kinds of Loss a setting or action can cause, and in which direction of change.
+/// Declares how an action or setting can lose data, and for a setting when (say, if it is lowered).
 /// There is no default constructor, so a setting or action without a Risk does not compile.
 class Risk {
 public:
     constexpr explicit Risk(unsigned losses, When when = When::changed)
         : parts_{{{losses, when}, {}}} {}
-    /// Returns a copy that adds the Loss bits `losses` for a setting that changes as `when` says.
+    /// Returns a copy with a second risk: a change of the kind `when` can cause `losses` (flags).
     constexpr Risk also(unsigned losses, When when) const {
         auto risk = *this;
         risk.parts_[1] = {losses, when};
@@ -110,7 +110,7 @@ constexpr Risk loses_nothing(std::string_view reason) {
     return risk;
 }
 
-/// A setting that is being changed in a risky direction, and the Loss bits that can result.
+/// A setting whose requested change can lose data. `kinds` has a bit for each kind of loss.
 struct RiskTaken {
     std::string_view name;
     unsigned kinds = 0;
