@@ -62,7 +62,7 @@ struct RotateKey {
 struct DeleteKey {
     std::string id{};
     bool force = false;  // delete the key even if no usable operator key would remain
-    /// A hash of the key's secret, to recognise it later as revoked. Since format version 17.
+    /// A hash by which the key's secret is later recognised as revoked. Since format version 17.
     std::string digest{};
 
     Traits traits() const {
@@ -73,13 +73,14 @@ struct DeleteKey {
     }
 };
 
-/// An access key as a node's key file declares it. The key's rights follow from its namespace.
+/// An access key as a node's key file declares it. A key of the default namespace gets the operator
+/// role; any other key gets every permission in its namespace except `browse`.
 struct DeclaredKey {
     std::string id{};
     Namespace space{};
     std::string sealed_secret{}, sealed_token{};
-    /// A keyed digest of the secret and the token, equal on all nodes. Replicas compare digests
-    /// because the state machine cannot decrypt secrets.
+    /// A keyed digest of the key's secret and session token, equal on all nodes. Replicas compare
+    /// digests because the state machine cannot decrypt secrets.
     std::string fingerprint{};
     bool enabled = true;
     bool allow_sha1 = true, allow_unsigned_at = true;
@@ -100,12 +101,11 @@ inline constexpr std::uint64_t tenant_page_max = 200;
 
 /// Lists namespaces. The answer is a NamespaceList, even for a single namespace.
 struct ListNamespaces {
-    /// The namespace to list; unset: all that the caller may see.
-    std::optional<std::string> space{};
+    std::optional<std::string> space{};  // the namespace to list; unset: all visible to the caller
     std::uint64_t offset = 0;
     std::uint64_t limit = tenant_page_max;
 };
-/// Lists access keys, or looks up one: by `id`, or by name if the namespace `space` is also given.
+/// Lists access keys, or looks up the one in `id`, which holds a key name if `space` is also set.
 /// As a special case, a lookup with `limit` 0 reports whether the key once existed and was removed.
 struct ListKeys {
     /// A namespace to filter by; unset: all visible to the caller.
@@ -116,13 +116,13 @@ struct ListKeys {
     std::uint64_t limit = tenant_page_max;
 };
 
-/// Adds an audit record for a cluster request that is not a command, such as making a join token.
-/// The node that received the request proposes it in the client's name; no API offers it.
+/// A command that only adds an audit record, for an action such as making a join token. No API
+/// offers this command: the node that performs the action submits it in the client's name.
 struct RecordCall {
     std::string action{}, target{}, detail{};
 
-    /// The audit action for an operator reading a namespace's messages. Equal reads within one
-    /// clock hour yield a single audit record. Since format version 17.
+    /// The audit action for an operator reading a namespace's messages. Reads with the same key,
+    /// target and detail are recorded at most once an hour. Since format version 17.
     static constexpr std::string_view read_action = "ReadMessages";
     bool is_read() const { return action == read_action; }
 

@@ -193,8 +193,9 @@ auto outcome_members(MaybeConst<JobResult> auto& v) {
 }
 auto members(MaybeConst<Worker> auto& v) { return std::tie(v.id, v.standing); }
 
-// An encoded struct begins with this marker and the fields that format version 16 added, unless
-// they all have their defaults. Its original fields follow. No older encoding begins this way.
+// Any struct that gained fields in format version 16 is encoded as: this marker, the new fields,
+// the original fields. If all new fields have their defaults, only the original fields are written.
+// No older encoding begins with this marker.
 inline constexpr std::uint64_t ledger_members_mark = 0xfedc'ba98'7654'3210U;
 auto ledger_members(MaybeConst<Quotas> auto& v) {
     return std::tie(v.subscriptions, v.schedules, v.delayed, v.scope, v.suspended);
@@ -203,11 +204,11 @@ auto ledger_members(MaybeConst<Usage> auto& v) {
     return std::tie(v.subscriptions, v.schedules, v.delayed);
 }
 
-// In an encoded struct, these markers introduce the fields added after version 16, newest first.
+// These markers precede a struct's encoded fields of format version 17 and 18. 18 is written first.
 inline constexpr std::uint64_t successor_members_mark = ledger_members_mark + 1;
 inline constexpr std::uint64_t outcome_members_mark = ledger_members_mark + 2;
 
-/// Encodes numbers, strings, containers, and structs whose fields a `members` function lists.
+/// Encodes numbers, strings, containers and structs. A struct needs a `members` overload.
 struct FieldWriter {
     Encoder& out;
 
@@ -274,7 +275,7 @@ struct FieldWriter {
     }
 };
 
-/// Reads what a FieldWriter wrote. The decoder tells whether that succeeded.
+/// Reads what a FieldWriter wrote. Check `in.ok()` afterwards to detect malformed input.
 struct FieldReader {
     Decoder& in;
 

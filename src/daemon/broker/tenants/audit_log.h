@@ -68,10 +68,10 @@ private:
     std::optional<Head> head_;  // retention limits and next record number; unset until a write
     std::map<std::uint64_t, Entry> entries_;  // by record number, and so in order of time
     std::map<Namespace, std::deque<std::uint64_t>> by_space_;  // record numbers, oldest first
-    /// Ids of records of cancelled messages and confirmed transactions. These can be frequent, so a
-    /// full log drops them first while they exceed half of a namespace's limit.
+    /// Ids of the audit records for cancelling a message or confirming a transaction. A full log
+    /// drops these frequent records first while they exceed half of the per-namespace record limit.
     std::map<Namespace, std::deque<std::uint64_t>> of_producers_;
-    /// Ids of the records of operators reading messages, which a full log drops first.
+    /// Ids of the audit records of operators' message reads. A full log drops such records first.
     std::map<Namespace, std::deque<std::uint64_t>> of_reads_;
     std::uint64_t hashes_ = 0;  // the sum of the hashes of all entries
     std::vector<AuditRecord> announced_;

@@ -18,7 +18,7 @@ struct AuditSummary {
 };
 
 /// Returns the audit summary of `command`; nothing for message traffic and housekeeping. `reply` is
-/// the command's answer; for a DeleteNamespace, it is a list with the deleted namespace.
+/// the command's answer. For a DeleteNamespace, `reply` must list the deleted namespace.
 std::optional<AuditSummary> summary_of(const Command& command, const Reply& reply,
                                        FormatVersion format);
 

@@ -7,10 +7,10 @@
 //     an entry was changed               applies if no API call has changed the key, and the key is
 //                                        still as this node last read it, or there is no other node
 //
-// A node's first file has no earlier version. It is imported if the node is the only member, is the
-// first to have a file, or was a member before format version 14 made keys cluster-wide. Then a key
-// that any file disables is disabled, and the oldest member's file wins other conflicts. The first
-// file of a node that joined later is only recorded.
+// The first time that a node reports its file, the keys are added to the cluster in three cases:
+// the node is the only member; no other node has reported a file; or the node was a member before
+// format version 14 made keys cluster-wide. In a conflict, a key that any file disables is
+// disabled; otherwise the oldest member's file wins. Any other first report is only a baseline.
 #pragma once
 
 #include <string>
@@ -28,9 +28,9 @@ void declare_keys(Tenants& tenants, const DeclareKeys& command, const std::vecto
 /// because the key was changed through the API or another node's file defines it differently.
 std::vector<std::string> ignored_entries(const Tenants& tenants, NodeId node);
 
-/// Returns up to 200 warnings about access keys that some nodes' key files lacked when an upgrade
-/// made keys cluster-wide. Such a key now works on all nodes, though it may have been left out to
-/// revoke it. A warning lasts until the files agree, or the key is changed through the API.
+/// Returns up to 200 warnings, each about an access key that only some nodes had before the upgrade
+/// to cluster-wide keys. All nodes now accept the key, even if it was removed from some to revoke
+/// it. A warning lasts until all key files agree, or the key is changed through the API.
 std::vector<std::string> ignored_omissions(const Tenants& tenants);
 
 }  // namespace cmq::broker

@@ -42,8 +42,8 @@ struct DeletedKey {
     std::string origin{}, successor{};
 };
 
-/// Returns the id of the tombstone (DeletedKey) that records a former access key name or, without
-/// `key`, a former namespace name. No real key has such an id.
+/// Returns the id for a tombstone that records that the access key name `key` was once in use, or
+/// the namespace name `space` if `key` is empty. The id cannot collide with a real access key's id.
 std::string id_of_name(std::string_view space, std::string_view key = {});
 
 /// The settings that a node's key file gives to one access key.
@@ -60,7 +60,7 @@ enum class Ignored : std::uint8_t {
     by_other_file,
     bad_namespace,
     joined,
-    /// A warning only: the entry applies, but another node lacked it when keys became cluster-wide.
+    /// A warning only: the key works, but some node lacked it before the upgrade to shared keys.
     omitted_elsewhere,
 };
 struct FileEntry {
@@ -136,7 +136,7 @@ public:
     void remove_key(const std::string& id, bool by_file = false);
     const DeletedKey* find_deleted(const std::string& id) const;
     void remember(DeletedKey deleted);  // adds or replaces a tombstone
-    /// Copies the tombstones of deleted keys' names when namespace `from` is renamed to `to`.
+    /// On renaming namespace `from` to `to`, copies the record of its deleted keys' names to `to`.
     void copy_history(std::string_view from, std::string_view to);
     void keep_deleted(const std::string& id);  // makes the deleted key's tombstone permanent
     void remove_expired(Stamp now);  // removes expired temporary keys; permanent keys stay listed
@@ -150,11 +150,11 @@ public:
     /// by `key`, or by keys that it replaced by rotation.
     std::vector<std::uint64_t> links_of(std::string_view key) const;
 
-    /// Call after each command. If it changed namespaces or keys, sets their version to `index`.
+    /// Call after each applied command. If it changed a namespace or key, as_of() becomes `index`.
     void finish(LogIndex index) {
         if (std::exchange(has_changed_, false)) head_.edit(0) = index;
     }
-    /// Sets the version of the namespaces and keys, after copying them from the first shard.
+    /// Call after copying namespaces and keys from the cluster's registry, with the copy's version.
     void set_as_of(LogIndex version) {
         has_changed_ = false;
         head_.edit(0) = version;
@@ -166,9 +166,9 @@ public:
     bool load(const Row& row);  // returns false if the row is damaged
     std::uint64_t hash(std::uint64_t seed) const;
 
-    RowTable<RotationState> rotation;  // the cluster secrets' rotation, in row 0; empty before any
+    RowTable<RotationState> rotation;  // state of secret rotation, in row 0; empty if never rotated
     RowTable<Quotas, ledger_format> defaults;  // one row, number 0: quotas for new namespaces
-    /// Maps the id of a subscription, schedule or dead-letter source queue to its creator's key.
+    /// The access key that set up each subscription, schedule or queue's dead-lettering, by its id.
     RowTable<std::string> links;
 
 private:
@@ -189,7 +189,7 @@ private:
     std::map<std::string, std::uint64_t, std::less<>> keys_by_id_, deleted_by_id_;
     /// (namespace, lower-case name, id) of each named key. Names may collide during a bulk update.
     std::set<std::tuple<Namespace, std::string, std::string>> key_names_;
-    std::set<std::uint64_t> forgettable_;   // tombstones that may be evicted, oldest first
+    std::set<std::uint64_t> forgettable_;   // row numbers of evictable key tombstones, oldest first
     std::set<std::uint64_t> declared_;      // tombstones of keys that a key file declared
     SharedMap<KeyDefinition> definitions_;  // all key definitions; snapshots share this map
     std::map<Namespace, KeyCounts> counts_;

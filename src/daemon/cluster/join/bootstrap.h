@@ -4,11 +4,11 @@
 // answers with its own. A node without data waits until one of two things happens:
 //
 //   - It hears from a member of an existing cluster. It then joins that cluster.
-//   - All seeds have reported no data for `quiet_time`. The first seed then creates the cluster.
+//   - For `quiet_time`, all seeds answer that they are empty. The first seed creates the cluster.
 //
 // A node never creates a cluster while a seed is unreachable, or once it has heard from a member.
 //
-// The connections are in node/seeds.h, the join in join.h, and the reasons in DECISIONS.md (D13c).
+// See node/seeds.h for the connections, join.h for joining, and DECISIONS.md (D13c) for the design.
 #pragma once
 
 #include <chrono>
@@ -27,12 +27,12 @@
 namespace cmq::cluster {
 
 inline constexpr std::size_t seeds_max = 9;
-/// How long all seeds must report no data before a cluster is created. Members that are not seeds
-/// have that long to contact a seed.
+/// How long all seed nodes must keep answering that they are empty before a cluster is created. If
+/// a cluster already exists on other nodes, its members have that long to contact a seed.
 inline constexpr std::chrono::seconds quiet_time{10};
 /// A node counts as unreachable once its last greeting (a periodic status message) is this old.
 inline constexpr std::chrono::seconds greeting_lifetime{4};
-/// How long a joining node waits for unreachable seeds, which may belong to another cluster.
+/// How long a node waits for silent seeds before joining, in case they report a different cluster.
 inline constexpr std::chrono::seconds conflict_time{2};
 static_assert(greeting_lifetime < quiet_time);
 
@@ -53,17 +53,17 @@ struct Greeting {
     friend bool operator==(const Greeting&, const Greeting&) = default;
 };
 std::string encode(const Greeting& greeting);
-/// Decodes a greeting, and ignores fields that a later release appends. errors  corrupt.
+/// Decodes a greeting, ignoring fields that a later release appends. Fails with `corrupt`.
 Result<Greeting> decode_greeting(std::string_view bytes);
 
-/// Decides from the seed nodes' greetings whether an empty node waits, joins or creates a cluster.
+/// Decides from the seeds' status whether a node without data waits, joins or creates a cluster.
 class Bootstrap {
 public:
     /// Bugs that tests plant to prove that they would be noticed. Only tests set this.
     enum class Planted {
         none,
-        found_on_silence,  // creates a cluster even though a seed node is unreachable
-        ignore_callers,    // overlooks an existing cluster whose members contact this node
+        found_on_silence,  // the node creates a cluster even though a seed node is unreachable
+        ignore_callers,    // the node ignores members of an existing cluster that contact it
     };
 
     struct Wait {
@@ -76,7 +76,8 @@ public:
     };
     using Decision = std::variant<Wait, Found, Join>;
 
-    /// `self` describes this node: it lists a seed, and says `joining` if it ever saw a cluster.
+    /// `self` is this node's status. `self.seeds` must not be empty, and `self.standing` must be
+    /// `joining` if this node has ever seen a cluster.
     explicit Bootstrap(Greeting self, Planted planted = Planted::none,
                        std::chrono::seconds quiet = quiet_time);
 
@@ -108,7 +109,7 @@ private:
     std::chrono::seconds quiet_time_;
     std::vector<std::optional<Heard>> answers_;  // the latest answer of each seed
     std::map<std::string, Heard> callers_;       // members that contacted this node, by address
-    std::optional<Steady> member_since_;         // since when a cluster member has been in contact
+    std::optional<Steady> member_since_;         // when this node began to hear from a member
     std::optional<Steady> quiet_since_;  // since when all conditions for creating a cluster hold
 };
 
@@ -123,21 +124,21 @@ public:
     void answered(std::size_t seed, const Greeting& answer);
     void lost(std::size_t seed);
     void called(const Greeting& caller);
-    /// Succeeds once the cluster has formed. errors  unavailable, with the progress so far.
+    /// Succeeds once the cluster has formed. Until then, fails with `unavailable` and the progress.
     Status ready() const;
 
 private:
     std::size_t replicas() const;
 
     std::string cluster_;
-    /// For each seed node that holds the cluster's data, an id that detects a node listed twice.
+    /// The process id of each seed that has the data, so a seed with two addresses counts once.
     std::vector<std::optional<std::uint64_t>> holders_;
     bool is_formed_;
 };
 
-/// Returns the member that a node without data replaces, or 0: an unreachable one with the same
-/// peer address and name, or the same address if the member's name is unknown.
-/// errors  unavailable: a member at that address still counts as up.
+/// Returns the id of the unreachable member that an empty node with `name` and `peer_address`
+/// replaces. The address must match, and so must the member's name if known. Returns 0 if no member
+/// matches. Fails with `unavailable` if a member at that address still counts as up.
 Result<broker::NodeId> member_to_replace(const broker::ClusterView& cluster, std::string_view name,
                                          std::string_view peer_address);
 

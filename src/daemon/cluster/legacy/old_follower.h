@@ -1,6 +1,6 @@
-// cluster/legacy/old_follower.h: serves the HTTP requests that a follower of an older release
-// relays for its clients, until the cluster reaches format version broker::call_format
-// (cluster/legacy/relay.h). The router calls this code through Router::Options::on_legacy.
+// cluster/legacy/old_follower.h: serves client HTTP requests relayed by followers that run an older
+// release. They relay requests until the cluster reaches format version 5 (cluster/legacy/relay.h).
+// The router calls this code through Router::Options::on_legacy.
 #pragma once
 
 #include <functional>
@@ -18,18 +18,18 @@
 
 namespace cmq::cluster {
 
-/// The handlers, one for each API, of client requests that a follower of an older release relays.
+/// One handler per API, for client requests relayed by followers that run an older release.
 struct RelayTargets {
     std::function<void(RelayedRequest relayed, const Responder& reply)> http;
     std::function<void(const net::Request& request, const std::function<void(net::Response)>& send)>
         join;
 };
 
-/// Passes the request in `bytes` to its handler in `targets`. Replies with an error if malformed.
+/// Passes the request in `bytes` to its handler in `targets`. A malformed request gets an error.
 void serve_relayed(std::string_view bytes, const Responder& reply, const RelayTargets& targets);
 
-/// A client request relayed by a follower of an older release. The base `Exchange`, of the HTTP
-/// API, authenticates the request and builds the response; this class sends that to the follower.
+/// A client request relayed by a follower that runs an older release. The base class `Exchange`
+/// authenticates the request and builds the HTTP response, which this class sends to the follower.
 template <class Exchange>
 class RelayedExchange final : public Exchange {
 public:

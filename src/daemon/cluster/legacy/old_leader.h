@@ -12,8 +12,8 @@
 
 namespace cmq::cluster {
 
-/// A mix-in for calls that began as signed HTTP requests. Only such calls can be relayed to a
-/// leader of an older release; any other call is refused as not_leader.
+/// A mix-in for client requests that arrived as signed HTTP. Only these can be relayed to a leader
+/// that runs an older release; any other request is refused as not_leader.
 class Relayable {
 public:
     virtual const net::Request& signed_request() const = 0;
@@ -24,8 +24,8 @@ protected:
     ~Relayable() = default;
 };
 
-/// Checks that a request to join the cluster can reach the leader. Fails with `invalid` if the
-/// leader is another node, and may run a release too old to read the forwarded request.
+/// Checks that a request to join the cluster can reach the leader. Fails with `invalid` if another
+/// node is the leader and `in_force` is below format version 5: that node may not understand it.
 Status check_join_is_routable(broker::FormatVersion in_force, bool is_led_elsewhere);
 
 }  // namespace cmq::cluster

@@ -1,8 +1,8 @@
 // cluster/route/fan_out.h: serves client requests that involve several shards. It does no I/O.
 //
 //   - Lists, the audit log, message traces and usage are merged from the shards that may have any.
-//   - So are the messages in transit between shards, and the resources that an access key set up.
-//     These two answers name the shards that did not respond.
+//   - Two more lists are merged: messages in transit between shards, and resources created with a
+//     given access key. If a shard does not respond, these two lists name it instead of failing.
 //   - A queue's description includes the queues in other shards that dead-letter to it.
 //   - A subscription's description says whether its target queue in another shard is missing.
 //   - A command that names a target queue, such as a dead-letter queue, has that target checked.
@@ -32,8 +32,8 @@ struct FanOutPorts {
     const Clock* clock = nullptr;
     /// Sends a call to a single shard. The continuation runs once, on any thread.
     std::function<void(Call, engine::Continuation)> ask{};
-    /// Called once, with the answer for the client. Gets nullopt if the other shards only had to
-    /// validate the request, which must now go to its own shard. Keeps the request's data alive.
+    /// Called once, with the answer for the client. nullopt means that the cross-shard checks
+    /// passed, and the request must now be routed as usual. The callback owns the request's data.
     std::function<void(const std::optional<broker::Answer>&)> done{};
 };
 

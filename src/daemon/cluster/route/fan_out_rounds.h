@@ -13,8 +13,8 @@ using Reason = broker::Reason;
 using PartAnswers = std::vector<broker::Answer>;
 
 inline constexpr std::uint64_t whole_list = UINT32_MAX;  // a page size that means "no limit"
-/// How long a request to describe a queue waits for other shards to list what sends messages to it.
-/// The answer omits the senders in a shard that is down, instead of failing.
+/// When describing a queue, how long to wait for other shards to list the queues and topics that
+/// feed it. If a shard is down, the description omits that shard's entries instead of failing.
 inline constexpr std::chrono::seconds sources_timeout{1};
 /// How long to wait for each shard when the merged answer may omit, and name, unresponsive shards.
 inline constexpr std::chrono::seconds optional_part_timeout{5};
@@ -60,7 +60,7 @@ std::vector<std::vector<Item>> lists_in(PartAnswers& answers, std::vector<Item> 
     return lists;
 }
 
-/// The page that a client requests of a list that is merged from several shards.
+/// The page that a client wants from a list that spans several shards.
 struct WantedPage {
     broker::Namespace space{};
     std::string_view search{};
@@ -71,27 +71,28 @@ struct WantedPage {
 struct NamedLink {
     broker::Namespace space{};  // the customer's namespace, which contains both queues
     std::string_view target{};
-    std::string_view field{};   // the API parameter to blame if the target queue is missing, if any
+    std::string_view field{};   // the API parameter that an error names; may be empty
     std::string_view source{};  // the queue that the command creates or configures, if any
     const broker::AttributeChanges* changes = nullptr;  // the queue settings in the command, if any
 };
 
 /// Returns whether `call` asks for a list that must be merged from several shards.
 bool is_list_of_shards(const Call& call);
-/// Merges the shards' pages of the audit log, newest first, taking the log's limits from the first
-/// answer. A page is complete only down to its cursor, so the result ends at the highest cursor.
+/// Merges the shards' pages of the audit log into at most `limit` records, newest first. The result
+/// stops where the first unfinished page does, because older records could have gaps. The retention
+/// settings come from the first answer.
 broker::AuditPage merged_audit(PartAnswers& answers, std::uint64_t limit);
 /// Merges the shards' message traces, and drops the duplicates of events from before a shard split.
 broker::TrackFound merged_trace(PartAnswers& answers, std::uint64_t limit);
 
-/// Returns the second queue, such as a dead-letter queue, that the command in `call` refers to.
+/// Returns the target queue, such as a dead-letter queue, that the client's request names, if any.
 std::optional<NamedLink> link_named_by(const Call& call);
 /// Returns whether one shard serves `call`, but the answer refers to queues or topics that may be
 /// in other shards, such as the sources of a dead-letter queue.
 bool shows_links(const Call& call);
 /// Returns the command of `call` if it deletes a queue, else null. DeleteQueue also deletes topics.
 const broker::DeleteQueue* queue_deletion_in(const Call& call);
-/// Builds an internal call that describes `queue`, exempt from the client's rate limit.
+/// Builds an internal request for the attributes of `queue`. The request is not rate-limited.
 Call look_up_call(broker::Namespace space, std::string_view queue);
 
 /// Serves one call by asking several shards in rounds of parallel requests, one round at a time.
@@ -110,27 +111,28 @@ private:
     Call part_for(ShardId shard) const;
     Call part_for(ShardId shard, broker::Query part) const;
     std::vector<Call> parts_for_all_shards() const;
-    /// Builds one call that asks `question` for each shard that stores data of namespace `space`.
+    /// Builds one request per shard that stores data of namespace `space`. Each asks `question`.
     std::vector<Call> parts_of_list(broker::Namespace space,
                                     const broker::Question& question) const;
-    /// Builds an internal call with the query `part` for each of `shards`, exempt from rate limits.
+    /// Builds one internal request per shard in `shards`. Each runs `part`, free of rate limits.
     std::vector<Call> own_calls(const std::vector<ShardId>& shards, broker::Query part,
                                 std::chrono::seconds timeout) const;
-    /// Sends the client's call to its shard. A refusal ends the call; a reply is stored for `then`.
+    /// Sends the client's request to the shard that owns its queue or topic. On success, stores the
+    /// reply in `reply_` and calls `then`. A refusal goes straight to the client.
     void ask_owner(std::function<void()> then);
     /// Sends `calls` in parallel, and passes all answers, including refusals, to `then`.
     void ask_each(const std::vector<Call>& calls, Then then);
     /// Sends `calls` in parallel, and passes the replies to `then`. If one is refused, the client's
     /// request fails instead, or starts over if the refusal reveals another shard to ask.
     void ask_all(const std::vector<Call>& calls, Then then);
-    /// Updates the set of shards to ask if a refusal shows it to be stale; returns whether it did.
+    /// Returns true, and updates the shards to query, if `answer` reveals a moved or removed shard.
     bool widen(const broker::Answer& answer);
     void finish(broker::Reply reply) const { ports_.done(broker::Answer{std::move(reply), {}}); }
     void refuse(Reason reason, std::string field) const;
     void refuse_without(ShardId shard) const {
         refuse(Reason::shard_unavailable, "shard " + std::to_string(shard.value));
     }
-    /// Answers the client with `refusal`; without one, lets the request proceed to its own shard.
+    /// Sends `refusal` to the client. Given nullopt, lets the client's request be routed as usual.
     void conclude(std::optional<broker::Refusal> refusal) const;
 
     void list();
@@ -157,15 +159,15 @@ private:
     void follow_chain(const NamedLink& link, std::string next);
     void check_link(const NamedLink& link, broker::DeadLetterLink facts);
     void check_deletion(const broker::DeleteQueue& deletion);
-    /// If a queue look-up failed to tell whether the queue exists, ends the call and returns true.
+    /// If a queue look-up got an error other than "no such queue", fails the request; returns true.
     bool has_failed(const broker::Answer& answer) const;
 
     const FanOutPorts ports_;
     const std::shared_ptr<const Call> call_;
-    std::vector<ShardId> asked_{};                // the shards asked for a list, ascending
+    std::vector<ShardId> asked_{};                // the shards that a listing queries, ascending
     broker::Reply reply_{};                       // the reply for the client, as built so far
     broker::QueueView source_{}, target_{};       // a queue, and its proposed dead-letter queue
-    std::set<std::string, std::less<>> chain_{};  // the proposed target's dead-letter chain
+    std::set<std::string, std::less<>> chain_{};  // queues seen in the dead-letter cycle check
 };
 
 }  // namespace cmq::cluster

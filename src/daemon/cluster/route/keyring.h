@@ -11,19 +11,19 @@
 
 namespace cmq::cluster {
 
-/// Holds a node's table of access keys. Thread-safe. A request pins only its key, not the table.
+/// A node's table of access keys. Thread-safe. A request keeps only its key alive, not the table.
 class Keyring {
 public:
     std::shared_ptr<const auth::Credentials> table() const;
-    /// Returns the keys most recently removed since this node started, all flagged as disabled and
-    /// outdated. They only serve to tell a client with a revoked key from an unknown client.
+    /// Returns the last few keys that were removed while this node was running, all disabled and
+    /// with `is_outdated` set. They only serve to distinguish a revoked key from an unknown one.
     std::shared_ptr<const auth::Credentials> former() const;
     broker::Quotas quotas_of(broker::Namespace space) const;
-    /// Installs `table`, and flags changed or removed keys as outdated for requests that hold them.
+    /// Installs `table`. Sets `is_outdated` on changed or removed keys, which may still be in use.
     void replace(auth::Credentials table);
 
-    /// Returns the current version of `key`, with a look-up only if it has changed. Returns null if
-    /// the key is deleted, disabled or expired, or its id now has another secret or namespace.
+    /// Returns the current version of `key`; searches the table only if `key->is_outdated`. Returns
+    /// null if the key is deleted, disabled or expired, or its id has another secret or namespace.
     auth::Key latest(const auth::Key& key) const;
     /// Returns the access key `id`, for a call that another node has authenticated. For an id not
     /// yet known here, returns a placeholder without rights; latest() later finds the real key.

@@ -19,7 +19,7 @@ namespace cmq::cluster {
 /// Counts the client requests that this node has refused recently, for diagnosis. Thread-safe.
 class RefusalLog {
 public:
-    /// Returns whether to count `reason`; routine ones (empty queue, new leader or shard) are not.
+    /// Returns whether `reason` is worth counting. An empty queue, a failover or a redirect is not.
     static bool keeps(broker::Reason reason);
     /// Counts a refusal by the router or the broker. `quotas` are those of the call's namespace.
     void add(const Call& call, const broker::Refusal& refusal, const broker::Quotas& quotas,

@@ -1,12 +1,12 @@
-// cluster/route/shard_route.h: decides which shard a call goes to, and what follows from its
-// answer. It does no I/O: the router and the simulator carry out the steps.
+// cluster/route/shard_route.h: decides which shard and node a request goes to, and whether to
+// retry it. It does no I/O: the router or the simulator sends the requests.
 //
 // A call for this node's own shard is tried locally, and then at that shard's leader. A call for
 // another shard goes to its last known leader, or else to its nodes in turn. Routing starts over if
 // the queue has moved or is moving to another shard, or if the chosen node is not the leader.
 //
-// A node's own shard is the one in which its copy of the cluster's registry lists it as a replica.
-// A node without such a copy belongs to shard 1, and sends all calls there.
+// A node looks up which shard it is a replica of in its local copy of the cluster's registry.
+// A node without such a copy belongs to the first shard, and sends all calls there.
 #pragma once
 
 #include <atomic>
@@ -23,13 +23,13 @@
 
 namespace cmq::cluster {
 
-/// Routes calls to shards and their leaders. Thread-safe; the replicas of a cluster with only one
-/// shard route without taking a lock.
+/// Routes calls to shards and their leaders. Thread-safe. In a cluster with a single shard, routing
+/// on a replica takes no lock.
 class ShardRoutes {
 public:
     explicit ShardRoutes(NodeId self) : self_(self) {}
 
-    void know(SharedDirectory directory);  // takes the cluster's registry, unless it is outdated
+    void know(SharedDirectory directory);  // stores the list of nodes and shards, unless outdated
     /// Records the leader of `shard`, as reported by the first shard's leader. Returns the previous
     /// leader if the leader has changed and `shard` is not this node's own; otherwise 0.
     NodeId hint_leader(ShardId shard, NodeId leader);

@@ -19,19 +19,19 @@ inline constexpr char give_back_mark = 2;
 inline constexpr char check_back_mark = 3;
 /// The first byte of a request for a node's TCP address (node/tcp_routes.h).
 inline constexpr char tcp_address_mark = 4;
-/// The prefix of requests between nodes about access keys (node/key_calls.h). New kinds of request
-/// also start with 0 and a letter: 1 to 4 are taken, and a higher first byte is the format version
-/// of a forwarded client request.
+/// The prefix of requests between nodes about access keys (node/key_calls.h). A new kind of request
+/// must also use a zero byte and a letter. First bytes 1 to 4 are in use, and a higher first byte
+/// is the format version of a forwarded client request.
 inline constexpr std::string_view keys_mark{"\0k", 2};
 inline constexpr std::string_view secrets_mark{"\0s", 2};  // secret rotation (node/rotation.h)
-inline constexpr std::string_view health_mark{"\0h", 2};   // health checks (node/health_survey.h)
-// "\0d" is taken by cluster/shards/surroundings.h.
+inline constexpr std::string_view health_mark{"\0h", 2};   // prefix of health check requests
+// The prefix of a zero byte and 'd' marks requests about shards (cluster/shards/surroundings.h).
 
 std::string encode(const engine::GiveBack& given);
 /// Decodes a list of in-flight messages to make visible again. Fails with `corrupt` if malformed.
 Result<engine::GiveBack> decode_given(std::string_view bytes);
 
-/// Builds the request that releases the received messages in `given`, an encoded GiveBack.
+/// Builds a request to release in-flight messages for redelivery. `given` is their encoded list.
 std::string give_back_call(std::string_view given);
 /// If `call` asks to release in-flight messages, returns their encoded list; otherwise nothing.
 std::optional<std::string_view> given_back(std::string_view call);

@@ -1,11 +1,11 @@
 // cluster/shards/agent.h: runs a node's background work for sharding, without threads or I/O.
 //
-// Shard 1 maintains the cluster registry (nodes, shards, keys). Every node reports its status to
-// shard 1's leader (coordinator.h), and gets registry updates in return. Each shard's leader also
-// commits those updates to its own Raft log, relays messages to other shards, and after a repair
-// finds out which queues its shard owns (recovery.h).
+// The first shard maintains the cluster's registry (nodes, shards, keys). Every node reports its
+// status to that shard's leader (coordinator.h), and gets registry updates in return. Each shard's
+// leader also commits those updates to its own Raft log, and relays messages to other shards. After
+// disaster recovery, it finds out which queues its shard owns (recovery.h).
 //
-// The agent is idle until the node has the registry, or shard 1's leader asks for a report.
+// The agent is idle until the node has the registry, or the first shard's leader asks for a report.
 #pragma once
 
 #include <functional>
@@ -24,8 +24,8 @@ public:
     ShardAgent(Surroundings& surroundings, SharedDirectory known);
     ~ShardAgent();
 
-    /// Does the sharding work that is due. Call it after each callback into the agent, after a
-    /// change of this node's own status (Surroundings::local), and at `next_wake`.
+    /// Sends any status reports and messages to other shards that are due. Call it at `next_wake`,
+    /// after any request or reply reaches the agent, and when the local replica's status changes.
     void advance();
     std::optional<Steady> next_wake() const;
 

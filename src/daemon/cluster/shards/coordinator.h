@@ -1,6 +1,6 @@
-// cluster/shards/coordinator.h: the sharding work of the first shard's leader. It collects status
-// reports from all nodes, announces changes of the node registry, and commits the node assignments
-// from steward.h. Reports are not stored: a new leader has them all again within a second.
+// cluster/shards/coordinator.h: manages all shards from the leader of the first shard, which stores
+// the cluster's registry. It collects all nodes' status reports, announces registry changes, and
+// assigns nodes to shards (steward.h). Reports are not stored: a new leader gets them in a second.
 #pragma once
 
 #include <deque>
@@ -17,7 +17,8 @@ class Coordinator {
 public:
     explicit Coordinator(Surroundings& surroundings) : around_(surroundings) {}
 
-    /// Does the work that is due. The node registry `directory` is null except on shard 1's leader.
+    /// Announces registry changes and reassigns nodes, if due. `directory` is the cluster's
+    /// registry if this node is the first shard's leader, which manages all shards; else null.
     void advance(const SharedDirectory& directory);
     std::optional<Steady> next_wake() const;
     bool is_active() const { return directory_ != nullptr; }
@@ -34,7 +35,7 @@ private:
     struct Wish {
         broker::PlanShard what{};
         engine::Continuation done{};
-        /// The split's plan; set once the shard to split has said which queues would move.
+        /// The split's plan. Unset until the source shard has reported which queues would move.
         std::optional<broker::ShardPlan> preview{};
         unsigned attempts = 0;
         std::optional<broker::SplitCause> cause{};  // set only for an automatic split
@@ -69,7 +70,7 @@ private:
     std::deque<Wish> wishes_{};
     std::map<DueSplit, SplitRetry> retries_{};
     Steady leads_since_{};
-    /// The number that the next node to join would have got when this node became leader.
+    /// Nodes numbered below this had joined the cluster before this node became leader.
     std::uint64_t first_new_number_ = 0;
     Steady next_news_{}, next_decision_{}, next_split_{};
     bool is_due_ = false;   // the cluster has changed, so node assignments need a new review

@@ -17,8 +17,8 @@ public:
     ~Courier();
 
     /// On a shard's leader, sends the messages that wait for other shards. `routed` is the version
-    /// of the shard map by which they are routed. While the leader's own shard has an older map, a
-    /// "queue not found" answer is not acted on, because the queue's shard may have been removed.
+    /// of the shard map used for routing. Until this shard has committed that version, "queue not
+    /// found" only causes a retry: the queue may have moved because its shard was removed.
     void advance(LogIndex routed);
     std::optional<Steady> next_wake() const;
 

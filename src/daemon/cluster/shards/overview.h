@@ -1,5 +1,5 @@
-// cluster/shards/overview.h: builds the status of a sharded cluster from its node registry
-// (`directory`) and the status reports of nodes and leaders.
+// cluster/shards/overview.h: builds the status of a sharded cluster from the cluster's registry of
+// nodes and shards, and from the status reports of nodes and leaders.
 #pragma once
 
 #include "api/cluster.h"
@@ -8,8 +8,8 @@
 
 namespace cmq::cluster {
 
-/// Builds the cluster status. A node is down if it neither reports nor answers its shard's leader.
-/// `first`, unless null, is the current status of shard 1, and overrides what `reports` say of it.
+/// Builds the cluster status. A node is down if it sends no reports and its leader cannot reach it.
+/// `first`, unless null, is a fresher status of the first shard, and overrides `reports` for it.
 broker::ClusterView overview_of(const broker::DirectoryCopy& directory, const Reports& reports,
                                 Steady now, const broker::ClusterView* first = nullptr);
 

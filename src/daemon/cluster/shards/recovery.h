@@ -1,12 +1,12 @@
 // cluster/shards/recovery.h: lets a shard find out which queues and topics it owns, after an
 // offline repair or a restore from backup may have erased its record of a split.
 //
-// Its leader polls every node, and resumes service once it has heard from:
-//   - the leader of shard 1, which holds the registry of all shards;
-//   - the leader of each shard split off from it, if any node knows that the split finished;
-//   - otherwise most of that new shard's voters, which can then never start it.
+// The recovering shard's leader polls every node, and resumes service once it has heard from:
+//   - the leader of the first shard, which holds the cluster's registry;
+//   - for each split that some node knows to have finished, the new shard's leader;
+//   - for any other split, most of the new shard's voters, which then refuse to finish that split.
 //
-// Shard 1 itself waits for every shard's leader, and first commits the newest registry it finds.
+// The first shard itself waits for all leaders, and commits the newest registry before it resumes.
 #pragma once
 
 #include <memory>
@@ -22,7 +22,7 @@ public:
     explicit Recovery(Surroundings& surroundings);
     ~Recovery();
 
-    /// Polls the nodes that have yet to answer. `report` describes the shard that this node leads.
+    /// Asks the remaining nodes which shard owns which queues. `report` describes the local shard.
     void advance(const broker::DirectoryCopy& directory, const broker::ShardReport& report);
     std::optional<Steady> next_wake() const;
     std::vector<NodeId> awaited() const;  // the nodes yet to answer, for status output

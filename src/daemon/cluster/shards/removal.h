@@ -1,9 +1,9 @@
-// cluster/shards/removal.h: removes a shard. Runs on the leader of shard 1, which manages the rest.
+// cluster/shards/removal.h: removes a shard. Runs on the first shard's leader.
 //
-// An empty shard first commits that it stops serving. It is then dropped, and its nodes become
+// An empty shard first logs a command to stop serving. It is then dropped, and its nodes become
 // unassigned. A lost shard, which has no leader, is dropped together with its nodes.
 //
-// The client repeats its request while it is refused with `removal_waits`. Each attempt advances
+// The client repeats its request as long as the answer is `removal_waits`. Each attempt advances
 // the removal by one step, until the cluster can complete the removal by itself.
 #pragma once
 

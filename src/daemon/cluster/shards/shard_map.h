@@ -16,7 +16,7 @@ namespace cmq::cluster {
 enum class ShardReach : std::uint8_t {
     majority,
     minority,  // this node reaches most nodes outside the shard, but no majority within it
-    cut_off,   // this node reaches no majority inside or outside the shard, so it may be isolated
+    cut_off,   // this node may be isolated: it reaches too few nodes in the shard or elsewhere
 };
 
 /// A routing cache: the shard that owns each queue or topic, and each shard's nodes and leader.
@@ -36,13 +36,14 @@ public:
     broker::NodePost post_of(NodeId node) const;
     bool has_node(ShardId shard, NodeId node) const;  // true if `node` could lead `shard`
     NodeId leader_of(ShardId shard) const;            // may be a guess; 0: no leader is known
-    /// Returns the shard's presumed leader or, if that is `tried`, its next node; 0 if it has none.
+    /// Returns the presumed leader of `shard`. If that is unknown or equals `tried`, picks the
+    /// shard's nodes round-robin. Returns 0 if the shard has no known nodes.
     NodeId node_to_ask(ShardId shard, NodeId tried);
     ShardReach reach_of(ShardId shard, const std::set<NodeId>& connected) const;
 
 private:
     SharedDirectory directory_{};
-    broker::Owners owners_{};  // queue and topic owners that the node registry does not list yet
+    broker::Owners owners_{};  // the shard of each queue or topic, if learned from a redirect
     std::map<ShardId, std::vector<NodeId>> nodes_{};  // each shard's nodes, in the order to try
     std::map<ShardId, NodeId> leaders_{};
 };

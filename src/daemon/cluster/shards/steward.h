@@ -1,6 +1,6 @@
-// cluster/shards/steward.h: the placement controller, which assigns nodes to shards. Pure: it turns
-// the node registry and the status reports into one layout change. Each shard's leader then
-// adjusts its Raft membership to the layout, as far as is safe (engine/members/membership.h).
+// cluster/shards/steward.h: the placement controller, which assigns nodes to shards. It computes
+// the next change from the cluster's registry and status reports, without I/O. Each shard's leader
+// then adjusts its Raft membership, as far as is safe (engine/members/membership.h).
 #pragma once
 
 #include <array>
@@ -25,20 +25,20 @@ struct CopyProgress {
     Steady::duration stalled_for{};  // time without progress, while the node was running
 };
 
-/// A node's latest status report, with what the receiver has derived from its earlier reports.
+/// A node's latest status report, plus facts derived from that node's earlier reports.
 struct HeardReport {
     broker::NodeReport report{};
     Steady at{};
     Steady well_since{};  // since when the node has sent status reports without a gap
     std::optional<Steady> busy_since{};  // since when its shard's load has exceeded split_at_load
-    /// When the reporting node's shard, after a split, had deleted the data that moved away.
+    /// The time at which the node's shard finished deleting the data that a split moved away.
     std::optional<Steady> trimmed_since{};
     CopyProgress progress{};
     /// Until this time, the node is the last choice for a new replica, because replication to it
     /// stalled. The value is kept if the node erases its data and rejoins under a new id.
     Steady avoided_until{};
-    /// The node was down until recently, so no replica moves to it just to balance the zones.
-    /// Lasts for the setting `rezone_after`, even if the node rejoins under a new id.
+    /// True for the period `rezone_after` once the node is back from an outage, even under a new
+    /// id. During that period, zone balancing does not move replicas to the node.
     bool has_returned = false;
 };
 
@@ -55,7 +55,7 @@ void note_progress(Reports& reports, const broker::ShardReport& report, Steady n
 std::map<ShardId, const broker::ShardReport*> leader_reports(const broker::DirectoryCopy& directory,
                                                              const Reports& reports, Steady now);
 
-/// Returns the nodes without a shard that have reported recently, by id; points into `directory`.
+/// Returns the unassigned nodes that have sent a recent report. The pointers refer to `directory`.
 std::vector<const broker::NodeEntry*> ready_spares(const broker::DirectoryCopy& directory,
                                                    const Reports& reports, Steady now);
 
@@ -63,9 +63,9 @@ std::vector<const broker::NodeEntry*> ready_spares(const broker::DirectoryCopy& 
 /// the shard has too few or too many replicas.
 bool is_healing(const broker::DirectoryCopy& directory, ShardId shard);
 
-/// Returns the next change of shards and node assignments, if one is due. In order of priority, it
-/// records what shards report (splits, repairs, removals, emptied namespaces), replaces lost
-/// replicas, spreads replicas over zones, and removes surplus replicas.
+/// Returns the next change of shards and node assignments, if one is due. The priorities are, in
+/// order: recording what shards report (splits, repairs, removals, emptied namespaces), replacing
+/// lost replicas, spreading replicas over zones, and removing surplus replicas.
 std::optional<broker::ChangeLayout> next_layout(const broker::DirectoryCopy& directory,
                                                 const Reports& reports, Steady now);
 

@@ -29,18 +29,18 @@ inline constexpr std::string_view shards_mark{"\0d", 2};
 struct DirectoryNews {};
 
 struct ReportAnswer {
-    NodeId leader{};  // the first shard's leader, as far as the answering node knows
+    NodeId leader{};  // the leader to send status reports to, as far as the answering node knows
     std::optional<broker::DirectoryChange> change{};  // set if the asker's node registry is stale
     std::map<ShardId, NodeId> leaders{};              // each shard's leader, as a hint for routing
-    bool is_replicated = false;  // a majority of shard 1, which stores the registry, is in sync
+    bool is_replicated = false;  // a majority of the first shard has caught up with its leader
 };
 
-/// Asks a node which shards own which queues and topics. A `shard` in disaster recovery also sends
-/// its new `epoch`; the node records it, and then refuses to finish splits begun in older epochs.
+/// Asks a node which shards own which queues and topics. A shard in disaster recovery also sends
+/// its new epoch (a fencing number). The node records it, and then refuses splits of older epochs.
 struct Census {
     ShardId shard{};
     ShardEpoch epoch{};
-    ShardId finished{};  // a shard created by a committed split, which the node may start; 0: none
+    ShardId finished{};  // if not 0, the receiver may start this new shard: its split committed
 };
 
 struct CensusAnswer {
@@ -59,7 +59,8 @@ struct RestoreShard {
     broker::DirectoryChange newest{};  // a full copy of the newest node registry that any node has
 };
 
-/// A request between nodes about shards. Only a leader answers DescribeShard. New types go last.
+/// A request between nodes about shards. Only a leader answers DescribeShard. Add new alternatives
+/// at the end, because the index is part of the wire format.
 using ShardCall = std::variant<broker::NodeReport, DirectoryNews, Census, broker::DescribeShard,
                                RestoreShard, broker::NoteUsage>;
 using ShardAnswer = std::variant<ReportAnswer, CensusAnswer, broker::ShardState>;
@@ -94,7 +95,7 @@ public:
 
     /// Submits a request to this node's own engine, without forwarding it to another node.
     virtual void submit(engine::Request request, engine::Continuation done) = 0;
-    /// Routes a command to the shard that owns its queue or topic. `owner` keeps its data alive.
+    /// Routes `command` to its queue's or topic's shard. `owner` keeps the command's buffers alive.
     virtual void route(broker::Command command, std::shared_ptr<const void> owner,
                        engine::Continuation done) = 0;
     virtual void call(NodeId to, ShardCall request,
@@ -106,8 +107,8 @@ public:
     virtual void found_shard(engine::ForkOrder order) = 0;  // starts a new shard's log on this node
     /// Erases the data of this node once it is removed from its shard, and rejoins under a new id.
     virtual void renew() = 0;
-    /// If this node is copying a shard for a split, rejects that shard's leaders from epochs before
-    /// `repaired`. `done` gets true once local() reflects this, or false if the caller must retry.
+    /// If this node is copying shard `repaired.shard` for a split, rejects its leaders from before
+    /// `repaired.epoch`. `done` gets true once that is in effect, or false to ask for a retry.
     virtual void fence(engine::ShardLabel repaired, std::function<void(bool)> done) = 0;
 };
 

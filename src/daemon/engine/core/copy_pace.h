@@ -21,7 +21,6 @@
 
 namespace cmq::engine {
 
-/// Limits the rate at which a leader copies its data to each node of a new shard.
 class CopyPace {
 public:
     using Work = std::function<void(bool is_wanted)>;
@@ -62,13 +61,13 @@ public:
 private:
     struct Line {
         Meter sent = std::make_shared<std::atomic<std::uint64_t>>(0);
-        std::uint64_t paid = 0;  // the bytes sent to the node that have already been waited for
+        std::uint64_t paid = 0;  // the node's total of bytes sent when the last transfer began
         Steady began{};          // when the last transfer to the node began
         std::deque<Work> waiting{};
     };
 
     static Steady free_at(const Line& line, std::int64_t rate) {
-        // The longest pause between two sends to a node: 20 s, far below the 60 s timeout.
+        // Caps the pause between transfers at 20 s, well below the 60 s timeout for a peer's reply.
         constexpr std::chrono::microseconds pause_max{20'000'000};
         const auto owed = static_cast<std::int64_t>(*line.sent - line.paid);
         const std::chrono::microseconds pause{owed * 1'000'000 / std::max<std::int64_t>(rate, 1)};

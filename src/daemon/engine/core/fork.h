@@ -1,8 +1,8 @@
-// engine/core/fork.h: how a new shard's log begins, and whose Raft messages a node accepts. Pure.
+// engine/core/fork.h: pure functions that start a new shard's log and filter Raft messages.
 //
 // In a split, each initial voter continues ("forks") the old shard's log with two entries in one
-// transaction: a broker::BecomeShard command, then a configuration with the new shard's voters. In
-// this order, no voter can lack the command. A shard made without a split starts from an empty log.
+// transaction: a broker::BecomeShard command, then the configuration that makes it a voter. So
+// every voter has the command. A shard made without a split starts from an empty log.
 #pragma once
 
 #include <cstdint>
@@ -34,8 +34,8 @@ struct ForkOrder {
 
 /// A node's answer to the request to start a new shard's log.
 struct ForkProgress {
-    bool has_forked = false;  // the node has the new shard's first entries on disk
-    /// True once the new shard has had all replicas in sync, and deleted the data it does not own.
+    bool has_forked = false;  // the answering node has begun the new shard's log on disk
+    /// True once the new shard's replicas have all caught up and deleted the old shard's queues.
     bool is_settled = false;
 };
 
@@ -46,8 +46,8 @@ inline raft::Configuration first_configuration(const ForkOrder& order) {
 /// Returns the new shard's first entries. They follow `order.index`, in term `order.term` + 1.
 std::vector<raft::Entry> fork_entries(const ForkOrder& order);
 
-/// Returns the last log index that a shard being split may send to the new shard's nodes. This is
-/// `applied`, capped at the entry that began `split` if that split is in progress or has finished.
+/// Returns the last log index that a shard may send to the nodes that split off from it. Normally
+/// that is `applied`, but an undecided or finished `split` caps it at the split's first entry.
 raft::Index feed_limit(raft::Index applied, const std::optional<broker::SplitRecord>& split);
 
 /// The tag on each Raft message: the sender's shard, and an epoch that rises with each disaster
@@ -60,8 +60,8 @@ struct ShardLabel {
 
 ShardLabel label_of(const raft::Configuration& configuration, raft::NodeId node);
 
-/// Returns whether a node accepts a Raft message, given its own and the sender's shard and epoch.
-/// The rule is that of takes_orders_from, except that replies that name no shard always pass.
+/// Returns whether a node accepts a Raft message. Shard and epoch must match, unless the node has
+/// no shard yet. Untagged requests count as the first shard's, epoch 0; untagged replies pass.
 bool listens_to_label(ShardLabel own, ShardLabel sender, const raft::Message& message);
 /// Returns whether a node accepts Raft requests from a sender: both must have the same shard and
 /// epoch. A sender that names no shard counts as shard 1, epoch 0. A node that has no shard yet
@@ -74,8 +74,8 @@ struct ShardNews {
     raft::NodeId leader{};  // 0: unknown
     bool leads = false;
     bool is_log_empty = false;
-    /// The registry of nodes and shards, as this replica stores it. Null until sharding is enabled,
-    /// and on shard 1 until a disaster recovery has ended.
+    /// The registry of nodes and shards, as this replica stores it. Null until sharding is enabled.
+    /// Also null while the first shard, which maintains the registry, is itself recovering here.
     std::shared_ptr<const broker::DirectoryCopy> directory{};
     std::vector<broker::OutboxView> outboxes{};  // leader only: pending sends to other shards
 };

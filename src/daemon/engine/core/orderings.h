@@ -6,8 +6,8 @@
 
 namespace cmq::engine {
 
-/// Returns whether the Raft group asserts the order of its writes and replies: only in tests, and
-/// not with a deliberately injected bug, whose test must not abort before it sees the effect.
+/// Returns whether the Raft group asserts the order of its writes and replies. True only in tests
+/// that inject no bug: an assertion would abort the process before the test could detect the bug.
 inline bool checks_orderings(const GroupOptions& options) {
     return log::checks_orderings && options.planted == Planted::none &&
            options.raft.planted == raft::Planted::none;

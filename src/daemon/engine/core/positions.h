@@ -20,11 +20,11 @@ struct LogPositions {
     raft::Index committed;         // the commit index, as far as this node knows
     raft::Index durable;           // the entries up to here are synced to this node's disk
     raft::Index last;              // the end of this node's log
-    raft::Index acked_to_clients;  // clients are answered up to this index; 0 unless the leader
+    raft::Index acked_to_clients;  // the last index answered to clients; 0 on a non-leader
     raft::Index acked_to_leader;   // the last index confirmed to the leader; 0 unless a follower
 };
 
-/// Checks the order of the log indexes. errors  internal: names the first violation and its values.
+/// Checks that the indexes in `at` are consistent. An `internal` error names the first violation.
 Status check_invariants(const LogPositions& at);
 
 }  // namespace cmq::engine

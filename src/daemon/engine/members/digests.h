@@ -26,9 +26,10 @@ struct DigestComparison {
     std::map<raft::NodeId, broker::Digest> nodes;  // each node's digest at the compared log index
 };
 
-/// Compares the replicas' state digests at the leader's latest log index that most nodes also have;
-/// returns nothing if no other node shares one. The most frequent digest counts as correct. A tie
-/// goes to nodes that are not `suspects`, and then to the leader, whose state clients have seen.
+/// Compares state digests at the log index for which the leader and the most nodes have one, the
+/// latest if several. Returns nothing if no follower has a digest at an index of the leader's. The
+/// most frequent digest counts as correct. A tie goes to nodes that are not `suspects`, and then to
+/// the leader, whose state clients have seen.
 std::optional<DigestComparison> compare_digests(const DigestsByNode& digests, raft::NodeId leader,
                                                 const std::set<raft::NodeId>& suspects);
 

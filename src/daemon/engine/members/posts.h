@@ -1,4 +1,4 @@
-// engine/members/posts.h: derives a shard's intended members from the node assignments. Pure.
+// engine/members/posts.h: derives a shard's intended members from node assignments, without I/O.
 //
 // The first shard's leader assigns nodes to shards (cluster/shards/steward.h). Each shard's leader
 // adjusts its Raft membership to the assignments, by the rules of engine/members/membership.h.

@@ -2,20 +2,20 @@
 //
 // Under overload, a client's throughput depends on how many log commits it gets. A producer needs
 // one commit per message and a consumer up to two, so a backlog grows although consumers are idle.
-// Delaying the acknowledgement of a send gives the consumers one more commit. The order of the log
+// A producer that waits for an acknowledgement skips a commit, so consumers catch up. The log order
 // and other queues are not affected.
 //
 // A queue's sends are delayed only if all of the following held in the last interval:
 //
 //     overload          Many of its receives wait for the broker at a time.
 //     quick consumers   Consumers hold a message for little longer than a receive takes.
-//     busy producers    Producers send a large share of the number of messages received.
+//     busy producers    At least one message is sent for every four that are received.
 //
 // The backlog must also exceed twice what the waiting receives will take, yet be short enough for
 // the consumers to clear in half a second. A longer one is normal buffering, and slows no producer.
 //
-// The delay is one commit. That is too short where handling a request takes longer, as with SQS.
-// So if consumers need more than the maximum delay to clear the excess, sends get that maximum.
+// An acknowledgement normally waits for the next log commit. That is too short for slow APIs such
+// as SQS, so it waits a full 25 ms if the backlog above that lower bound takes longer to clear.
 #pragma once
 
 #include <chrono>
@@ -29,7 +29,7 @@
 
 namespace cmq::engine {
 
-/// Slows a queue's producers by acknowledging sends late, when they crowd out its consumers.
+/// Acknowledges sends late when a queue's producers crowd out the queue's consumers.
 class Backpressure {
 public:
     /// `state` must outlive this object.

@@ -18,12 +18,12 @@ public:
     /// Whether a request makes its consumer start or stop holding unacknowledged messages.
     enum class Holding { unchanged, begins, ends };
 
-    /// Records a receive request, and returns its consumer's id; 0 if no client awaits the answer.
+    /// Records a receive and returns the consumer's id, or 0 if the client is gone or unknown.
     broker::ConsumerId note(const Waiter& waiter, Holding holding, Stamp now);
     /// Records a consumer's request other than a receive. Ignores an unknown consumer.
     void note(broker::QueueId queue, broker::ConsumerId id, Holding holding, Stamp now);
 
-    // These add each consumer's program name and address to a reply. Repeating a call is harmless.
+    // Adds each consumer's program name and address to the given status report. Idempotent.
     void name_holders(broker::Activity& activity) const;
     void name_holders(broker::QueueId queue, broker::Peeked& page) const;
     void complete(broker::QueueId queue, broker::ConsumerList& list, const Waiting& waiting,

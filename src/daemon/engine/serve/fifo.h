@@ -1,5 +1,5 @@
-// engine/serve/fifo.h: a queue that reuses its memory. A std::deque allocates for each element of
-// more than 256 bytes.
+// engine/serve/fifo.h: a queue that reuses its memory. It replaces std::deque, which makes one
+// allocation per element if elements are larger than 256 bytes.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +27,7 @@ public:
         }
         items_.push_back(std::move(item));
     }
-    /// Removes the first element. Its destructor runs only later, so move its resources out first.
+    /// Removes the front element, but may not destroy it yet. Move it out beforehand to free it.
     void pop_front() {
         if (++popped_ < std::ssize(items_)) return;
         popped_ = 0;

@@ -24,7 +24,7 @@ public:
         (std::size_t{8} << 20) / sizeof(broker::QueueTraffic);
 
     bool is_due(Steady now) const { return frames_.empty() || now >= frames_.back().at + interval; }
-    /// Returns when the next sample is due; nothing if no log entry was applied since the last one.
+    /// Returns the time of the next sample; nothing if `applied` is the same as at the last sample.
     std::optional<Steady> next_wake(std::uint64_t applied) const;
     /// Stores a sample. `present` has the current message counters of all queues, sorted by id.
     void record(Steady now, std::uint64_t applied, std::vector<broker::QueueTraffic> present);
@@ -37,8 +37,7 @@ private:
     using Counts = std::vector<broker::QueueTraffic>;  // sorted by queue id
     struct Frame {
         Steady at{};
-        /// The counters that changed since the previous sample; empty in the first.
-        Counts changes{};
+        Counts changes{};  // counters that changed since the previous sample; empty in the first
     };
 
     void merge_shortest_frames();

@@ -1,12 +1,12 @@
 // engine/serve/watches.h: lets clients observe every message of a queue without consuming it.
 //
-// A watcher pages through the queue by sequence number (broker::Watch). A message that leaves the
-// queue before a watcher has read it is copied into a buffer, and the page is merged from both.
+// A watcher pages through the queue by sequence number (broker::Watch). A message that is removed
+// before a watcher has read it is copied into a buffer. Each page merges the queue and the buffer.
 //
 // Watches and buffers exist only in the leader's memory, and can be dropped at any time: when the
 // leader changes, a buffer is full, or a watcher is silent. That is safe because sequence numbers
-// are replicated and have no holes. A cursor whose watch is gone starts a new one, and the first
-// sequence number that is neither stored nor buffered is refused with Reason::watch_gap.
+// are replicated and have no holes. The client's next request then starts a new watch. It is
+// refused with Reason::watch_gap at the first message that is neither stored nor buffered.
 #pragma once
 
 #include <chrono>
@@ -56,7 +56,7 @@ private:
     };
     struct Buffered {
         broker::Peeked::Item item;
-        Number newest_watch = 0;  // the last watch that had begun when this message was removed
+        Number newest_watch = 0;  // the id of the newest observer at the time of the removal
         std::optional<broker::Body> body;  // unset while the body is being read from disk
         std::size_t bytes = 0;
     };

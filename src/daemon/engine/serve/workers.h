@@ -1,8 +1,8 @@
 // engine/serve/workers.h: tracks whether workers (consumers with an id) succeed or fail at jobs.
 //
 // This is soft state, timed by the local clock. Every replica derives it from the commands that it
-// applies, so a new leader knows which workers are busy. The leader adds this information to each
-// receive that it proposes.
+// applies, so a new leader knows which workers are busy. The leader adds the workers' recent
+// successes and failures to each receive that it proposes.
 #pragma once
 
 #include <cstdint>
@@ -24,15 +24,15 @@ public:
         : state_(state), waiting_(waiting) {}
 
     bool empty() const { return queues_.empty(); }
-    /// Records that a receive's sender is alive. Ignores queues where no consumer has a worker id.
+    /// Records that the polling consumer is alive. Ignores queues with only anonymous consumers.
     void note_poll(const Waiter& waiter, Steady now);
     void note_applied(const broker::Command& command, const broker::Reply& reply, Steady now);
 
     /// Adds the recent successes and failures of the queue's workers to `receive`, so that the
     /// state machine can save a retried message for a worker that is more likely to succeed.
     void complete(broker::QueueId queue, broker::Receive& receive, Steady now) const;
-    /// Returns the workers that are denied ready messages, because those wait for a healthier
-    /// worker. A brief delay after a failure does not count.
+    /// Returns the workers that get nothing because all ready messages are reserved for healthier
+    /// workers. Ignores the short wait before a worker may retry a message that it has just failed.
     std::vector<broker::Withholding> withholdings(broker::QueueId queue, Steady now) const;
     /// Returns the queue's active workers whose jobs are not failing. Consumers without a worker id
     /// appear as a single worker with id 0, which always counts as healthy.
@@ -43,7 +43,7 @@ private:
     struct Known {
         Steady seen{}, progressed{};  // last contact; last start or end of a job
         bool has_succeeded = false;
-        /// The first few messages failed since the last success.
+        /// The ids of the first few messages that this worker has failed since its last success.
         std::set<broker::MessageId> failed{};
         broker::Standing standing() const;
     };
