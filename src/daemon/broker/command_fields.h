@@ -5,8 +5,8 @@
 //     visit(send.queue, send.delay);        // in every version
 //     visit.since(jobs_format, send.at);    // only if the command has this version or a later one
 //
-// To add a field, end its command's list with a `since`, and make the command's `traits()` return
-// that version when the field is set. The other commands' fields are listed in tenant_fields.h.
+// To add a field, append `visit.since(N, field)` to its command's list, and make the command's
+// `traits()` return format version N if the field is set. tenant_fields.h lists the other commands.
 //
 // A field's C++ type decides its encoding, as in tenant_fields.h, except that each number in a
 // std::vector<std::uint64_t> takes eight bytes. Compatibility with existing logs also needs these:
@@ -15,11 +15,11 @@
 //     saturated(count)         a varint; the decoder clamps one that does not fit
 //     choice(optional)         one byte, which is 0 if the bool or enum is not set
 //     padded(optional)         a flag, then the value, or a default-constructed value if not set
-//     flags(optionals...)      one byte with a bit for each; a bool has a second bit for its value
+//     flags(optionals...)      one byte: a presence bit per optional, plus a value bit per bool
 //     implied(optional)        the value without a flag, because the version says that it is set
 //     assume(field, value)     no bytes; the decoder sets the field
 //     members(command)         the fields that tenant_fields.h lists for the command
-//     tagged(table, changes)   the attributes that have tags (api/attribute_table.h)
+//     tagged(table, changes)   newer attributes, as tag-value pairs (api/attribute_table.h)
 //     block(bytes)             encoded Properties, which the decoder checks
 //     properties(value, bytes) the same, encoded from `value`; the decoder sets both
 #pragma once
@@ -30,9 +30,7 @@
 
 namespace cmq::broker {
 
-// Parts of commands.
-
-/// Encodes or decodes the optionals that are set. An earlier `visit.flags` records which ones are.
+/// Encodes or decodes the values of the optionals that are set. The caller codes the presence bits.
 void flagged_fields(auto& visit, auto&... optionals) {
     ((optionals ? visit(*optionals) : void()), ...);
 }
@@ -43,7 +41,7 @@ void flagged_numbers(auto& visit, auto&... numbers) {
     flagged_fields(visit, numbers...);
 }
 
-/// Encodes or decodes queue or topic attributes; unless `has_later`, only format version 1's.
+/// Encodes or decodes attributes. Those added after format version 1 are included if `has_later`.
 void attribute_fields(auto& visit, MaybeConst<AttributeChanges> auto& v, bool has_later) {
     visit.flags(v.max_messages, v.polling_wait, v.visibility_timeout, v.max_message_bytes,
                 v.retention, v.rewind, v.trace);
@@ -87,8 +85,6 @@ void command_fields(auto& visit, MaybeConst<Endpoint> auto& v) {
 void command_fields(auto& visit, MaybeConst<Report> auto& v) { visit(v.run, v.errors, v.bodies); }
 void command_fields(auto& visit, MaybeConst<Selected> auto& v) { visit(v.sequence, v.id); }
 
-// Queues.
-
 void command_fields(auto& visit, MaybeConst<CreateQueue> auto& v) {
     visit(v.queue);
     attribute_fields(visit, v.attributes, visit.version >= topic_format);
@@ -104,8 +100,6 @@ void command_fields(auto& visit, MaybeConst<RewindQueue> auto& v) { visit(v.queu
 
 /// Omits the flag ClearQueue::resets, which is encoded in the command's type byte instead.
 void command_fields(auto& visit, MaybeConst<ClearQueue> auto& v) { visit(v.queue); }
-
-// Commands on the messages in a queue.
 
 void command_fields(auto& visit, MaybeConst<Send> auto& v) {
     visit(v.queue, v.delay, v.dedup_id, v.bodies);
@@ -211,10 +205,8 @@ void command_fields(auto& visit, MaybeConst<DeliverOutbox> auto& v) {
     for (auto& message : v.messages) visit.since(ledger_format, message.origin_errors);
 }
 
-// Topics.
-
 void command_fields(auto& visit, MaybeConst<CreateTopic> auto& v) {
-    // Whether attributes newer than format version 1 follow. Decoding overwrites this value.
+    // True if the encoding has attributes added after format version 1. The decoder overwrites it.
     bool has_later = visit.version >= sqs_format || version_of(v.attributes) >= topic_format;
     visit(v.topic, v.filter, has_later);
     attribute_fields(visit, v.attributes, has_later);
@@ -254,8 +246,6 @@ void command_fields(auto& visit, MaybeConst<Settle> auto& v) {
     visit.since(jobs_format, v.reason);
 }
 
-// Schedules and time.
-
 void command_fields(auto& visit, MaybeConst<AddSchedule> auto& v) {
     visit(v.name, v.queue, v.body, v.every, v.cron, v.time_zone);
 }
@@ -276,8 +266,6 @@ void command_fields(auto& visit, MaybeConst<MoveClock> auto& v) {
     visit.since(ledger_format, v.keeps_leases);
     if (visit.version >= successor_format) visit.implied(v.hold);
 }
-
-// The cluster.
 
 void command_fields(auto& visit, MaybeConst<FoundCluster> auto& v) { visit(v.secret); }
 void command_fields(auto& visit, MaybeConst<DropNode> auto& v) { visit(v.node); }

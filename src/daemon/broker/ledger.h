@@ -2,8 +2,8 @@
 //
 //     entered + restored = present + deleted + moved + purged + dropped
 //
-// A message leaves a queue only through `finish` or `raise_floor` (broker/queue), and both require
-// an Ending. So no rule can remove a message without counting it.
+// "Restored" messages were brought back by a rewind or a repair. Both functions that remove
+// messages (`finish`, `raise_floor` in broker/queue) require a cause, so no removal goes uncounted.
 #pragma once
 
 #include <array>

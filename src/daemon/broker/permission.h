@@ -17,7 +17,7 @@ struct Demand {
     Needs needs = any_key;
     /// The queue, topic or subscription that the rights must cover; empty: any name suffices.
     std::string_view target{};
-    /// The access key to revoke, if the request does nothing else. That key's issuer may do so too.
+    /// Set if the request only revokes this access key. The key's issuer needs no rights to do so.
     std::string_view revoked_key{};
 };
 

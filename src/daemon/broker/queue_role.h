@@ -1,10 +1,10 @@
-// broker/queue_role.h: tells from a Queue's namespace and name whether it is a client's queue or
-// has an internal role. One such role is the outbox, which holds messages bound for another shard.
+// broker/queue_role.h: classifies a queue, by its namespace and name, as a client's queue or an
+// internal one. One internal role is the outbox, which holds messages bound for another shard.
 //
 // An outbox's name has a letter for the kind of source, the source's name, and the target's name.
 // For example, ">q:orders>failed" holds messages from the queue "orders" for the queue "failed".
-// That of a subscription is ">t:TOPIC.SUBSCRIPTION>TARGET", and of a schedule ">n:SCHEDULE>TARGET".
-// A target is a queue, or a subscription to which a dead letter returns.
+// A subscription's outbox is ">t:TOPIC.SUBSCRIPTION>TARGET", and a schedule's ">n:SCHEDULE>TARGET".
+// The target is a queue, or a subscription if its dead letters are being redriven to it.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ enum class QueueRole : std::uint8_t {
     topic,         // a message-less queue that stores the name and settings of a topic
     subscription,  // a subscription's undelivered messages; named TOPIC.SUBSCRIPTION
     outbox,        // holds messages bound for another shard; in the namespace of subscriptions
-    transactions,  // the uncommitted transactional messages of the queue with the same name
+    transactions,  // a queue's uncommitted transactional messages; named like that queue
     ticket,  // the results of a batch of jobs; named QUEUE#TICKET, in the transactions namespace
 };
 inline constexpr char ticket_separator = '#';
@@ -32,7 +32,7 @@ enum class OutboxSource : char {
     queue = 'q',
     subscription = 't',
     schedule = 'n',
-    // Before format version 16, these two sources used the outboxes of `queue` and `subscription`.
+    // Before format version 16, the next two kinds were recorded as `queue` or `subscription`.
     transactions = 'x',  // transactional messages that were never committed, and are dead-lettered
     move = 'm',          // messages that a drain or redrive moves out of a queue or subscription
 };

@@ -1,5 +1,5 @@
-// broker/risks.h: states which data each broker command can lose, or why it loses none. A command
-// with no risk_of overload does not compile. Tables do the same for a few individual settings.
+// broker/risks.h: declares the data loss that each broker command can cause, or why it causes none.
+// A command with no risk_of overload does not compile. A few settings declare their risks here too.
 #pragma once
 
 #include <array>
@@ -131,8 +131,8 @@ constexpr bool declare_risks(const std::variant<Requests...>*) {
 }
 static_assert(declare_risks(static_cast<AnyAction*>(nullptr)), "declare what the command can lose");
 
-/// Builds the dry-run query that predicts what data `command` would lose; nothing if there is none.
-/// `declared` has encoded SetQueueAttributes commands to assume as applied first.
+/// Builds a query that predicts the data loss from `command`; nothing if its type has no dry run.
+/// The prediction assumes that the encoded SetQueueAttributes commands in `declared` run first.
 inline std::optional<Query> peek_change(const Command& command,
                                         const std::vector<std::string>& declared = {}) {
     return std::visit(

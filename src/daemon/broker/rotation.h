@@ -42,7 +42,7 @@ enum class SecretKind : std::uint8_t {
 struct StoredSecret {
     SecretKind kind = SecretKind::key_secret;
     std::string key{};  // the id of the access key that owns the secret, if any
-    /// The id of the subscription that owns the secret (that of its own backlog queue), if any.
+    /// The subscription that owns the secret, if any, identified by the id of its backlog queue.
     std::uint64_t subscription = 0;
     std::uint64_t space = 0;  // the namespace of `subscription`
     std::string value{};      // the secret; encrypted, unless stored before format version 14
@@ -52,18 +52,18 @@ struct StoredSecret {
 struct SecretsView {
     RotationState rotation{};
     std::vector<NodeId> members{};
-    /// The next batch to re-encrypt: secrets in plain text, or under the root key the caller named.
+    /// The next secrets to re-encrypt: those in plain text, or encrypted with the queried old key.
     std::vector<StoredSecret> stale{};
-    std::vector<NodeId> following{};  // nodes of `cmq backup --follow`; no rotation waits for them
+    std::vector<NodeId> following{};  // continuous-backup nodes; key rotation does not await them
 };
-/// The most secrets that one Reseal command re-encrypts; at worst they fill half a log entry.
+/// The maximum number of secrets per re-encryption command. That many fit in half a log entry.
 inline constexpr std::size_t reseal_max = 50;
 
 // Only nodes propose the commands that rotate or re-encrypt secrets; no client API offers them.
 
-/// Advances the rotation of the cluster secrets; refused unless `next` directly follows the current
-/// state. To enter `switched` or `done`, `ready` must list all members. To enter `done`, no stored
-/// secret may still be encrypted under the old root key.
+/// Moves the rotation of the cluster secrets to `next`, which must directly follow the current
+/// state. Before nodes use the new secrets or drop the old ones, `ready` must list every node. To
+/// drop the old ones, no stored secret may still be encrypted under the old root key.
 struct AdvanceRotation {
     RotationState next{};
     std::vector<NodeId> ready{};

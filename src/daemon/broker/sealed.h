@@ -1,9 +1,9 @@
 // broker/sealed.h: the layout of an encrypted secret, which the state machine cannot decrypt.
 //
-//     marker | id of the root key | nonce | ciphertext | tag        (auth/root_keys.h)
-//     8        8                    12                   16
+//     marker  | id of the root key | nonce    | ciphertext | tag        (auth/root_keys.h)
+//     8 bytes | 8 bytes            | 12 bytes |            | 16 bytes
 //
-// A subscription's secret ends with one more byte: unencrypted SecretFact flags, for validation.
+// A subscription's secret ends with a plain byte of flags, to validate it without decrypting it.
 #pragma once
 
 #include <cstddef>

@@ -1,8 +1,8 @@
-// broker/shards.h: shards, the queues and topics they own, and their commands (format version 15).
+// broker/shards.h: the data types and Raft log commands for sharding, added in format version 15.
 //
-// A shard is a Raft group on its own nodes. The first shard also holds the cluster directory:
-// nodes, their assignments, namespaces and keys. Every other shard copies ("adopts") the directory
-// through its own log, so that applying a command reads only the shard's own state.
+// A shard is a Raft group on its own nodes. The first shard also holds the cluster's registry (the
+// "directory"): nodes, each node's shard, namespaces and keys. Every other shard copies ("adopts")
+// the registry through its own log, so that applying a log entry reads only the shard's own state.
 #pragma once
 
 #include <algorithm>
@@ -32,27 +32,27 @@ constexpr std::uint64_t counter_in(std::uint64_t id) {
     return id & ((std::uint64_t{1} << shard_shift) - 1);
 }
 
-/// Returns the version of the cluster metadata after a change at log index `index`. Repairing a
-/// damaged log may shorten it, so the count of repairs (`epoch`) fills the high bits.
+/// Returns the version of the cluster metadata after a change at log index `index`. The high bits
+/// count the log's repairs (`epoch`), so versions keep rising even if a repair truncates the log.
 constexpr LogIndex directory_version(ShardEpoch epoch, LogIndex index) {
     return LogIndex{epoch.value << 48 | index.value};
 }
 
 /// The unit that is assigned to a shard: a queue with its transactions, a topic with its
-/// subscriptions, or the rest of a namespace (schedules, and queues and topics not assigned alone).
+/// subscriptions, or the rest of a namespace (schedules, and all unassigned queues and topics).
 struct OwnedName {
     Namespace space{};   // the namespace, tagged as Kind::queue or Kind::topic; queue if no `name`
     std::string name{};  // a lower-case queue or topic name; empty: the rest of the namespace
     friend auto operator<=>(const OwnedName&, const OwnedName&) = default;
 };
 
-/// Maps queues and topics to the shards that own them. An unlisted name belongs to its namespace's
-/// shard, else to the first shard. A shard's map is exact for its own names; for others it may list
-/// a former owner, which redirects. Names move only to higher shard ids, so when two maps disagree,
-/// the higher id is newer. The first shard serves the names of a removed shard.
+/// Maps queues and topics to the shards that own them. An unlisted one belongs to its namespace's
+/// shard, else to the first shard. Each shard has a copy, which is exact for what that shard owns.
+/// Other entries may name a former owner, which redirects. Ownership moves only to higher shard
+/// ids, so the higher id is newer. The first shard takes over from a removed shard.
 using Owners = std::map<OwnedName, ShardId>;
 
-/// A node's assignment to a shard and a role. A node without one is a replica of the first shard.
+/// A node's assignment to a shard and a role. By default, a node is a replica of the first shard.
 struct NodePost {
     ShardId shard = first_shard;  // the node's shard; 0: the node is idle, and in no shard
     Duty duty = Duty::replica;
@@ -75,14 +75,14 @@ struct ShardEntry {
 struct ShardLayout {
     ScaleSettings settings{};
     std::map<NodeId, NodePost> posts{};
-    /// The shards by id. Shard 1 always exists, but is listed only after a repair of its data.
+    /// The shards by id. Shard 1 always exists, but has no entry until disk damage forces a repair.
     std::map<ShardId, ShardEntry> shards{};
     std::vector<Namespace> closing{};  // namespaces being deleted; nothing can be created in them
-    ShardId reserved{};  // new shard ids start above this; lower ones may be in lost log entries
+    ShardId reserved{};  // new shard ids start above this, so that a log repair causes no reuse
     friend bool operator==(const ShardLayout&, const ShardLayout&) = default;
 };
 
-/// The cluster metadata that every update carries in full: nodes, shards and cluster-wide settings.
+/// The small part of the cluster metadata, which is always copied whole: nodes, shards, settings.
 struct DirectoryHead {
     LogIndex version{};  // rises with each change of the cluster metadata; 0: there is none yet
     FormatVersion format{};
@@ -105,7 +105,7 @@ struct DirectoryCopy {
 
 /// The changes to the cluster metadata (nodes, shards, keys) from version `from` to `head.version`.
 struct DirectoryChange {
-    LogIndex from{};  // the version that this delta applies to; 0: a full copy that replaces any
+    LogIndex from{};  // the metadata version that this delta applies to; 0: a full snapshot
     DirectoryHead head{};
     Owners owners{};        // only the queues and topics whose owning shard is new or changed
     TenantsView tenants{};  // only the namespaces and access keys that are new or changed
@@ -120,7 +120,7 @@ struct SplitRecord {
     std::vector<NodeId> nodes{};
     std::vector<OwnedName> names{};
     LogIndex index{};  // the log index of the BeginSplit command
-    /// The Raft term and the log's running hash at the split's first entry; 0 unless it finished.
+    /// The Raft term and log checksum where the split began; both 0 until the split finishes.
     std::uint64_t term = 0, chain = 0;
     Stamp stamp{};  // the timestamp of the log entry that began the split
 };
@@ -130,7 +130,7 @@ struct SplitRecord {
 /// The status of one replica, as its shard's leader reports it.
 struct ReplicaReport {
     NodeView view{};
-    std::int64_t silent_ms = 0;  // time since the leader heard this replica, or was elected
+    std::int64_t silent_ms = 0;  // time since the replica last answered, or since the election
     bool is_incoming = false;
     unsigned copied_percent = 0;  // the progress of a node that copies this shard for a split
 };
@@ -157,27 +157,27 @@ struct ShardReport {
 struct NodeReport {
     NodeEntry self{};
     FormatVersion knows{};  // the newest format version that the node supports
-    LogIndex version{};     // the version of the node's copy of the cluster's registry
+    LogIndex version{};     // the version of the node's copy of the registry of nodes and shards
     std::uint64_t disk_bytes = 0, used_bytes = 0;
     std::optional<ShardReport> shard{};  // set if the node leads a shard
 };
 
 // Commands.
 
-/// Returns the traits of a shard command that only the shard's own leader proposes.
+/// Returns the properties (format, rights, cost) of a command that only a shard's leader proposes.
 inline Traits leader_traits() {
     return Traits(shard_format, Repetition::harmful, Issuer::internal, Cost::control, Effect::other,
                   {}, no_payload, Role::cluster_operator);
 }
 
-/// Returns the traits of a shard command that any node may submit, but that no client API offers.
+/// Returns the properties (format, rights, cost) of an internal command that any node may submit.
 inline Traits node_traits() {
     return Traits(shard_format, Repetition::no_effect, Issuer::client, Cost::free, Effect::other,
                   {}, no_payload, Role::cluster_operator);
 }
 
-/// Changes the cluster's list of shards and the assignment of nodes to them. Refused (with
-/// change_under_way) if shards or nodes have changed since version `seen` of the cluster metadata.
+/// Changes the cluster's list of shards and the assignment of nodes to them. `seen` is the metadata
+/// version that the sender read. Refused (change_under_way) if shards or nodes have changed since.
 struct ChangeLayout {
     LogIndex seen{};
     std::map<NodeId, NodePost> posts{};
@@ -189,17 +189,17 @@ struct ChangeLayout {
     Traits traits() const { return leader_traits(); }
 };
 
-/// Copies a change of the cluster's registry (nodes, shards, keys) into a shard's own state. A long
-/// change takes several commands, which are stored until the last one applies them all.
+/// Copies a change of the cluster's registry (nodes, shards, keys) into a shard's own state. A
+/// large change is sent in parts, one per command. The shard applies it when the last part arrives.
 struct AdoptDirectory {
     DirectoryChange change{};
     bool is_last = true;
-    std::uint64_t part = 0;  // counts from 0; part 0 discards the parts of an interrupted change
+    std::uint64_t part = 0;  // this piece's index in a large change; 0 discards earlier pieces
     Traits traits() const { return leader_traits(); }
 };
 
-/// Starts a shard split, and suspends requests for the queues and topics in `names`. An element
-/// with an empty name selects this shard's part of a namespace. The command is alone in its entry.
+/// Starts a shard split, and suspends requests for the queues and topics in `names`. An empty name
+/// stands for all that this shard owns in a namespace. This command gets its own Raft log entry.
 struct BeginSplit {
     ShardId child{};
     std::vector<NodeId> nodes{};
@@ -211,16 +211,16 @@ struct BeginSplit {
 struct DecideSplit {
     LogIndex index{};
     bool finishes = false;
-    std::uint64_t term = 0, chain = 0;  // the Raft term and log hash at the BeginSplit entry
+    std::uint64_t term = 0, chain = 0;  // the Raft term and log checksum where the split began
     Traits traits() const { return leader_traits(); }
 };
 
 /// Turns a copy of a splitting shard's state into the state of the new `shard`. No leader proposes
 /// this command: each initial voter appends it to its own log (engine/core/fork.h). Since format
-/// version 17, it also serves to restore `shard` from the backup of a shard that it split from.
+/// version 17, the command also serves to restore `shard` from a backup of an ancestor shard.
 struct BecomeShard {
     ShardId shard{};
-    std::uint64_t term = 0, chain = 0;  // the Raft term and log hash at the BeginSplit entry
+    std::uint64_t term = 0, chain = 0;  // the Raft term and log checksum where the split began
     Traits traits() const {
         auto its = leader_traits();
         its.effect = Effect::uses_ids;  // The command changes which message ids come next.
@@ -234,15 +234,15 @@ struct TrimShard {
     Traits traits() const { return leader_traits(); }
 };
 
-/// Sets a shard's count of data repairs to `epoch`, and suspends service until its recovery ends.
+/// Suspends a shard after its damaged data was repaired, until EndRecovery. `epoch` counts repairs.
 struct BeginEpoch {
     ShardEpoch epoch{};
     Traits traits() const { return leader_traits(); }
 };
 
 /// Resumes service after a repair of a shard's damaged data. `owners` tells the shard which queues
-/// and topics other shards own; an interrupted split counts as finished if its new shard is listed.
-/// The first shard also skips the node and shard numbers that lost log entries may have allocated.
+/// and topics other shards own. An interrupted split counts as finished if its new shard owns any.
+/// The first shard, which allocates node and shard ids, skips ids that the lost data may contain.
 struct EndRecovery {
     Owners owners{};
     Traits traits() const { return leader_traits(); }
@@ -258,8 +258,8 @@ struct RetireShard {
     }
 };
 
-/// Removes `shard` from the cluster's registry. The first shard, which applies this command, takes
-/// over the queue and topic names of `shard`, and cancels any planned split of it.
+/// Removes `shard` from the cluster, and cancels any plan to split `shard`. The cluster's first
+/// shard applies this command, and inherits the removed shard's queue and topic names.
 struct DropShard {
     ShardId shard{};
     bool is_lost = false;  // true: its nodes leave the cluster; false: they become unassigned
@@ -284,8 +284,8 @@ struct NoteUsage {
 
 inline constexpr std::int64_t backup_pause_seconds = 20;
 
-/// Pauses message transfers between shards, and new splits, for backup_pause_seconds during a
-/// backup. Refused during a split, which before format version 17 includes deleting the moved data.
+/// Blocks new splits and transfers between shards for backup_pause_seconds during a backup. Refused
+/// during a split; before format version 17, also until the split has deleted the moved data.
 struct PauseShard {
     std::uint64_t token = 0;  // a random id that one backup sends to all the shards that it pauses
     bool ends = false;
@@ -298,7 +298,7 @@ struct OutboxMessage {
     std::uint64_t id = 0;        // the message id that clients see
     std::uint16_t copy = 0;      // tells apart the copies of a message that a topic fans out
     std::string origin_queue{};  // a dead letter's source queue (see Origin); otherwise empty
-    Stamp origin_born{};         // when the dead letter was enqueued in its source, in wall time
+    Stamp origin_born{};         // for a dead letter: its wall-clock enqueue time in its source
     std::uint32_t origin_receives = 0;
     std::string origin_reason{};
     std::string origin_errors{};  // a dead letter's past errors; since format version 16
@@ -309,29 +309,29 @@ struct TargetCapacity {
     bool exists = false;
     std::int64_t messages = 0, message_bytes = 0;
 };
-/// The free capacity of other shards' queues, by name, for a command that moves messages to them.
-/// If a target queue is not listed, that command moves nothing, and answers with the names to look
-/// up (cluster/route/moves.h). Since format version 16.
+/// The free capacity of queues in other shards, by queue name; part of a request to move messages.
+/// If a destination is missing here, nothing moves, and the reply names the queues whose capacity
+/// the requesting node must fetch first (cluster/route/moves.h). Since format version 16.
 using TargetCapacities = std::optional<std::map<std::string, TargetCapacity>>;
 
-/// The rules by which a queue admits messages from another shard. Dead letters count as `moved`.
+/// Selects which of its rules a queue applies to a message that arrives from another shard.
 enum class Intake : std::uint8_t {
-    moved = 0,        // an existing message changes queues: the target only needs room for it
-    new_message = 1,  // published or scheduled: the target's delay and size limit apply
-    envelope = 2,     // published inside a JSON envelope: the target's delay applies, no size limit
+    moved = 0,        // dead-lettered or moved: the queue checks only that it has room
+    new_message = 1,  // published or scheduled: the queue applies its size limit and its delay
+    envelope = 2,     // published in a JSON wrapper: the queue delays it, but allows any size
 };
 
-/// Appends messages from another shard to `queue`, and skips duplicates. The answer has the
-/// sequence number of the first message not accepted. A refusal applies to `messages[0]`, and
-/// confirms that all messages sent before that one have arrived.
+/// Appends messages from another shard to `queue`, and skips duplicates. The reply has the sequence
+/// number of the first message not accepted. An error reply means that `messages[0]` was rejected,
+/// and that all earlier messages from the same sender have arrived.
 struct DeliverOutbox {
     std::string_view queue{};
     std::uint64_t outbox = 0;  // the id of the sending shard's outgoing queue
     std::vector<OutboxMessage> messages{};
     std::vector<std::string_view> bodies{};
     std::string_view block{};  // the properties that all the messages share, encoded as in the log
-    bool ends = false;         // the sender is deleted; the receiver may forget its duplicate check
-    /// Nothing is appended unless the message with this sequence number has arrived; 0: no check.
+    bool ends = false;         // the sending queue is deleted, so its deduplication state may go
+    /// The sender's sequence number that must already have been delivered; 0: no such condition.
     std::uint64_t after = 0;
     std::string_view source{};  // the sending queue, subscription or schedule, for `cmq trace`
     Intake intake = Intake::moved;
@@ -348,11 +348,12 @@ struct DeliverOutbox {
 /// Removes the delivered messages, those below `next`, from an outbox (a queue for another shard).
 struct ConfirmOutbox {
     std::uint64_t outbox = 0;
-    std::uint64_t next = 0;  // the first undelivered sequence number; 0: the receiver was silent
+    std::uint64_t next = 0;  // the first undelivered sequence number; 0: the target did not answer
     bool is_target_missing = false;  // the destination queue does not exist
     bool is_target_full = false;
-    std::uint64_t last_read = 0;  // the last sequence number sent; a failure affects no later one
-    std::string refusal{};        // why the destination queue rejects message `next` for good
+    /// The last sequence number sent. If the send failed, only messages up to it may be dropped.
+    std::uint64_t last_read = 0;
+    std::string refusal{};  // why the first undelivered message is permanently rejected
     Traits traits() const {
         auto its = leader_traits();
         its.effect = Effect::uses_ids;
@@ -362,8 +363,8 @@ struct ConfirmOutbox {
 
 // Queries and requests, with their answers.
 
-/// Reads the oldest messages of an outbox (a queue of messages bound for another shard). A message
-/// that the answer marks as delayed may only be sent as a dry run, to test whether delivery works.
+/// Reads the oldest messages of an outbox (a queue of messages bound for another shard). The answer
+/// marks a message as delayed if its delivery is blocked. The relay then only probes the target.
 struct ReadOutbox {
     std::uint64_t outbox = 0;
 };
@@ -379,7 +380,7 @@ struct OutboxView {
 
 // Nodes forward the next three queries to other shards only since format version 16.
 
-/// Lists all namespaces' non-empty outboxes (queues for other shards). The answer is OutboxList.
+/// Lists, for all namespaces, the non-empty outboxes, which buffer messages bound for other shards.
 struct ListOutboxes {};
 
 /// Lists one shard's subscriptions, schedules and dead-letter settings that were set up with the
@@ -389,7 +390,7 @@ struct ListKeyLinks {
     bool is_operator = false;  // `key` is an operator key, so the list covers all namespaces
 };
 
-/// Asks a shard which of `queues` do not exist, and which of them it uses as dead-letter queues.
+/// Asks a shard two things about each of `queues`: is it missing, and is it a dead-letter target?
 struct ProbeTargets {
     std::vector<std::string> queues{};
 };
@@ -409,11 +410,11 @@ struct NameLoad {
 /// Asks for a new shard, as `cmq cluster add-shard` and `cmq cluster split` do. The answer gives
 /// the new shard's id and nodes.
 struct PlanShard {
-    /// The shard to split. If 0, the owner of `names[0]` splits; with no names, nothing is split.
+    /// The shard to split. If 0: the one that holds the first queue or topic in `names`, or none.
     ShardId parent{};
     std::vector<OwnedName> names{};
     bool is_dry_run = false;
-    ShardId cancels{};  // if set, a planned shard to cancel instead; since format version 16
+    ShardId cancels{};  // if set, only cancels this shard's creation; since format version 16
 };
 
 struct ShardPlan {
@@ -423,7 +424,7 @@ struct ShardPlan {
     std::uint64_t bytes_to_copy = 0;
 };
 
-/// Asks a shard's leader for ShardState.
+/// Asks a shard's leader for its status and quota usage, and optionally for its queues and topics.
 struct DescribeShard {
     bool with_names = false;
 };

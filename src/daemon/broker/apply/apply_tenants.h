@@ -25,12 +25,12 @@ std::vector<std::string> key_file_warnings(Core& core);
 
 std::vector<LinkView> links_made_by(Core& core, Namespace space, const ListKeyLinks& maker);
 
-/// Registers the namespaces in use, and notes that no node has reported its file of access keys
-/// yet. Call it when the cluster upgrades to format version 14, which introduces tenants.
+/// Call it on the upgrade to format version 14, which introduces tenants. Registers the namespaces
+/// in use, and marks each node's local file of access keys as not yet copied into the Raft log.
 void begin_tenants(Core& core);
 
-/// Records the caller's access key as responsible for the subscription, schedule or dead-letter
-/// setting that `action` created, or whose delivery it changed. Call it after `action` succeeds.
+/// Call it after `action` succeeds. If `action` set up or reconfigured a delivery (a subscription,
+/// schedule or dead-letter queue), records the caller's access key as that delivery's author.
 void record_link(Core& core, const Context& context, const Action& action);
 
 }  // namespace cmq::broker

@@ -1,4 +1,4 @@
-// broker/apply/caller_rights.h: the checks of rights that depend on the state.
+// broker/apply/caller_rights.h: permission checks that need to read the broker's replicated state.
 //
 // The router checks the rights that follow from the request alone (broker/permission.h). Only the
 // state knows the current target of a subscription or schedule, and the source of a dead letter.
@@ -15,7 +15,7 @@ namespace cmq::broker {
 /// Returns the current rights of an access key; nothing if it is revoked. Calls without a key, and
 /// keys from a key file that is not replicated yet, may do everything with queues and topics.
 std::optional<Rights> rights_of(const Core& core, std::string_view key, Stamp now);
-/// Returns the current rights of the key that issued a command. A revoked key has no rights.
+/// Returns the current rights of the caller's access key in `context`; none if the key is revoked.
 Rights rights_of(const Core& core, const Context& context);
 
 /// Returns a refusal unless `rights` allow changing or deleting `subscription`. That needs `manage`

@@ -1,8 +1,8 @@
-// broker/apply/losses.h: predicts which data a command would lose, without changing the state.
+// broker/apply/losses.h: predicts which data a change, such as a lower retention, would lose.
 //
-// Each kind of loss, such as expiry, has its own function, which counts the affected messages from
-// the settings before and after the change. Each command and setting lists the losses that it can
-// cause, and when, such as "if lowered" (api/risk.h). Only the listed losses are reported.
+// The state is not modified. For each kind of loss, such as expiry, a function compares the old and
+// new settings, and counts the affected messages. Each command and setting lists the losses that it
+// can cause, and when, such as "if lowered" (api/risk.h). Only the listed losses are reported.
 #pragma once
 
 #include <span>
@@ -12,13 +12,13 @@
 
 namespace cmq::broker {
 
-/// Answers a query about which data a change would lose. `declared` has encoded SetQueueAttributes
-/// commands to assume as applied first. Those for queues that `rights` may not inspect are ignored,
-/// because the answer could reveal how many messages such a queue has.
+/// Predicts which data a change would lose, as if the encoded SetQueueAttributes commands in
+/// `declared` were applied first. Ignores such a command if `rights` do not allow inspecting its
+/// queue, because the answer could reveal how many messages that queue has.
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange& question,
                        std::span<const std::string> declared = {}, const Rights& rights = {});
-/// Answers an older query for how many messages a change of settings would drop (format 17).
-/// It counts only expiry, a subscription's limits, and deleted messages that are kept for a rewind.
+/// Predicts how many messages new settings would drop, for the legacy query of format version 17.
+/// It counts only expiry, a subscription's limits, and deleted messages that are kept for replay.
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekLoss& question);
 
 }  // namespace cmq::broker

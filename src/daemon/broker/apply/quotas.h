@@ -4,7 +4,8 @@
 // garbage-collected. So a deleted message still counts while it is kept for replay, and a purged or
 // expired message counts until a periodic sweep removes it.
 //
-// Only new messages are refused: dead letters, redrives and committed transactions already count.
+// Quotas refuse only new messages, never a dead-lettering, a redrive or a transaction's commit,
+// because the usage already includes those messages.
 #pragma once
 
 #include <cstdint>
@@ -15,13 +16,14 @@
 namespace cmq::broker {
 
 Usage usage_of(const Core& core, Namespace space);  // counts only this shard
-/// Returns the usage that counts against the quotas, including other shards' if cluster-wide.
+/// Returns a namespace's usage in this shard, or in all shards if its quotas are cluster-wide.
 Usage charged_usage(const Core& core, Namespace space);
 
-/// Checks the quota on queues, topics or subscriptions; the top bits of the id `space` say which.
+/// Returns whether a namespace's quota allows one more queue, topic or subscription. The id `space`
+/// identifies both the namespace and which of these three kinds to check (see space_of).
 bool quota_allows_another(const Core& core, Namespace space);
 bool quota_allows_schedule(const Core& core, Namespace space);
-/// Returns whether the byte quota allows `bytes` more. `space` may be an internal namespace.
+/// Returns whether a namespace may store `bytes` more. Ignores any kind tag in `space` (see Kind).
 bool quota_allows_bytes(const Core& core, Namespace space, std::uint64_t bytes);
 bool quota_allows_delayed(const Core& core, Namespace space, std::uint64_t messages);
 
@@ -29,8 +31,8 @@ bool quota_allows_delayed(const Core& core, Namespace space, std::uint64_t messa
 /// namespace or end its suspension. Call it before `next` takes effect.
 void follow_suspension(Core& core, Namespace space, const Quotas& next);
 
-/// Returns whether `command` is a send or publish that its namespace's quotas have no room for now.
-/// It is defined in apply_sends.cpp.
+/// Returns whether `command` is a send or publish that would exceed a quota of its namespace. This
+/// function is defined in apply_sends.cpp.
 bool exceeds_quota(Core& core, const Command& command);
 
 }  // namespace cmq::broker

@@ -27,16 +27,16 @@ inline std::int64_t allowance(const Queue& queue, Stamp now) {
     return std::min(free_slots(queue), queue.throttle.permits(queue.attributes, now));
 }
 
-/// Returns whether a subscription's limits let it forward one more message from its backlog,
-/// `waiting`. `way` is the queue to forward to; null if that is missing. If `way` relays to another
-/// shard, the messages still in it count against the rate limit, too.
+/// Returns whether a subscription's limits let it forward one more message. `waiting` is its
+/// backlog, and `way` is the destination queue (null if it does not exist). If `way` is a relay
+/// queue to another shard, the messages in `way` also count against the rate limit.
 inline bool may_forward(const Queue& waiting, const Queue* way, Stamp now) {
     const auto allowed = allowance(waiting, now);
     if (allowed == endless_permits) return true;
     return std::cmp_greater(allowed, way != nullptr && is_outbox(*way) ? way->tally.undeleted : 0);
 }
 
-/// Returns when a subscription next tries to forward the messages in its backlog, `waiting`.
+/// Returns the time of a subscription's next attempt to forward messages. `waiting` is its backlog.
 inline Stamp next_forward(const Queue& waiting, Stamp now) {
     return allowance(waiting, now) == 0 ? waiting.throttle.opens : now + move_pause;
 }
@@ -54,7 +54,8 @@ inline void take_permits(Core& core, Queue& queue, std::int64_t count) {
     if (queue.attributes.rate > 0 && count > 0) update_throttle(core, queue, count);
 }
 
-/// Applies the rate limit, burst and pause in `changes`. Call it while `queue` has its old rate.
+/// Applies the rate limit, burst and pause in `changes`. Call it before other code overwrites the
+/// attributes of `queue`, because the token bucket must first be refilled at the old rate.
 void steer(Core& core, Queue& queue, const auto& changes) {
     if (!changes.rate && !changes.burst && !changes.pause) return;
     update_throttle(core, queue);

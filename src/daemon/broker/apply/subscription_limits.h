@@ -11,16 +11,16 @@
 
 namespace cmq::broker {
 
-/// Appends a message of size `bytes` to the backlog of `subscription`, after dropping old messages
-/// to make room. If `message` carries its own size, that overrides `bytes`.
+/// Appends `message` to the backlog of `subscription`, after dropping old messages to make room.
+/// `bytes` is the message's size; it is used only if `message.sizes` is empty.
 void append_waiting(Core& core, Subscription& subscription, const Arrival& message,
                     std::size_t bytes);
 
-/// Returns whether a redriven message of `bytes` fits the backlog limits, if `queue` belongs to a
-/// subscription. Without this check, the next publish would drop redriven messages.
+/// Returns false if `queue` is a subscription's backlog and `bytes` more would exceed its size
+/// limit. A redrive checks this, because the next publish trims an oversized backlog.
 bool fits_backlog(const Core& core, const Queue& queue, std::uint64_t bytes);
 
-/// Removes the messages of `queue` that are past retention. A subscription counts them as dropped.
+/// Removes expired messages. If `queue` is a subscription's backlog, counts them as dropped.
 void expire_messages(Core& core, Queue& queue, Stamp now);
 
 }  // namespace cmq::broker

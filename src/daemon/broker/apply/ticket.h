@@ -1,16 +1,15 @@
-// broker/apply/ticket.h: the operations on a ticket that jobs (apply_results.cpp) and the requests
-// of clients (apply_tickets.cpp) share. A ticket is a hidden queue that stores the results of
-// jobs; see apply_results.h.
+// broker/apply/ticket.h: operations on a ticket, the hidden queue that stores the results of a
+// batch of jobs (see apply_results.h). Both apply_results.cpp and apply_tickets.cpp use them.
 #pragma once
 
 #include "broker/apply/apply_results.h"
 
 namespace cmq::broker {
 
-/// The most jobs that one command visits when it scans a batch of jobs (ticket).
+/// The most jobs of a batch to scan while applying one Raft log command.
 inline constexpr std::uint64_t jobs_per_command = 1'024;
 
-/// Returns TICKET from "QUEUE#TICKET", the name of the hidden queue with a job batch's results.
+/// Returns a job batch's name. `ticket` is the queue of its results, named "QUEUE#BATCH".
 inline std::string_view own_name_of(const Queue& ticket) {
     return std::string_view(ticket.name).substr(ticket.name.find(ticket_separator) + 1);
 }
@@ -28,8 +27,8 @@ inline bool has_succeeded(const JobResult& result) {
 }
 
 Queue* find_ticket(Core& core, const Queue& queue, std::string_view ticket);
-/// Returns whether the caller may use the named job batch `ticket`: as its owner, as the parent of
-/// the owner's access key, or with the right to manage `queue`.
+/// Returns whether the caller may use the job results stored in `ticket`. The caller must own them,
+/// have issued the owner's temporary access key, or have the right to manage `queue`.
 bool may_name_ticket(const Core& core, const Context& context, const Queue& queue,
                      const Queue& ticket);
 /// Returns the job batch `name` (null if missing), or a refusal if the caller may not use it.
@@ -37,17 +36,17 @@ bool may_name_ticket(const Core& core, const Context& context, const Queue& queu
 tl::expected<Queue*, Refusal> open_ticket(Core& core, const Context& context, const Queue& queue,
                                           std::string_view name);
 tl::expected<void, Refusal> check_new_ticket(Core& core, const Queue& queue, std::string_view name);
-/// Returns the error for a client that has miscounted a batch of jobs. `jobs` is the true count.
+/// Returns the error for a request that assumes the wrong number of `jobs` in a batch so far.
 tl::unexpected<Refusal> refuse_position(std::uint64_t jobs);
 Queue& make_ticket(Core& core, const Context& context, const Queue& queue, std::string_view name);
 /// Postpones the expiry of the job batch `ticket`. Call it before the batch changes.
 void renew_ticket(Core& core, Queue& ticket);
-/// Sets the failure limit and count of the job batch `ticket`. Starts cancelling its jobs if
-/// `failed` reaches `limit`, and stops if it no longer does.
+/// Sets a job batch's failure limit and failure count; `ticket` stores the batch's results. The
+/// remaining jobs are cancelled in the background for as long as `failed` is at least `limit`.
 void update_halt(Core& core, Queue& ticket, std::uint64_t limit, std::uint64_t failed);
 void end_ticket(Core& core, Queue& ticket, Ending ending);
-/// Returns whether jobs of the batch `ticket` remain in `queue`. May wrongly return true, because
-/// jobs that are removed in bulk, as by expiry, are not counted.
+/// Returns whether `queue` may still hold jobs of the batch whose results `ticket` stores. It can
+/// wrongly return true, because bulk removals, such as expiry, do not update `ticket`.
 bool may_have_jobs(Core& core, Queue* queue, const Queue& ticket);
 /// Returns the byte quota that limits the stored job results of `queue`, if there is one.
 std::optional<std::int64_t> result_quota(const Core& core, const Queue& queue);
@@ -73,8 +72,8 @@ struct TicketEntry {
 std::optional<TicketEntry> result_entry(Core& core, Queue& ticket, std::uint64_t job);
 std::optional<TicketEntry> input_entry(Core& core, const TicketEntry& result);
 bool is_unfinished(Core& core, Queue& queue, const TicketEntry& entry);
-/// Resets a job's result to pending, so that the job can be enqueued again as the next message of
-/// `queue`. Returns that message's metadata: `admission` plus a reference to the result.
+/// Resets the job result at `entry` to pending, so that the job can run again as the next message
+/// of `queue`. `admission` is that message's metadata; it is returned with a link to `entry` added.
 Admission reopen_job(Core& core, const Queue& queue, const TicketEntry& entry, BodyAt input,
                      Admission admission);
 

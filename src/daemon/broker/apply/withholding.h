@@ -1,9 +1,10 @@
 // broker/apply/withholding.h: reserves a failed message for the worker best suited to retry it.
 //
 // Workers are ranked by their recent failures (api/consumers.h). Those that have not tried the
-// message come first, unless they fail every job. A receive lists the other active workers, and the
-// message is withheld from it only if one of them ranks strictly higher, so workers never wait for
-// each other. The leader limits how long a message is withheld, by listing the recent failures.
+// message come first, unless they fail every job. A worker is denied the message only if another
+// active worker ranks strictly higher, so workers never wait for each other. The leader adds the
+// active workers and the messages that just failed to each receive command. Older failures are no
+// longer reserved, except for their last attempt.
 #pragma once
 
 #include <cstdint>
@@ -20,8 +21,9 @@ struct MessageChoice {
     std::vector<Held*> withheld{};
 };
 
-/// Chooses the ready messages that `receive` may take. Skips failed messages reserved for a worker
-/// more likely to succeed, and messages that an exceeded byte quota blocks. Changes nothing.
+/// Chooses the ready messages that `receive` may take; changes nothing. Skips a retry that is
+/// reserved for a worker with fewer failures. If stored job results exceed the namespace's byte
+/// quota, allows only the oldest message and the first unfinished job of each batch.
 MessageChoice choose_messages(Core& core, Queue& queue, const Receive& receive);
 
 /// Records that `worker` has just received the message `held`.

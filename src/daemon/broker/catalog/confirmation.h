@@ -1,8 +1,9 @@
-// broker/catalog/confirmation.h: the confirmation states of an SNS subscription by HTTP.
+// broker/catalog/confirmation.h: whether an HTTP endpoint has confirmed its SNS subscription.
 //
-//     pending ──ConfirmSubscription──► confirmed, authenticated or owner_only
-//                                          ▲        │ UnsubscribeURL
-//                          SubscribeURL    └─ unsubscribed
+//     pending ──ConfirmSubscription──► active ──UnsubscribeURL──► unsubscribed
+//                                        ▲───────SubscribeURL──────────┘
+//
+// "Active" stands for any of the three confirmed states defined below.
 //
 // The state is stored in the subscription's attribute `confirmation`, which is empty for other
 // kinds of subscription. A pending or unsubscribed subscription gets no published messages, and is
@@ -14,9 +15,11 @@
 namespace cmq::broker::confirmation {
 
 inline constexpr std::string_view pending = "pending";
-inline constexpr std::string_view confirmed = "confirmed";  // an unsigned request has confirmed it
-inline constexpr std::string_view authenticated = "authenticated";  // confirmed by a signed request
-inline constexpr std::string_view owner_only = "owner-only";  // only signed requests unsubscribe
+/// The states of an SNS subscription that was confirmed by an unsigned or by a signed request.
+inline constexpr std::string_view confirmed = "confirmed";
+inline constexpr std::string_view authenticated = "authenticated";
+/// The state of a confirmed SNS subscription that only a signed request may cancel.
+inline constexpr std::string_view owner_only = "owner-only";
 inline constexpr std::string_view unsubscribed = "unsubscribed";
 
 /// Returns whether a subscription in `state` lacks its endpoint's confirmation.

@@ -14,20 +14,20 @@
 
 namespace cmq::broker {
 
-/// The facts needed to validate making an existing queue the dead-letter queue of a source queue.
+/// The facts that decide whether a source queue may use `target` as its dead-letter queue.
 struct DeadLetterLink {
     std::string_view target{};
     bool closes_cycle = false;
-    bool is_unrestricted = false;  // exempt from CMQ's limits on dead-letter chains and fan-in
+    bool is_unrestricted = false;  // allows chained dead-letter queues, and any number of sources
     bool target_has_dead_letter_queue = false;
     bool source_takes_dead_letters = false;
-    std::size_t other_sources = 0;  // other queues that count against the target's fan-in limit
+    std::size_t other_sources = 0;  // how many queues already use `target` for their dead letters
 };
 
 /// Returns a refusal if the dead-letter setting that `link` describes is not allowed.
 std::optional<Refusal> check_dead_letter_link(const DeadLetterLink& link);
 
-/// Returns a refusal unless a queue with the attributes `target` accepts a schedule's `body`.
+/// Checks that a schedule can send `body` to a queue. `target` holds that queue's attributes.
 std::optional<Refusal> check_schedule_link(std::string_view body, const Attributes& target);
 
 /// Returns whether `source`, a queue or subscription, prevents the deletion of its dead-letter

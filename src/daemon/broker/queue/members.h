@@ -1,5 +1,5 @@
-// broker/queue/members.h: stores the group and priority of each message in a block, and its links
-// in its chain, the list of messages with that group and priority (broker/queue/groups.h).
+// broker/queue/members.h: stores the group and priority of each message in a block of 64 messages.
+// Messages with equal group and priority form a linked list, or chain (broker/queue/groups.h).
 //
 // Adjacent messages of one chain share an entry. So a backlog with one priority and one group takes
 // an entry per block, not per message.
@@ -14,7 +14,7 @@
 
 namespace cmq::broker {
 
-/// A message's group and priority, which set its delivery order. They move with it between queues.
+/// The group and priority that order a message's delivery. A move to another queue keeps both.
 struct Grouping {
     std::uint64_t group = 0;  // a hash of the message group's name; 0: no group
     std::uint8_t priority = 0;
@@ -26,7 +26,7 @@ struct Member {
     std::uint64_t group = 0;   // a hash of the message group's name; never 0
     std::uint64_t before = 0;  // this sequence number minus its predecessor's; 0: no predecessor
     std::uint64_t after = 0;   // the successor's sequence number minus this one; 0: no successor
-    /// Unset means priority 0, in a queue without priorities or fairness. Since format version 12.
+    /// Omitted if 0, unless the queue uses priorities or fair scheduling. Since format version 12.
     std::optional<std::uint8_t> priority{};
 
     Grouping grouping() const { return {group, priority.value_or(0)}; }
@@ -37,12 +37,12 @@ struct Member {
 class Members {
 public:
     bool empty() const { return runs_.empty(); }
-    bool has_priorities() const;  // if true, storing this object needs format version 12
+    bool has_priorities() const;  // if true, checkpoints need format version 12 or later
     std::optional<Member> find(std::uint64_t offset) const;
     std::vector<Member> all() const;  // sorted by offset
 
-    void put(const Member& member);  // adds `member`, or replaces the one at its offset
-    void erase(std::uint64_t bits);  // removes the member at offset N if bit N is set
+    void put(const Member& member);  // adds or replaces the entry of message `member.offset` (0-63)
+    void erase(std::uint64_t bits);  // removes the Nth of the 64 messages if bit N is set
 
     // A checkpoint stores this object either with one entry per message (singles) or, since format
     // version 12, run-length encoded (runs). The decoders return false if their input is invalid.
@@ -57,19 +57,20 @@ private:
         std::uint8_t offset = 0, count = 0;
         std::optional<std::uint8_t> priority{};
         std::uint64_t group = 0;
-        std::uint64_t before = 0, after = 0;  // as in Member, for the first and the last message
+        std::uint64_t before = 0, after = 0;  // distances to the linked messages around this run
 
         std::uint64_t end() const { return std::uint64_t{offset} + count; }
         Member at(std::uint64_t place) const;
     };
     using Runs = std::vector<Run>;
 
-    /// Splits the range of messages that contains index `offset`, so that a range begins there.
-    /// Returns the first range that begins at or after `offset`.
+    /// Makes a run-length entry begin at message `offset` (0-63), by splitting the entry that
+    /// covers it. Returns the first entry that begins at or after `offset`.
     Runs::iterator split_at(std::uint64_t offset);
-    void merge_into_previous(Runs::iterator run);  // only if `run` continues the previous run
+    /// Merges two adjacent run-length entries if their messages form one list; else does nothing.
+    void merge_into_previous(Runs::iterator run);
 
-    Runs runs_;  // sorted message ranges, merged where possible so that equal contents encode alike
+    Runs runs_;  // sorted run-length entries; always merged, so that the encoding is canonical
 };
 
 }  // namespace cmq::broker

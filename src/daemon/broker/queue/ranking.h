@@ -33,15 +33,15 @@ class Ranking {
 public:
     explicit Ranking(bool is_fair) : is_fair_(is_fair) {}
 
-    /// The sequence numbers of a group's next new message and of its next message that is ready
-    /// again after a delay or a visibility timeout. At least one is set.
+    /// The two messages that a message group could deliver next, as sequence numbers. `fresh` is
+    /// new; `returned` has finished a delay or a visibility timeout. At least one is set.
     struct Offer {
         std::optional<std::uint64_t> fresh{};
         std::optional<std::uint64_t> returned{};
         std::uint64_t oldest() const;
     };
-    /// Returns the candidates for the next delivery. Sequence numbers below `floor` have expired. A
-    /// group with only expired messages is skipped, but another may still offer an expired one.
+    /// Returns the next messages of the highest-ranked group. Sequence numbers below `floor` have
+    /// expired. Only fully expired groups are skipped, so a returned message may be expired.
     std::optional<Offer> best(std::uint64_t floor);
 
     /// Ranks a new or changed `group`, which must stay alive until `remove`.
@@ -49,11 +49,11 @@ public:
     /// Updates the delivery order after message `held` changes state, such as from ready to in
     /// flight. `before` and `after` are per-state message counts that cover only this message.
     void recount(const Group& group, const Held& held, const Tally& before, const Tally& after);
-    void remove(const Group& group);  // also removes the group's counts
+    void remove(const Group& group);  // also forgets how many of its messages are in flight
 
 private:
-    /// Sorts the (group, priority) pairs for delivery: by inverted priority, messages in flight,
-    /// round-robin position, oldest message, and finally the pair's id.
+    /// The delivery sort key of the messages with one group and priority: the priority (negated, so
+    /// highest first), messages in flight, round-robin position, oldest message, and a unique id.
     using Rank =
         std::tuple<std::uint32_t, std::uint32_t, std::uint64_t, std::uint64_t, std::uint64_t>;
     struct Chain {

@@ -17,12 +17,12 @@ namespace cmq::broker {
 
 inline constexpr std::int64_t endless_permits = INT64_MAX;
 
-/// The state of a queue's pause and of its token bucket. One permit allows one delivery.
+/// The state of a queue's pause and of its rate limiter, a token bucket with one token per message.
 struct Throttle {
     Stamp paused_until{};   // Stamp::max(): paused until a command resumes the queue
     std::int64_t used = 0;  // the tokens missing at `used_at`, in fixed point (1 token = 3,600,000)
     Stamp used_at{};
-    /// When blocked deliveries resume; max if they are not blocked or the pause has no end.
+    /// The time at which a paused or rate-limited queue may deliver again; max if none is pending.
     Stamp opens = Stamp::max();
 
     /// Returns how many messages may be delivered at `now`.
@@ -81,9 +81,10 @@ struct Throttle {
     friend bool operator==(const Throttle&, const Throttle&) = default;
 
 private:
-    /// The fixed-point scale of permits. It is an hour in ms, so N permits an hour add N per ms.
+    /// Fixed-point units per token. It equals an hour in ms, so N tokens/hour are N units/ms.
     static constexpr std::int64_t permit_parts = 3'600'000;
-    /// The shortest wait for a refill. Each wait costs a log entry, so high rates work in batches.
+    /// The shortest wait for new tokens. Each wake-up writes a Raft log entry, so a fast queue
+    /// waits for several tokens at a time.
     static constexpr std::chrono::milliseconds wait_min{10};
 
     static std::int64_t capacity(const Attributes& queue) {

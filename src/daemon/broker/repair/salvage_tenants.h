@@ -1,4 +1,4 @@
-// broker/repair/salvage_tenants.h: checks and rebuilds the rows of namespaces and keys.
+// broker/repair/salvage_tenants.h: checks and repairs a checkpoint's namespaces and access keys.
 #pragma once
 
 #include <set>

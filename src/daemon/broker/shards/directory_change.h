@@ -1,4 +1,5 @@
-// broker/shards/directory_change.h: computes and applies deltas of the cluster's registry. Pure.
+// broker/shards/directory_change.h: pure functions on deltas of the cluster's registry of nodes,
+// shards and keys, which the code calls the directory.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +12,7 @@ namespace cmq::broker {
 
 DirectoryChange change_between(const DirectoryCopy& older, const DirectoryCopy& newer);
 
-/// Returns whether `change` applies to the cluster's registry at `version`, and yields a newer one.
+/// Returns whether the delta `change` can be applied to metadata at `version`, and is newer.
 bool follows(const DirectoryChange& change, LogIndex version);
 
 /// Applies a delta to the cluster metadata in `copy`. Fails with `invalid` unless the delta is

@@ -27,9 +27,9 @@ public:
 
     Namespace space{};  // the namespace of the target queue
     std::string target{};
-    std::uint64_t last = 0;  // the sender's sequence number of the last message accepted from it
+    std::uint64_t last = 0;  // the sequence number of the last message accepted from the outbox
     Stamp used{};
-    bool has_ended = false;  // the other shard has deleted the queue that sent these messages
+    bool has_ended = false;  // the remote queue whose progress this records has been deleted
 };
 
 class Outboxes {
@@ -42,13 +42,14 @@ public:
     const Index& all() const { return index_; }
     void add(Namespace space, const std::string& name, QueueId id);
     void remove(Namespace space, const std::string& name);
-    /// Raises the change counter that tells the sender to look again for messages to other shards.
+    /// Raises revision(), so that the thread that relays messages to other shards rescans its work.
     void note_change() { revision_ += index_.empty() ? 0U : 1U; }
     std::uint64_t revision() const { return revision_; }
 
     // The last sequence number accepted from each remote queue that sends here, by that queue's id.
     const std::map<std::uint64_t, OutboxPosition>& positions() const { return positions_; }
-    std::uint64_t last_taken(std::uint64_t outbox) const;  // last position received; 0: none
+    /// Returns the last sequence number accepted from the remote queue `outbox`; 0 if none.
+    std::uint64_t last_taken(std::uint64_t outbox) const;
     void advance(std::uint64_t outbox, Namespace space, std::string_view target, std::uint64_t to,
                  Stamp now);
     void mark_ended(std::uint64_t outbox, Stamp now);

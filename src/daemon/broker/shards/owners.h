@@ -14,7 +14,7 @@ namespace cmq::broker {
 /// internal queue that forwards messages to another shard maps to the queue or topic that feeds it.
 OwnedName owned_name(Namespace space, std::string_view name);
 
-/// Returns the wildcard for all queues and topics of `space` not individually assigned to a shard.
+/// Returns the key that assigns `space` to its default shard, which owns its unlisted queues.
 inline OwnedName rest_of(Namespace space) { return {space_of(space, Kind::queue), {}}; }
 
 /// Returns whether the sorted `names` include `name`, or a wildcard for its whole namespace.
@@ -37,27 +37,28 @@ ShardStage stage_of_shard(const ShardLayout& layout, ShardId shard);
 inline bool is_removed(const ShardLayout& layout, ShardId shard) {
     return stage_of_shard(layout, shard) == ShardStage::removed;
 }
-/// Returns whether `shard` is in service or was once. A split that created such a shard is final.
+/// Returns whether `shard` has ever been in service. If so, its creation cannot be cancelled.
 bool was_live(const ShardLayout& layout, ShardId shard);
-/// Returns whether removing shard `removed` also ends `shard`: the same shard, or a pending split.
+/// Returns whether `shard` is `removed` itself, or is still waiting to be split off from `removed`.
 bool ends_with_shard(const ShardLayout& layout, ShardId shard, ShardId removed);
 
 /// Returns `shard`, unless it was removed. Then returns the first shard, which took its queues.
 inline ShardId heir_of(const ShardLayout& layout, ShardId shard) {
     return is_removed(layout, shard) ? first_shard : shard;
 }
-/// Returns the shard that owns a queue or topic. If that was removed, returns the first shard.
+/// Returns the shard that owns a queue or topic, or the first shard if the owner was removed.
 ShardId owner_of(const Owners& owners, const ShardLayout& layout, const OwnedName& name);
 std::vector<ShardId> owners_of(const Owners& owners, const ShardLayout& layout, Namespace space);
-/// Replaces removed shards by the first shard. Never merge the result: the old, higher ids win.
+/// Returns `owners` with each removed shard replaced by the first shard. Never pass the result to
+/// merge_owners: that keeps the higher shard id, so it would bring the removed shards back.
 Owners with_heirs(Owners owners, const ShardLayout& layout);
 
 /// The most queues and topics that an automatic split moves: their list must fit one Raft message.
 inline constexpr std::size_t departing_max = 10'000;
 
-/// Chooses the queues and topics that a split moves, about half of the load. It keeps namespaces
-/// together if that gives a fair balance, else at least the queues that feed each other. Returns
-/// none if no split is possible. In `loads`, an empty name has its namespace's totals.
+/// Chooses queues and topics with about half of a shard's load, to move to a new shard. Prefers to
+/// move whole namespaces. If that balances badly, keeps together only queues that feed each other.
+/// Returns none if no split is possible. An unnamed element of `loads` is a namespace's total.
 std::vector<NameLoad> choose_departure(const std::vector<NameLoad>& loads);
 
 enum class SplitCause : std::uint8_t { disk, load };

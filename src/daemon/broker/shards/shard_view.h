@@ -36,7 +36,7 @@ public:
     std::vector<OutboxView> busy_outboxes() const;
 
     bool is_leased(QueueId queue, Handle handle) const;
-    /// Returns the access key that backup `node` joined with. Only the first shard records that.
+    /// Returns the access key with which a backup node joined. Works only on the first shard.
     BackupKey backup_key(NodeId node, Stamp now) const;
 
     // The functions below scan every key or every queue.
@@ -44,8 +44,9 @@ public:
     std::vector<QueueTraffic> traffic() const;  // by id; includes queues that a split is moving
     std::vector<NameLoad> loads() const;
     SharedUsage shared_usage() const;
-    std::vector<QueueLedger> ledgers(std::size_t most) const;  // queues with the most drops first
-    std::uint64_t stored_bytes() const;                        // the total of all namespaces
+    /// Returns the message counters of up to `most` queues, sorted by messages dropped, descending.
+    std::vector<QueueLedger> ledgers(std::size_t most) const;
+    std::uint64_t stored_bytes() const;      // the total of all namespaces
     void add_to(ShardReport& report) const;  // fills in the shard's id, status and data totals
 
 private:

@@ -15,12 +15,12 @@
 
 namespace cmq::broker {
 
-/// A shard's stored status: its id, latest split, recovery from data damage, and pause for backup.
+/// A shard's stored status: its id, its latest split, and whether it is recovering or paused.
 struct ShardRow {
     ShardId id = first_shard;
     ShardEpoch epoch{};
     LogIndex version{};  // the version of the cluster's registry of nodes, shards and keys
-    /// The metadata version at which nodes or shards last changed. Only the first shard sets it.
+    /// The value of `version` when nodes or shards last changed. Only the first shard sets it.
     LogIndex layout_version{};
     std::optional<SplitRecord> split{};
     bool is_recovering = false;
@@ -54,7 +54,7 @@ public:
     bool is_first() const { return id() == first_shard; }
     /// Returns whether this shard may change the directory (the cluster's nodes, shards and keys).
     bool keeps_directory() const { return is_first() && !own().is_recovering; }
-    /// Returns the version that the cluster's registry gets if the log entry at `index` changes it.
+    /// Returns the new version of the registry of nodes and shards after a change at log `index`.
     LogIndex version_at(LogIndex index) const { return directory_version(own().epoch, index); }
     bool is_paused(Stamp now) const { return now < own().pause_ends; }
     bool is_frozen() const;  // true while a split has begun and is not finished or cancelled
@@ -64,7 +64,7 @@ public:
     std::uint64_t message_prefix() const {
         return (is_first() ? group : id().value) << shard_shift;
     }
-    /// Returns the queue id that `counter` maps to in this shard's range of ids.
+    /// Returns the queue id made of this shard's prefix and the queue's serial number, `counter`.
     std::uint64_t in_own_range(std::uint64_t counter) const;
 
     const ShardLayout& layout() const {
@@ -79,7 +79,8 @@ public:
     bool has_several() const;  // true if there are several shards, planned ones included
 
     const Owners& owners() const { return owners_; }
-    bool merge(const Owners& others);  // adds newer owners of queues; returns whether any changed
+    /// Merges queue owners from `others`; the higher shard id wins. Returns whether any changed.
+    bool merge(const Owners& others);
 
     /// Returns whether this shard serves every queue and topic, so that it redirects no request.
     bool serves_all() const { return owners_.empty() && keeps_directory() && !is_frozen(); }
@@ -88,13 +89,13 @@ public:
     std::optional<Refusal> objection_to(Namespace space, std::string_view name) const;
     bool serves(Namespace space, std::string_view name) const { return !objection_to(space, name); }
     /// Checks whether this shard can list its queues or topics in `space`. Refuses during a split
-    /// or recovery, or if `asked`, the shards that the caller queries, omits an owner of some.
+    /// or recovery, or if a shard that owns part of `space` is missing from a non-empty `asked`.
     std::optional<Refusal> objection_to_list(Namespace space,
                                              const std::vector<ShardId>& asked) const;
     /// Returns whether a split is moving queues of `space`, or has yet to delete those it moved.
     bool is_splitting(Namespace space) const;
 
-    /// errors  corrupt: a row is damaged or missing.
+    /// Loads this state from a checkpoint. Fails with `corrupt` if a row is damaged or missing.
     Status load(Rows& rows);
     std::uint64_t hash(std::uint64_t seed) const;
 
@@ -113,7 +114,7 @@ private:
     RowTable<ShardLayout, shard_format> layout_;
     RowTable<OwnerRow, shard_format> owner_rows_;
     Owners owners_;
-    std::map<OwnedName, std::uint64_t> owner_numbers_;  // each name's row in `owner_rows_`
+    std::map<OwnedName, std::uint64_t> owner_numbers_;  // each queue's or topic's database row id
     const ShardRow no_row_{};
     const ShardLayout no_layout_{};
 };
