@@ -9,8 +9,9 @@ namespace cmq::cmd {
 
 /// Returns " --data DIR" to append to a suggested cmq command; empty for the default directory.
 std::string data_option(const std::filesystem::path& data);
-/// Returns the command that restarts the local broker at `url` with its data. Returns nothing if it
-/// is running, or if neither `ca_file` nor a saved connection profile reveals its data directory.
+/// Returns the command that restarts the stopped local broker at `url`; nothing if the broker runs
+/// or its data directory DIR is unknown. DIR is inferred from a CA path, DIR/identity/ca.pem, given
+/// in `ca_file` or in a saved connection profile.
 std::optional<std::string> how_to_restart(const std::string& url,
                                           const std::filesystem::path& ca_file);
 

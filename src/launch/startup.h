@@ -2,8 +2,8 @@
 //
 //     prepare_node --> check_can_start --> await_cluster --> open_node
 //
-// All that can fail comes before the last step: once the node is open, it may have raised the
-// cluster's format version. launch/main_thread.h has what comes before and after these steps.
+// Every check precedes the last step: a failed start must not raise the cluster's format version,
+// and an open node may do so. launch/main_thread.h has what comes before and after these steps.
 #pragma once
 
 #include <filesystem>
@@ -68,7 +68,7 @@ struct LocalBroker {
 };
 
 /// Chooses the node's options. With --dev it also creates the data directory, joins a cluster and
-/// issues a certificate. errors  invalid; busy: another broker uses the directory; io.
+/// issues a certificate. Fails with `invalid` or `io`, or with `busy` if the directory is in use.
 Result<LocalBroker> prepare_node(store::Files& files, const ServeOptions& asked);
 /// Validates the names given to --queue and --save-context, and that --port-file is writable.
 Status check_can_start(store::Files& files, const ServeOptions& asked, const LocalBroker& local);
@@ -82,8 +82,8 @@ Result<std::filesystem::path> prepare_dev_directory(store::Files& files, const S
 /// Issues or renews the server certificate of the development broker in `data`.
 Result<node::Setup> issue_dev_certificate(store::Files& files, const ServeOptions& asked,
                                           const std::filesystem::path& data);
-/// Returns the host names that `cmq certificate reissue` gave to a development broker, which must
-/// put them into each certificate that it issues.
+/// Returns the host names saved by `cmq certificate reissue`. A development broker issues its own
+/// server certificate, and must include these names each time.
 Result<std::vector<std::string>> reissued_names(store::Files& files,
                                                 const std::filesystem::path& data);
 inline std::filesystem::path reissued_names_file(const std::filesystem::path& data) {

@@ -37,9 +37,9 @@ struct AddressPlan {
 /// Returns the listen address that `plan_addresses` will choose, so callers can find free ports.
 std::string listener_for(const std::optional<std::string>& listen, const std::string& own);
 
-/// Chooses a node's listen address, advertised addresses and certificate names. Advertised
-/// addresses default to the listen address; if that is a wildcard, to the first of: `facts.own`,
-/// the host of the other advertised address, one of `options.names`. errors  invalid.
+/// Chooses a node's listen address, advertised addresses and certificate names. The client and peer
+/// addresses default to the listen host. For a wildcard, they use `facts.own`, else the host of
+/// whichever of the two is given, else one of `options.names`. Bad options fail with `invalid`.
 Result<AddressPlan> plan_addresses(const AddressOptions& options, const AddressFacts& facts);
 
 /// The address options of `cmq backup`, for the first of the nodes that it runs (one per shard).
@@ -53,8 +53,8 @@ struct BackupPlan {
     std::uint16_t port = 0;
     friend bool operator==(const BackupPlan&, const BackupPlan&) = default;
 };
-/// Chooses the addresses of a node run by `cmq backup`. Adds `offset` to the ports in `options`, or
-/// uses `facts.peer_port` if there are none. Fails with `invalid` for a bad address or port.
+/// Chooses the addresses of one of the replicas that `cmq backup` runs. Adds `offset` to the ports
+/// in `options`; with no port, uses `facts.peer_port`. A bad address or port fails with `invalid`.
 Result<BackupPlan> plan_backup_node(const BackupAddress& options, std::size_t offset,
                                     const AddressFacts& facts);
 

@@ -32,18 +32,19 @@ struct FollowOptions {
 
 /// Updates a backup from a cluster until `stop` or a permanent error. The caller locks the backup.
 Status follow_cluster(const FollowOptions& options, const StopSignal& stop);
-/// Runs `cmq backup --follow`: adds a node to each shard, which keeps the backup current.
+/// Runs `cmq backup --follow`: keeps a backup current by running an extra replica of each shard.
 Status follow_backup(const BackupOptions& options, const BackupContext& with,
                      FollowOptions following);
 /// Returns seconds with one decimal, such as "1.5".
 std::string in_tenths(std::chrono::milliseconds time);
 
-/// Returns the time up to which the backup in `directory` is current; nothing unless `cmq backup
-/// --follow` wrote it. errors  busy: that command still runs; not_found: no copy is complete yet.
+/// Returns the time up to which the backup in `directory` is current; nothing if the backup is not
+/// from `cmq backup --follow`. Fails with `busy` if that command is still running, and with
+/// `not_found` if it never completed a backup.
 Result<std::optional<Stamp>> followed_until(store::Files& files,
                                             const std::filesystem::path& directory);
 
-/// Writes the time of the backup in `directory` to `file` as a Prometheus gauge, if `file` is set.
+/// Writes `moment`, the time of the last complete backup, to `file` (if set) as a Prometheus gauge.
 Status write_backup_metrics(const std::filesystem::path& file,
                             const std::filesystem::path& directory, Stamp moment);
 Status check_metrics_file(const std::filesystem::path& file);

@@ -1,13 +1,13 @@
-// log/kept.h: reads a full log segment that is retained in place, not compacted.
+// log/kept.h: reads a closed log segment (one that takes no more writes) that is left uncompacted.
 //
 // A segment is a SQLite database whose rows, each a batch of log entries, stay in its write-ahead
-// log (WAL). SQLite scans a whole WAL before it returns a row. This code reads only the transaction
-// that wrote the row, which it finds through an index file, `<segment number>.kept`:
+// log (WAL). SQLite scans a whole WAL to return any row. This code reads only the transaction that
+// wrote the wanted row. An index file, `<segment number>.kept`, has each transaction's end offset:
 //
-//     u8 version | WAL header | last row number | transaction ends | log index ranges | u32 CRC32C
+//     u8 version | WAL header | last row number | end offsets | log index ranges | u32 CRC32C
 //
 // The index file is only an optimisation, and is never synced. If it is missing or damaged, the
-// segment is treated like any other full segment, as older releases treat it.
+// segment is treated like any other closed segment, as older releases treat it.
 #pragma once
 
 #include <cstdint>
@@ -21,21 +21,21 @@
 
 namespace cmq::log {
 
-/// Locates the rows of a log segment, a SQLite database, in its WAL. Each transaction inserts one
-/// row, except that the first may insert two.
+/// Locates a log segment's rows in the write-ahead log (WAL) of the SQLite database that stores the
+/// segment. Each transaction inserts one row, except that the first may insert two.
 struct WalLayout {
     Journal last_row;
     std::vector<std::uint64_t> transaction_ends;  // byte offsets in the WAL, ascending
 };
 
-/// Reads entries straight from the SQLite WAL of a full log segment that is left uncompacted.
+/// Reads entries from a closed log segment (a SQLite database) by parsing its WAL file directly.
 class KeptSegment {
 public:
     /// Opens a full segment whose index file is not written yet. Fails if its WAL cannot be read.
     static Result<KeptSegment> of_sealed(store::Files& files, const Directory& directory,
                                          std::uint64_t number, WalLayout layout, Ranges ranges);
-    /// Opens a segment by its index file `N.kept`; nothing if that is missing, damaged or stale.
-    /// errors  io, disk_full.
+    /// Opens segment `number` using its index file, `<number>.kept`. Returns nothing if the index
+    /// file is missing, damaged or stale. Fails on an I/O error or a full disk.
     static Result<std::optional<KeptSegment>> open(store::Files& files, const Directory& directory,
                                                    std::uint64_t number);
 
@@ -46,7 +46,7 @@ public:
 
     /// Reads the log entry at `located`. Fails on an I/O error, or if the entry is corrupt.
     Result<raft::Entry> entry(raft::Group group, const Located& located);
-    /// Reads the list of log entries that ends the segment. Fails on an I/O error or corruption.
+    /// Reads the table of contents at the end of the segment. Fails on an I/O error or corruption.
     Result<FileIndex> index();
     /// Frees the cached batch of log entries that was read last.
     void drop_cache();

@@ -1,5 +1,6 @@
-// node/copy_guard.h: keeps a backup node (`cmq backup --follow`) restorable. It holds back Raft
-// entries and snapshots that refer to data which the backup does not have yet. Thread-safe.
+// node/copy_guard.h: keeps a continuous backup (`cmq backup --follow`), which is a Raft replica,
+// restorable. It holds back log entries that refer to a shard or an encryption key that the backup
+// lacks, and snapshots, which omit message bodies. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -13,19 +14,20 @@
 
 namespace cmq::node {
 
-/// Holds back Raft traffic that would leave a continuous backup unfit for a restore.
+/// Keeps a replica that serves as a backup restorable: holds back incoming Raft snapshots, and log
+/// entries that refer to a shard or an encryption key that the backup does not have yet.
 class CopyGuard {
 public:
-    /// `is_whole`: this backup node has finished its initial copy. If not, nothing is held back.
+    /// `is_whole`: this replica already holds a complete backup. If not, all messages are accepted.
     explicit CopyGuard(bool is_whole) : is_whole_(is_whole) {}
 
-    /// Truncates a Raft append before the first entry that needs data which this backup node lacks.
+    /// Cuts a Raft append short at the first entry that needs a shard or key not yet backed up.
     void filter(raft::Message& message);
-    /// Returns whether this backup node may send `message`. It stays silent while it rejects a log
-    /// entry about a shard not yet backed up, because each reply makes the leader resend the entry.
+    /// Returns whether this replica may send `message`: false while it holds back a log entry that
+    /// refers to a shard not yet backed up, as each reply would make the leader resend the entry.
     bool may_send(const raft::Message& message);
-    /// Returns false for a Raft snapshot once this backup node has its initial copy. Snapshots omit
-    /// message bodies, so installing one would leave the backup unusable until they are fetched.
+    /// Returns false if `bulk_request` carries a Raft snapshot and this replica already holds a
+    /// complete backup. The backup would be unusable until the snapshot's message bodies arrived.
     bool may_take(std::string_view bulk_request);
 
     /// Allows this backup node to store changes of the cluster's topology up to log index `index`.

@@ -1,4 +1,4 @@
-// node/examination.h: answers the request Diagnose. It gathers facts from all nodes and shards,
+// node/examination.h: diagnoses the cluster on request. It gathers facts from all nodes and shards,
 // applies the rules of diagnosis/diagnosis.h, and lists the nodes and shards that time out.
 #pragma once
 
@@ -35,7 +35,7 @@ public:
     /// Returns true if a new diagnosis is due; the caller then runs one and passes it to `set`.
     bool begin(Steady now);
     void set(const broker::Diagnosis& result);
-    void hide();  // stops exporting cmq_findings until the next `begin`; only one node exports it
+    void hide();  // withdraws the metric until the next `begin`; only one node should export it
 
 private:
     std::vector<metrics::Registry::Sample> samples();

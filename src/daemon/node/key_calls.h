@@ -1,15 +1,15 @@
 // node/key_calls.h: what a node does when a client calls it about access keys or namespaces.
 //
-// Before forwarding a new key to the leader, this node generates and encrypts its secret. After a
-// change, this node waits until every reachable node has it. For a listing, it asks all nodes when
-// the keys were last used.
+// This node generates and encrypts a new key's secret, then forwards the key to the leader. After
+// any change, it waits until the change is in effect on every reachable node. For a listing, it
+// asks all nodes when the keys were last used.
 //
-// Waiting and listing use the same request between nodes: a marker, a log index and a list of
+// Waiting and listing use the same request between nodes: a fixed prefix, a log index and a list of
 // key ids, encoded as in base/bytes.h. A peer replies once its keys are current up to that index,
 // with the time of each key's last use in seconds, or 0 if it was never used.
 //
-// The leader of a shard other than the first replies only once its replicated state has the change,
-// too, because the state machine would refuse a new key until then.
+// Keys are changed in the first shard. The leader of any other shard replies only once its own
+// replicated state has the change, too, because its state machine would refuse a new key till then.
 #pragma once
 
 #include <chrono>
@@ -25,8 +25,8 @@
 
 namespace cmq::node {
 
-/// Serves calls about access keys and namespaces. Thread-safe. The object has no state of its own,
-/// so its callbacks keep a copy of it.
+/// Serves calls about access keys and namespaces. Thread-safe. It holds only references and
+/// pointers, so each callback captures the whole object by value.
 class KeyCalls {
 public:
     /// `neighbours` and `sharding` are null if there are no other nodes.
@@ -54,7 +54,7 @@ private:
     /// Fills in a new key's id and encrypted secret. Returns the secret if this node generated it.
     std::string add_secret(cluster::Call& call) const;
     void complete(broker::Reply reply, const auth::Key& client, engine::Continuation done) const;
-    /// Asks every node to catch up to log `index`, and to report when keys `ids` were last used.
+    /// Asks each node to apply key changes up to `index`, then report each given key's last use.
     void survey(LogIndex index, const std::vector<std::string>& ids,
                 std::function<void(Surveyed)> done) const;
     void answer(LogIndex index, std::vector<std::string> ids, cluster::Answered answered) const;

@@ -11,7 +11,7 @@ namespace cmq::node {
 
 /// Issues this node's server certificate, if `options.issues_certificate` is set and the current
 /// one is missing, invalid at `now`, lacks a host name or is from another CA. Renewal is left to
-/// Secrets::renew_listener. errors  invalid: a malformed host name; io.
+/// Secrets::renew_listener. Fails with `invalid` for a malformed host name, or on an I/O error.
 Status keep_listener_certificate(store::Files& files, const Options& options,
                                  const HeldSecrets& secrets, Stamp now);
 

@@ -1,12 +1,12 @@
-// node/rotation.h: rotates the cluster secrets (broker/rotation.h), on a thread of its own.
+// node/rotation.h: a thread that replaces the cluster secrets: the CA and the root encryption key.
 //
-// Every node acts on its own replica of the state: it fetches new secrets from any member that has
-// them, switches to them, and retires the old ones. The node that a client asked to rotate proposes
-// each step once all members are ready. That node keeps no state, so any other node can continue.
+// Each node follows the rotation's phase (broker/rotation.h) in the replicated state: it fetches
+// the new secrets from any member, switches to them, and retires the old ones. The node that a
+// client asked to rotate proposes the next phase once all members are ready. That node stores
+// nothing, so any other can continue. The leader also encrypts the subscription secrets that were
+// stored before format version 14.
 //
-// The leader also encrypts subscription secrets from before format version 14 (`tenant_format`).
-//
-// With shards, a node acts on its copy of the node registry instead. Each shard's leader
+// With shards, a node reads the phase from its copy of the cluster's registry. Each shard's leader
 // re-encrypts its subscriptions' secrets. Access keys are re-encrypted in the first shard only.
 //
 // Nodes poll each other. A request may name a root key by its id. The reply has the peer's progress
@@ -32,7 +32,7 @@
 
 namespace cmq::node {
 
-/// Drives the rotation of the cluster secrets. Thread-safe. Stop it before the router and engine.
+/// Rotates the cluster secrets. Thread-safe. Call `stop` before stopping the router or the engine.
 class Rotation {
 public:
     struct Ports {
@@ -59,10 +59,10 @@ public:
 private:
     struct Member {
         bool is_elsewhere = false;
-        std::uint64_t step = 0;          // the rotation stage whose secrets the node uses
-        std::uint64_t applied = 0;       // the rotation stage in the node's replicated state
-        std::vector<std::string> ids{};  // the ids of the member's root keys, newest last
-        std::string secrets{};           // the member's secrets; empty unless they were requested
+        std::uint64_t step = 0;          // how many rotation steps the node has carried out
+        std::uint64_t applied = 0;       // how many rotation steps it has applied from the log
+        std::vector<std::string> ids{};  // the ids of the node's encryption keys, newest last
+        std::string secrets{};           // the CA and encryption key that we asked for, if any
 
         bool has(const std::string& id) const;
     };
@@ -102,7 +102,7 @@ private:
     std::optional<Generation> offered_;
     bool is_changed_ = false;  // the secrets have changed, and are not in use yet
     unsigned sweep_at_ = 0;    // the timer tick at which a leader next seeks secrets to re-encrypt
-    unsigned sweeps_ = 0;      // re-encryption scans since the election or the last rotation step
+    unsigned sweeps_ = 0;      // scans for secrets to re-encrypt, in this term and rotation phase
     std::string failure_;      // the last error that was logged
 
     std::mutex mutex_;

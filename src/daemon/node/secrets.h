@@ -31,9 +31,9 @@ public:
     Secrets(store::Files& files, const Options& options, const Clock& clock)
         : files_(files), options_(options), clock_(clock) {}
 
-    /// Loads the cluster secrets; fails if their files are unreadable or invalid. If there is no
-    /// root encryption key yet, a node that creates a cluster generates one. Any other node derives
-    /// it from the CA's private key, because every member has that private key.
+    /// Loads the cluster secrets; fails if a file is unreadable or invalid. If there is no root
+    /// encryption key yet, a node that is creating a cluster generates the key. Any other node
+    /// derives the key from the CA's private key, which every member has.
     Status open(const cluster::Identity& identity);
 
     /// Returns the root keys (at least one), including the last retired key, for decrypting data.
@@ -48,15 +48,15 @@ public:
     /// it is due for renewal. Fails if its files cannot be read or written. Thread-safe.
     Status renew_listener() const;
 
-    /// Returns the versions of the cluster secrets that give access, newest first. Once a rotation
-    /// has started, only the new version does; the list is empty if this node lacks that version.
+    /// Returns the versions of the cluster secrets that authenticate join tokens and the admin key,
+    /// newest first. During a rotation it returns only the new version, or none if that is missing.
     Generations in_force() const;
     /// Returns the secrets that a valid join token may be signed with; the first signs new tokens.
-    /// `cluster_secret`, from the replicated state, signed tokens before format version 14.
+    /// `cluster_secret` is the replicated secret with which formats before version 14 sign tokens.
     std::vector<std::string> token_secrets(broker::FormatVersion format,
                                            const std::string& cluster_secret) const;
     HeldSecrets for_new_member() const;  // returns the secrets to send to a joining node
-    /// Returns the built-in admin access key's secret; empty if the newest root key is missing.
+    /// Returns the built-in admin key's secret; empty if this node lacks a rotation's new secrets.
     std::string owner_secret() const;
 
     Result<bool> reread();  // reloads the file `cluster.secrets`; true if the secrets changed
@@ -65,7 +65,7 @@ public:
     /// Activates or retires secrets as `rotation` advances. Returns whether the secrets changed.
     Result<bool> follow(const broker::RotationState& rotation);
     /// From format version 14 on, saves the id of the active encryption key, so that a missing key
-    /// is detected at start-up. Also sets an expiry time for join tokens of earlier versions.
+    /// is detected at start-up. Also sets an expiry for join tokens issued in older formats.
     Status note_format(broker::FormatVersion format);
 
 private:

@@ -29,7 +29,7 @@ inline constexpr auto join_protocol = "cmq-join/1";
 /// Returns the path of a marker file that exists until this node knows that its cluster has formed.
 std::filesystem::path forming_file(const std::filesystem::path& data);
 
-/// Exchanges greetings, which state identity and membership, with the seeds and other nodes.
+/// Exchanges greetings (a node's identity and cluster membership) with seed nodes and other nodes.
 class Greeter {
 public:
     /// The callbacks of a Greeter. They run on event loops.
@@ -43,7 +43,7 @@ public:
 
     /// Starts periodic handshakes with the seed nodes at `seeds` (valid addresses). Call it once.
     void call(const std::vector<std::string>& seeds, const std::shared_ptr<net::PeerTls>& tls);
-    /// Serves a connection of `seed_protocol`. Destroy the connection's server before this object.
+    /// Serves an incoming connection of `seed_protocol`. This object must outlive the listener.
     net::FrameSink answer(const net::FrameStream& stream) const;
 
 private:
@@ -56,8 +56,8 @@ private:
     net::Alarm alarm_;
 };
 
-/// Helps nodes without data to find this node's cluster: contacts the seed nodes, so that they do
-/// not create a second cluster, and admits nodes that ask to join. Thread-safe.
+/// Helps nodes without data to find this node's cluster. It contacts the seed nodes, lest an empty
+/// seed node create a second cluster, and it admits nodes that ask to join. Thread-safe.
 class SeedService {
 public:
     struct Options {
@@ -66,7 +66,7 @@ public:
         std::string peer_address{};  // the address to advertise; empty: the listener's address
         bool is_new = false;  // this node has just joined or created the cluster through its seeds
         bool is_formed = true;
-        /// Called once most seed nodes hold replicas, unless `is_formed` was true from the start.
+        /// Called when a new cluster's log has first been replicated to a majority of the seeds.
         std::function<void()> on_formed{};
     };
     using Admitted = std::function<void(Result<cluster::JoinAnswer>)>;
@@ -83,8 +83,8 @@ public:
     void serve(Hooks hooks);
     /// Serves a connection of `seed_protocol` or `join_protocol`.
     net::FrameSink answer(const net::FrameStream& stream);
-    /// Fails with `unavailable` while a new cluster's data has not reached a majority of its seed
-    /// nodes, or while this node is new and still copying that data.
+    /// Fails with `unavailable` until a newly created cluster has replicated its log to a majority
+    /// of the configured seed nodes, or while this node has just joined and is copying the log.
     Status ready() const;
 
 private:

@@ -9,7 +9,7 @@
 
 namespace cmq::protocol {
 
-/// Adds the text and boolean attributes in request `fields` to `changes`. The broker checks sizes.
+/// Copies a request's string and boolean attributes from `fields` to `changes`; checks no sizes.
 template <class Table>
 Decoded<typename Table::Changes> with_texts_and_booleans(const Table& table, const Fields& fields,
                                                          typename Table::Changes changes) {

@@ -7,7 +7,7 @@
 
 namespace cmq::protocol {
 
-/// A visitor that writes a struct's fields as JSON. `shown` holds formatting flags (broker::Shown).
+/// A visitor that writes a struct's fields as JSON, following each field's formatting flags.
 class JsonFields : public broker::JsonFieldVisitor<JsonFields> {
     using Shown = broker::Shown;
 

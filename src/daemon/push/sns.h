@@ -8,11 +8,11 @@
 namespace cmq::push {
 
 /// Builds the HTTP request that pushes a message as an SNS notification.
-/// errors  invalid: the target's URL is malformed; corrupt: the message's properties are damaged.
+/// Fails with `invalid` for a malformed target URL, and `corrupt` for damaged message properties.
 Result<Letter> notification_letter(const broker::PushTarget& target, const Parcel& parcel,
                                    Stamp now);
 /// Builds the HTTP request that asks the endpoint of a pending or unsubscribed SNS subscription to
-/// confirm the subscription. errors  invalid: the target's URL is malformed.
+/// confirm the subscription. Fails with `invalid` if the target's URL is malformed.
 Result<Letter> confirmation_letter(const broker::PushTarget& target, Stamp now);
 
 }  // namespace cmq::push

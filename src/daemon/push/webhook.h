@@ -18,7 +18,7 @@ void sign_webhook(Letter& letter, const broker::PushTarget& target, const broker
                   Stamp now);
 
 /// Adds a subscription's custom HTTP headers and credentials, replacing defaults of the same name.
-/// errors  invalid: the stored headers are malformed.
+/// Fails with `invalid` if the stored headers are malformed.
 Status add_secret_headers(Letter& letter, const broker::PushTarget& target);
 
 }  // namespace cmq::push

@@ -28,8 +28,8 @@ struct RefusedRequest {
     bool is_from_toolkit = false;  // The client is the cmq command or the web console.
 };
 
-/// Returns the category under which a refused request is counted. Code::empty stands for an error
-/// that clients handle by waiting or by a fallback, which is not worth counting.
+/// Returns the category under which a refused request is counted. Returns Code::empty, meaning "do
+/// not count", for routine errors that clients handle by waiting or by a fallback.
 Code kind_of_refusal(const protocol::WireError& error);
 
 /// Counts refused requests by access key, for the node's health report. Thread-safe.
@@ -39,7 +39,7 @@ public:
     void report_to(broker::NodeHealth& health, Steady now);
 
 private:
-    // Refusals of validly signed requests have their own log, so forged requests cannot evict them.
+    // Two logs, so that a flood of forged requests cannot evict the records of validly signed ones.
     cluster::RefusalLog proven_, unproven_;
 };
 

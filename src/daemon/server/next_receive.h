@@ -1,9 +1,9 @@
 // server/next_receive.h: a delete that also receives the next messages (`nextNumOfMsg`).
 //
-//     request --+--> the delete ---+--> AnswerPair --> one response
-//               +--> NextReceive --+
+//     request --+--> delete ---+--> join the answers --> one response
+//               +--> receive --+
 //
-// The delete and the receive are separate requests (Exchange), so rights, limits, metrics and
+// The delete and the receive run as two separate requests, so rights, limits, metrics and
 // injected faults apply to both. They are submitted together, and so share a log commit. The
 // receive never waits for a message, because that would delay the answer to the delete.
 #pragma once
@@ -28,7 +28,7 @@ public:
 
     void add(Exchange& deletion, const broker::Answer& deleted);
     void add(Exchange& deletion, Received received);
-    /// Returns whether the delete half of a request was refused. Call it before its receive half.
+    /// Returns whether the delete was refused. Call this before submitting the piggybacked receive.
     bool is_refused() const { return missing_ == 1 && deleted_ && !deleted_->outcome; }
 
 private:

@@ -1,4 +1,4 @@
-// server/resets.h: queues requests to reset a development broker, for the thread that resets it.
+// server/resets.h: passes HTTP requests for a development broker's reset to the resetting thread.
 #pragma once
 
 #include <functional>
@@ -21,7 +21,7 @@ public:
     /// Queues a request to reset the broker, or refuses it and returns false. The request has no
     /// access key, so it is refused wherever an unsigned SQS request would be. Thread-safe.
     bool add(const net::Request& request, net::Responder answer, const amazon::Options& options);
-    /// Runs `reset` once for all requests that wait, and answers them.
+    /// If any clients have asked for a reset, calls `reset` a single time and answers them all.
     void serve(const std::function<Status()>& reset);
 
 private:

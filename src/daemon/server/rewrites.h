@@ -8,15 +8,15 @@ namespace cmq::server {
 /// Removes the optional parts of `action` that the cluster's format version does not support yet.
 void fit_to_format(broker::Action& action, const cluster::Router& router);
 
-/// Returns the command in `call` if it sets a subscription's URL to one ending in ***; else null.
+/// Returns `call`'s command if it gives a subscription a redacted URL (ending in "***"); else null.
 broker::SetSubscription* redacted_change_in(cluster::Call& call);
-/// Submits a change to a subscription whose URL is redacted (ends in ***). If the URL matches the
-/// subscription's present one, it is dropped from the change; otherwise the call is refused. So no
+/// Submits a subscription update that contains a redacted URL (one ending in "***"). If that URL
+/// matches the stored one, the update is submitted without it; otherwise the call is refused. So no
 /// redacted URL reaches the Raft log, where older nodes would take it literally.
 void submit_redacted_change(const std::shared_ptr<Exchange>& exchange, cluster::Call call);
 
 broker::EditMessage* edit_in(cluster::Call& call);  // null unless `call` edits a message
-/// Submits `call`, which replaces a message's body but keeps its properties; reads those first.
+/// Reads a message's properties, then submits `call`, which replaces the body and preserves them.
 void submit_edit(const std::shared_ptr<Exchange>& exchange, cluster::Call call);
 
 }  // namespace cmq::server

@@ -1,4 +1,4 @@
-// cli/access.h: what the clients of a broker must be told, as environment variables.
+// cli/access.h: gives clients a broker's endpoints and credentials as environment variables.
 #pragma once
 
 #include <filesystem>

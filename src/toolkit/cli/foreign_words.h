@@ -14,8 +14,8 @@ struct ForeignWord {
     std::string_view verb{};  // if set, the hint applies only to commands ending in this word
 };
 
-/// Maps other tools' nouns (singular) to cmq's, for "did you mean" hints. cmq has no "message"
-/// command group; that noun selects top-level commands such as `cmq send`.
+/// Maps other tools' nouns (singular) to cmq's, for "did you mean" hints. There is no `cmq message`
+/// command, so for "message send" the hint is the top-level command `cmq send`.
 inline constexpr ForeignWord foreign_nouns[]{
     {"q|stream|str|mq", "queue"},
     {"exchange|subject|channel", "topic"},
@@ -100,8 +100,8 @@ inline constexpr ForeignWord foreign_commands[]{
      "a dead-letter queue is an ordinary queue; see --dead-letter in: cmq queue set --help"},
 };
 
-/// Maps other tools' options (no leading dashes; lower case except single letters) to a cmq option
-/// or positional argument, such as QUEUE. cmq suggests it only for commands that accept it.
+/// Maps other tools' options to cmq's options or positional arguments, such as QUEUE. A row applies
+/// only if the command accepts cmq's word. Keys omit dashes; all but single letters are lower case.
 inline constexpr ForeignWord foreign_options[]{
     {"f|o|file|out|output|to", "", "it writes to standard output: cmq export QUEUE > FILE",
      "export"},

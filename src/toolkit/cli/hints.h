@@ -27,8 +27,8 @@ struct Hint {
 /// tool's command, or else the command with the most similar name.
 Hint hint_for_command(const Commands& commands, Words words);
 
-/// Suggests which of `arguments` the unknown option `name` means, going by other tools' names and
-/// other spellings. `path` is the command, such as "queue set"; empty if none was given.
+/// Suggests one of `arguments` in place of the unknown option `name`, which may be another tool's
+/// option or another spelling. `path` is the command, such as "queue set"; empty if none was given.
 Hint hint_for_option(const std::string& path, const Arguments& arguments, const std::string& name);
 
 /// Detects a verb typed before its noun: returns "queue delete" for `delete queue NAME`; else "".

@@ -12,8 +12,8 @@ namespace cmq::cmd {
 bool is_known(const broker::LeaseOutcome& lease);
 /// Describes what became of a leased message, such as "retry in 4s"; "released" if that is unknown.
 std::string outcome_text(const broker::LeaseOutcome& lease);
-/// Returns the fate of a message that has no attempt left, such as "moved to \"dead\"", worded to
-/// follow a number of messages. Returns an empty string for any other outcome.
+/// Returns the fate of a message that has no attempt left, such as "moved to \"dead\"". The caller
+/// puts a message count before the text. Returns an empty string for any other outcome.
 std::string final_outcome_text(const broker::LeaseOutcome& lease);
 /// Explains why the broker does not give ready jobs to an idle worker. The text has no job count,
 /// so that it stays the same and is printed only once.

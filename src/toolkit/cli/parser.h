@@ -1,10 +1,10 @@
-// cli/parser.h: finds the options among the words of a command, with CLI11. What the values mean,
-// and what is said about a wrong word, is decided in cli/arguments.h.
+// cli/parser.h: finds the options among the words of a command, with CLI11. cli/arguments.h
+// interprets the values, and reports errors to the user.
 //
 //     --wait 5s   --wait=5s   -o json   -ojson   -o=json   --drain
 //
 // A value is kept byte for byte; it may be empty or begin with a dash. A flag takes no value, and
-// letters are not bundled.
+// short options cannot be combined (-ab for -a -b).
 #pragma once
 
 #include <string>
@@ -22,12 +22,10 @@ struct OptionBinding {
     std::vector<std::string>* values = nullptr;  // gets a value per occurrence; "" for a flag
 };
 
-/// Parses a command line, appending each option's values to its OptionBinding::values.
-///
-/// words    the command-line arguments before `--`.
-/// returns  the other words in order: positional arguments and unknown options. Parsing stops at a
-///          flag that has a value or an option that lacks one; that word is the last one returned.
-/// errors   internal: CLI11 rejects the options, for example two with the same name.
+/// Parses `words`, the command-line arguments before `--`, appending each option's values to its
+/// OptionBinding::values. Returns the positional arguments and unknown options, in order. Parsing
+/// stops at a flag that has a value or an option that lacks one; that word is returned last.
+/// Fails with `internal` if CLI11 rejects `options`, for example two with the same name.
 Result<std::vector<std::string>> parse_options(const std::vector<OptionBinding>& options,
                                                const std::vector<std::string>& words);
 

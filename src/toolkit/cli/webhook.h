@@ -18,7 +18,7 @@ std::vector<Difference> secret_differences(const client::SubscriptionDetails& pr
                                            const client::SubscribeOptions& options);
 
 /// Returns the names of the settings in `options` that cannot be compared with `present`, because
-/// the broker hides their values from an access key without the right `manage`.
+/// the broker hides their values from an access key that lacks the `manage` permission.
 Words hidden_settings(const client::SubscriptionDetails& present,
                       const client::SubscribeOptions& options);
 

@@ -56,8 +56,8 @@ Status check_attributes_known(Session& session, const Table& table,
     return require(feature::tagged_attributes, ignored.empty(), {ignored}, &session);
 }
 
-/// Returns the `changes` that a broker must support to create a queue or topic: all but the SQS
-/// size limit (`sqs_sizes`), which `cmq apply` always requests but an older broker may ignore.
+/// Returns `changes` without `sqs_sizes` (use SQS's message size limit). `cmq apply` always sets
+/// it for a new queue or topic, but an older broker may ignore it; all the rest is mandatory.
 inline broker::AttributeChanges required_at_creation(broker::AttributeChanges changes) {
     changes.sqs_sizes.reset();
     return changes;

@@ -22,8 +22,8 @@ struct AdvertisedNodes {
     friend bool operator==(const AdvertisedNodes&, const AdvertisedNodes&) = default;
 };
 
-/// Fetches the cluster's HTTPS endpoints from the page /nodes. The request is not signed.
-/// errors  those of Connection::get; not_found: not HTTPS, or the broker has no such page.
+/// Fetches the cluster's HTTPS endpoints from the page /nodes, without signing. Fails if the
+/// request fails, and with `not_found` if `connection` is not HTTPS or the broker has no such page.
 Result<AdvertisedNodes> advertised_nodes(Connection& connection, std::chrono::milliseconds limit);
 
 /// The known nodes of a cluster, shared by all clients within one run of the CLI. Thread-safe.

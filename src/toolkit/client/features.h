@@ -1,8 +1,8 @@
 // client/features.h: the features that an older broker may lack, and how a client finds that out.
 //
-// A client never asks for the broker's release first. It judges by evidence that it gets anyway: a
-// refusal, a format version, or a member of an answer. Then it falls back (`lacks`), or it fails
-// (`require`). The code and the text of each refusal are stable.
+// A client never checks the broker's version in advance. It judges by what it receives anyway: an
+// error, a format version, or a JSON field of a response. Callers that have a fallback test with
+// lacks(); the others fail through require(). The code and the text of each error are stable.
 #pragma once
 
 #include <cstdint>
@@ -37,7 +37,7 @@ inline bool is_invalid(const Error& error) { return error.code == Code::invalid;
 inline bool is_not_found(const Error& error) { return error.code == Code::not_found; }
 inline bool no_drops(const QueueDetails& queue) { return !queue.drops; }
 inline bool no_retry_count(const QueueDetails& queue) { return !queue.retrying; }
-/// The test for a missing broker feature whose presence the caller has determined (`is_shown`).
+/// Detects a missing feature from a flag that the caller computed: `is_shown` false means missing.
 inline bool is_absent(const bool& is_shown) { return !is_shown; }
 template <broker::FormatVersion since>
 bool is_before(const std::uint64_t& format) {

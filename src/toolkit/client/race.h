@@ -20,8 +20,8 @@ inline constexpr std::chrono::milliseconds race_delay{250};
 /// Probes a client's other endpoints while the connection to the first one is slow.
 class Race {
 public:
-    /// Starts probing the other connections after `head_start`, unless `all[first]` is connected.
-    /// Until `finish`, the caller must use only `all[first]`.
+    /// If `all[first]` has not connected after `head_start`, probes the rest of `all` for a broker
+    /// that answers sooner. Until `finish`, the caller must use only `all[first]`.
     Race(std::span<Connection> all, std::size_t first, std::chrono::milliseconds head_start);
     /// Stops testing alternative endpoints; call it once. If one answered while the preferred
     /// endpoint was still connecting, returns its index; the preferred one was then abandoned.

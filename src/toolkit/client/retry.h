@@ -28,7 +28,7 @@ enum class Next : std::uint8_t {
 struct Situation {
     bool may_repeat = true;    // It does no harm if the request is executed twice.
     bool was_reached = true;   // The broker has answered before, so its address is right.
-    bool awaits_nodes = true;  // Also retry outages that last until failed nodes return.
+    bool awaits_nodes = true;  // Retry even if the request cannot succeed until a node returns.
     bool insists = false;      // The user gave --retry-for, so more kinds of error are retried.
 };
 
@@ -47,7 +47,7 @@ bool is_rate_limited(const Error& error);  // A request rate limit was exceeded.
 /// Returns the pause before the next attempt; pauses double from 50 to 400 ms.
 std::chrono::milliseconds retry_pause(std::chrono::nanoseconds waited);
 
-/// Tells the user why a command waits, once for each reason. Thread-safe.
+/// Tells the user why a CLI command is waiting. Each reason is printed only once. Thread-safe.
 class RetryNotices {
 public:
     explicit RetryNotices(std::function<void(const std::string&)> print) : say(std::move(print)) {}

@@ -1,7 +1,7 @@
 // client/server_trust.h: decides during a TLS handshake whether a server's certificate is accepted.
 //
-// cpp-httplib can do that, too, but its releases differ in what they accept and in how they report
-// a refusal, and 0.11 reads past an IPv4 address of a certificate when the host is an IPv6 address.
+// cpp-httplib can do that, too, but its releases differ in what they accept and how they report
+// errors. Version 0.11 also overreads a buffer when it matches an IPv6 host to an IPv4 address.
 #pragma once
 
 #include <openssl/types.h>
@@ -28,7 +28,7 @@ public:
 
     /// Returns why the last server was refused; empty if it was not.
     const std::string& refusal() const { return refusal_; }
-    /// Returns whether the last refusal was due to the server's certificate, not to our CA file.
+    /// Returns whether we last refused a server for its certificate, not for a bad local CA file.
     bool has_refused_certificate() const {
         return !refusal_.empty() && (is_loaded_ || !fingerprint_.empty());
     }

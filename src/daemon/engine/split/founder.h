@@ -1,10 +1,10 @@
 // engine/split/founder.h: a node's part in starting a new shard by splitting a parent shard.
 //
 // The node copies the parent's log. When told that the split is finished, it continues ("forks")
-// that copy as the new shard's log, and tells the other voters. Merely applying or replaying the
-// split never forks a log. Once the new shard is in sync, each shard deletes the other's data.
+// that copy as the new shard's log, and tells the other voters. Applying or replaying the split
+// never forks a log. Once the new shard is in sync, each shard drops the data it does not own.
 //
-// If the parent loses its majority and is repaired, only its new leader can order the fork.
+// If the parent is rebuilt after losing its majority, only its new leader can tell a node to fork.
 #pragma once
 
 #include <optional>
@@ -20,15 +20,15 @@ public:
     Founder(GroupContext& group, Consensus& consensus) : group_(group), consensus_(consensus) {}
 
     void answer(raft::NodeId from, const ForkOrder& order, const BulkReply& reply);
-    /// Starts a new shard with the voters in `order`, if this node's log is empty. An `order`
-    /// without voters means that a split has finished: the new shard then takes over this node's
-    /// log, if that ends with the split. An order from an outdated epoch of the parent is ignored.
+    /// Starts a new shard with the voters in `order`, if this node's log is empty. An `order` with
+    /// no voters completes a split: if this node's last log entry is that split, its log becomes
+    /// the new shard's log. Such an order is ignored if the old shard has been rebuilt since.
     void found(const ForkOrder& order);
 
-    /// Records that a shard was rebuilt after losing its majority. If this node is copying that
-    /// shard for a split, it ignores the former leaders from now on, so they cannot finish it.
+    /// Records that a shard was rebuilt after losing its majority. A node that is copying that
+    /// shard for a split then ignores its former leaders, which thus cannot finish the split.
     void hear_of_repair(ShardLabel repaired);
-    /// Returns false while the node has started or refused a new shard, but not yet synced that.
+    /// Returns false until this node's decision to start a new shard, or not to, is synced to disk.
     bool is_certain() const;
 
     void advance();
@@ -46,7 +46,7 @@ private:
 
     GroupContext& group_;
     Consensus& consensus_;
-    Steady tell_at_{};  // when to ask the other initial voters again to start the new shard
+    Steady tell_at_{};  // when to resend the order to start the new shard to its other voters
 };
 
 }  // namespace cmq::engine

@@ -1,5 +1,5 @@
-// engine/split/shard_watch.h: reports a shard's status: to this node's shard agent
-// (cluster/shards/agent.h) and, on the leader, to the first shard and to status commands.
+// engine/split/shard_watch.h: reports a shard's status to this node (cluster/shards/agent.h). A
+// leader also reports it to the first shard, which manages the cluster, and to status commands.
 #pragma once
 
 #include <functional>
@@ -26,8 +26,8 @@ public:
           founder_(founder),
           view_of_(std::move(view_of)) {}
 
-    /// Queues a request for this replica's status, which `advance` answers. If `event` reports that
-    /// a shard was rebuilt after losing its majority, that is recorded first.
+    /// Asks for this replica's status; `advance` later passes it to `event.done`. If a shard was
+    /// rebuilt after losing its majority, `event.repaired` names it, and this call records that.
     void look(LookAtShard event);
     /// Answers with broker::ShardState, once a majority has confirmed that this node is the leader.
     void describe(broker::DescribeShard request, Continuation done);
@@ -44,7 +44,7 @@ private:
         raft::NodeId leader{};
         bool leads = false;
         bool is_log_empty = false;
-        LogIndex directory{};  // the node registry's version; 0: the state has no registry
+        LogIndex directory{};  // the version of the cluster's registry; 0: this replica has none
         std::uint64_t outboxes = 0;
         friend bool operator==(const Marks&, const Marks&) = default;
     };
@@ -63,7 +63,7 @@ private:
     std::optional<Marks> told_{};
     std::shared_ptr<const broker::DirectoryCopy> directory_{};  // the node registry, cached
     std::vector<LookAtShard> looks_{};
-    bool is_timed_ = false;  // time spent handling events is measured; only on a leader with shards
+    bool is_timed_ = false;  // busy time is measured; true only on a leader in a sharded cluster
     std::optional<Steady> turn_began_{};
     Steady period_began_{};
     Steady::duration busy_{0};   // the time spent on events in the current period

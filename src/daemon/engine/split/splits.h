@@ -13,12 +13,12 @@ namespace cmq::engine {
 /// Commands pipelined behind a refused one are thus refused too, and cannot overtake its retry.
 inline constexpr std::chrono::milliseconds thaw_delay{100};
 
-/// Carries out the split of a shard on its leader.
+/// Runs on a shard's leader, and carries out the steps that split the shard in two.
 class Splits {
 public:
     Splits(GroupContext& group, Consensus& consensus, Commands& commands)
         : group_(group), consensus_(consensus), commands_(commands) {
-        entry_applied();  // The checkpoint may contain a split that is still in progress.
+        entry_applied();  // Picks up a split that was in progress in the state loaded from disk.
     }
 
     /// Refuses a request whose queue or topic is moving to a new shard. To keep requests in order,

@@ -1,9 +1,9 @@
-// engine/split/splitter.h: decides a leader's next step in splitting its shard. Pure. Each step
-// follows from replicated state, so a new leader can continue the split.
+// engine/split/splitter.h: decides a leader's next step in splitting its shard, without any I/O.
+// Each step follows from replicated state, so a new leader can continue the split.
 //
-// The new shard's nodes first copy the log. Once they have caught up, the leader blocks the queues
-// that move. If all those nodes store that log entry within 2 s, the leader commits the split and
-// tells them to start the new shard. Otherwise it cancels the attempt, and retries later.
+// The new shard's nodes first copy the log. Then the leader appends an entry that suspends requests
+// to the queues being moved. If all those nodes store it within 2 s, the leader commits the split
+// and tells them to start the new shard. Otherwise it cancels the attempt, and retries later.
 #pragma once
 
 #include <chrono>
@@ -34,7 +34,7 @@ struct SplitSituation {
     ShardLabel own{};
     const broker::ShardLayout* layout = nullptr;  // the cluster's shards and node assignments
     std::optional<broker::SplitRecord> split{};
-    std::vector<IncomingNode> incoming{};  // the new shard's nodes in the Raft configuration
+    std::vector<IncomingNode> incoming{};  // the new shard's nodes, non-voters in the old shard
     raft::Index applied{};
     bool are_replicas_in_sync = false;
     bool is_paused = false;  // true during a backup or a recovery
@@ -61,7 +61,8 @@ public:
         std::vector<raft::NodeId> nodes{};
     };
     /// The leader's next action: a command to propose, a message to a node, or a membership change.
-    /// The caller fills in a BeginSplit's `names`, if empty, and a DecideSplit's term and log hash.
+    /// The caller completes two commands. If a BeginSplit names no queues or topics to move, it
+    /// chooses them. To a DecideSplit it adds the Raft term and log hash at the BeginSplit entry.
     using Step =
         std::variant<broker::BeginSplit, broker::DecideSplit, Order, broker::TrimShard, Admit>;
 

@@ -18,8 +18,8 @@ class NeededFiles {
 public:
     using Paths = std::vector<std::filesystem::path>;
 
-    /// Records the files that a restart needs: log, checkpoint, and those `others` that exist now.
-    /// Paths are relative to `data`. Call it once the log and the state are open.
+    /// Records the files that a restart needs: the log, the checkpoint, and each existing file in
+    /// `others`. Paths are relative to `data`. Call it after opening the log and the checkpoint.
     static Result<NeededFiles> open(const std::filesystem::path& data,
                                     std::filesystem::path checkpoint, Paths others);
 

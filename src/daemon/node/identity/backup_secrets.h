@@ -16,9 +16,9 @@ namespace cmq::node {
 Status remove_secrets(store::Files& files, const std::filesystem::path& data);
 Result<bool> lacks_secrets(store::Files& files, const std::filesystem::path& data);
 
-/// Restores the secrets of the backup in `data` from `file`. If `file` has only the root key, the
-/// backup gets a new CA.
-/// errors  invalid: they are not those of the backup; corrupt, not_found, io.
+/// Copies the cluster secrets from `file` into the backup directory `data`. If `file` has only the
+/// root encryption key, the backup gets a new CA. Fails with `invalid` if the secrets do not belong
+/// to this backup, and with `corrupt`, `not_found` or `io` if a file is damaged or inaccessible.
 Status restore_secrets(store::Files& files, const std::filesystem::path& data,
                        const std::filesystem::path& file);
 /// Writes a new CA, root encryption key and initial access key into the backup directory `data`.

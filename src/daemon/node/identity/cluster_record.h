@@ -1,9 +1,9 @@
 // node/identity/cluster_record.h: detects that a broker has started on a different data directory
 // than before, for example because its volume is not mounted.
 //
-//     cmq.yaml.cluster       beside the configuration: the id of the cluster that it last ran, and
+//     cmq.yaml.cluster       the id of the cluster last started with the cmq.yaml beside it, and
 //                            the line "several nodes" if that cluster ever had a second node
-//     DATA/former_clusters   the ids that this data had before a restore or repair, oldest first
+//     DATA/former_clusters   the cluster's earlier ids (before a restore or repair), oldest first
 #pragma once
 
 #include <filesystem>
@@ -27,13 +27,13 @@ class ClusterRecord {
 public:
     explicit ClusterRecord(const std::filesystem::path& configuration);
 
-    /// Refuses to create a new cluster in `data` while other nodes may still run the recorded one.
-    /// errors  unavailable: `data` holds no node, and the recorded cluster had several nodes.
+    /// Fails with `unavailable` if the data directory `data` is uninitialised, but the cluster last
+    /// started with this configuration had other nodes. A start would then create a second cluster.
     Status check_may_found(store::Files& files, const std::filesystem::path& data) const;
-    /// Records the id `cluster`, or reports a mismatch if the file names an unrelated cluster.
+    /// Saves the id `cluster`. If the saved id is neither this nor a former one, warns instead.
     void compare(store::Files& files, const std::filesystem::path& data,
                  const std::string& cluster);
-    /// Records that the cluster has more than one node, not counting backup nodes. Thread-safe.
+    /// Records that the cluster has several nodes, not counting those of `cmq backup`. Thread-safe.
     void note_second_node(store::Files& files);
     /// Recreates the file that records the cluster's id, if it was deleted. Call it regularly.
     void refresh(store::Files& files);

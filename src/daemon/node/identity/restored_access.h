@@ -21,13 +21,13 @@ namespace cmq::node {
 Status save_names_and_settings(store::Files& files, const std::filesystem::path& data,
                                const broker::ClusterView& cluster);
 
-/// Returns the TLS certificate host names saved in the backup or node in `data`. The list is empty
-/// if the broker's release was too old to report them.
+/// Returns the TLS certificate host names saved in `data`, a backup or a node's data directory.
+/// The list is empty if the backup was taken from a release too old to supply the names.
 Result<std::vector<std::string>> saved_names(store::Files& files,
                                              const std::filesystem::path& data);
 
-/// Returns the secret of the built-in admin access key, if the key that was generated at setup (in
-/// the directory `data`) has been revoked, changed or restricted; otherwise nothing.
+/// Returns the secret of the built-in admin access key as a fallback, if a different key, the one
+/// that setup saved in the directory `data`, has been revoked, changed or restricted; else nothing.
 Result<std::optional<std::string>> owner_secret_if_needed(store::Files& files,
                                                           const std::filesystem::path& data,
                                                           const broker::TenantsView& tenants,

@@ -36,7 +36,7 @@ Result<Generation> make_generation(Stamp now);
 std::string secrets_text(const Generations& generations);
 /// Parses the CAs and root encryption keys in PEM text. An error message never quotes a secret.
 Result<Generations> parse_secrets(std::string_view text);
-/// Reads and parses a PEM file of secrets. errors  invalid, with the file name; not_found, io.
+/// Reads a PEM file of secrets. Fails with `not_found`, `io`, or `invalid` (naming the file).
 Result<Generations> read_secrets(store::Files& files, const std::filesystem::path& file);
 
 /// Returns the secret with which join tokens are signed (auth/join_token.h).
@@ -51,13 +51,13 @@ struct SecretsInUse {
     bool is_elsewhere = false;  // the secrets are in the file that `cluster.secrets` names
     std::string active{};       // the id of the root key that encrypts; empty: the first key
     std::vector<std::string> retired{};  // the ids of the root keys that are no longer trusted
-    /// The HMAC key for hashing stored secrets, encrypted. Empty until the first key rotation;
-    /// until then it is derived from the cluster's root encryption key.
+    /// The HMAC key for hashing stored secrets, encrypted. Before the first key rotation this field
+    /// is empty, and the HMAC key is derived from the cluster's root encryption key instead.
     std::string sealed_fingerprint_key{};
     /// The previous root encryption key, encrypted under the active one. It authenticates nobody,
     /// and is kept only to decrypt old secrets in the log and the last checkpoint.
     std::string sealed_previous_key{};
-    /// Join tokens issued by a release without root keys stay valid until this time.
+    /// Join tokens that were issued before format version 14 stay valid until this time.
     Stamp old_tokens_until{};
 
     bool has_rotated() const { return !sealed_fingerprint_key.empty(); }
@@ -75,7 +75,7 @@ struct HeldSecrets {
 
     const Generation* find(std::string_view id) const;
     const Generation& active() const;
-    /// Returns the certificates of all trusted CAs, the active generation's first.
+    /// Returns the certificates of all trusted CAs, beginning with that of the CA now in use.
     std::string trusted() const;
 };
 

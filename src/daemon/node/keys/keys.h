@@ -1,8 +1,8 @@
-// node/keys/keys.h: keeps a node's table of access keys current, for the APIs and the router.
+// node/keys/keys.h: keeps current the table of access keys against which a node checks requests.
 //
 // The table follows the replicated state. At start-up and at each reload, the node submits
-// ("declares") the keys in its file keys.yaml to the leader. Until they are first replicated, the
-// table takes them straight from the file. Clients whose keys are revoked are disconnected.
+// ("declares") the keys in its file keys.yaml to the leader. Until that file has been replicated
+// for the first time, the table uses it directly. Clients whose keys are revoked are disconnected.
 #pragma once
 
 #include <chrono>
@@ -40,10 +40,10 @@ public:
     };
     Keys(Options options, const Clock& clock);
 
-    /// Activates the access keys in `tenants` before returning, unless newer ones are active. That
-    /// can happen at start-up, when the node replays old log entries.
+    /// Activates the access keys in `tenants` before returning. Ignores them if they are older than
+    /// the active keys, as they may be while the node replays its log at start-up.
     void know(broker::TenantsView tenants);
-    /// Rebuilds the table of access keys after the root keys, which encrypt them, have changed.
+    /// Rebuilds the table of access keys. Call it when the cluster's encryption keys have changed.
     void refresh();
     /// Starts replicating the access keys in this node's key file. If this node is already the
     /// leader of the first shard, which stores all keys, it waits until the file's keys are active.
@@ -57,8 +57,7 @@ public:
     std::shared_ptr<const auth::RootKeys> root_keys() const { return options_.root_keys(); }
     std::vector<auth::Credential> declared() const;  // the keys in this node's key file
     std::vector<std::string> unreadable() const;     // ids of keys whose secret does not decrypt
-    /// Succeeds once this node has caught up with the cluster's keys since it started.
-    /// errors  unavailable.
+    /// Fails with `unavailable` from start-up until this node has the cluster's access keys.
     Status ready() const;
 
     /// A callback that runs once, on any thread: with true when a key change took effect, else
@@ -73,7 +72,7 @@ public:
 private:
     struct Waiter {
         LogIndex index{};
-        std::uint64_t reading = 0;  // the key file version that the leader must process; 0: none
+        std::uint64_t reading = 0;  // the key file version whose replication is awaited; 0: none
         Steady deadline{};
         Then then{};
     };
@@ -81,7 +80,7 @@ private:
     struct Declaration {
         std::uint64_t reading = 1;   // the key file's version: 1 at start-up, plus 1 per reload
         std::uint64_t answered = 0;  // the last key file version that a leader accepted or refused
-        LogIndex index{};  // the log index from which the submitted access keys are in effect
+        LogIndex index{};  // the log index at which the keys from this node's file take effect
         bool is_due = true, is_under_way = false;
         Steady next_try{};
         std::chrono::milliseconds pause{1};  // the backoff before the next try
@@ -114,7 +113,7 @@ private:
     std::optional<Stamp> next_expiry_;
     std::vector<std::string> unreadable_;
     bool is_changed_ = false;  // the key table has changed, and `on_change` has not yet been called
-    LogIndex in_force_{};      // key changes up to this log index have taken full effect
+    LogIndex in_force_{};      // this node enforces all changes to access keys up to this log index
     Declaration declaration_;
     mutable bool was_ready_ = false;
     std::vector<Waiter> waiters_;

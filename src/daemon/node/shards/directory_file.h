@@ -2,12 +2,12 @@
 // nodes, namespaces and keys) on disk, so that the node can check keys and route requests while
 // shard 1, which owns the registry, is down. The file has mode 0600; key secrets are encrypted.
 //
-//     u32 checksum | u8 format version | cluster id | snapshot | appended changes ...
+//     u32 checksum | u8 format version | cluster id | full registry | appended changes ...
 //
-// Since format version 18, the snapshot ends with the numbers of the deleted namespaces.
+// Since format version 18, the full registry ends with the ids of the deleted namespaces.
 //
-// The checksum is an arithmetic sum: one CRC32C of the version, id and snapshot, plus one for each
-// change (since version 16). A change is committed by rewriting the checksum. So an interrupted
+// The checksum is the CRC32C of the version, id and full registry; since format version 16, each
+// change's CRC32C is added to it. Rewriting the checksum commits a change. So an interrupted
 // append is ignored, but the loss of a committed change, such as a key's revocation, is detected.
 #pragma once
 
@@ -51,7 +51,8 @@ Result<cluster::SharedDirectory> read_directory(store::Files& files,
                                                 const std::filesystem::path& data,
                                                 std::string_view cluster_id);
 
-/// Returns the cluster id in the node's registry file; nothing without a file. errors  corrupt, io.
+/// Returns the cluster id in this node's saved copy of the cluster's registry, or nothing if no
+/// copy is saved. Fails if the file is corrupt or cannot be read.
 Result<std::optional<std::string>> cluster_of_directory(store::Files& files,
                                                         const std::filesystem::path& data);
 

@@ -35,7 +35,7 @@ public:
         NodeId self{};
         std::string cluster_id{};
         std::filesystem::path data{};
-        /// The replicas per shard that this node proposes as leader, if the cluster has set none.
+        /// The number of replicas per shard. If the cluster has no value yet, its leader uses this.
         std::int64_t replicas = 0;
         int timer_speedup = 1;
     };
@@ -48,11 +48,12 @@ public:
         /// Called periodically with this node's shard (0 if none) and the cluster's status. The
         /// status is empty except on the leader of shard 1, to which all nodes report.
         std::function<void(ShardId, broker::ClusterView)> on_overview;
-        /// Called each second after this node has left its shard, with the id to restart under.
+        /// Tells a node that has left its shard to restart under the given id; repeats each second.
         std::function<void(NodeId)> go_on_as;
     };
 
-    /// Reads the cluster's registry from disk. A damaged file is ignored until a new copy arrives.
+    /// Loads the cluster's registry of nodes, namespaces and keys from disk. A damaged file is
+    /// ignored until the first shard's leader sends a new copy.
     Sharding(Options options, store::Files& files, const Clock& clock);
     ~Sharding() override;
 
@@ -77,11 +78,11 @@ public:
     /// Calls `see` with the shard agent on the agent's thread, unless the node is stopping.
     void look(std::function<void(const cluster::ShardAgent&)> see);
     using Condition = std::function<bool(const cluster::LocalShard&, const broker::DirectoryCopy&)>;
-    /// Waits for `holds`, which it tests on the shard agent's thread. Calls `then` once: with true
-    /// as soon as the condition holds, with false after `timeout` or when the node stops.
+    /// Waits until the condition `holds` is true, testing it on this object's thread. Calls `then`
+    /// once: with true as soon as it holds, with false after `timeout` or when the node stops.
     void when(Condition holds, std::chrono::milliseconds timeout, std::function<void(bool)> then);
 
-    cluster::SharedDirectory directory() const;  // the cluster's registry; null if there is none
+    cluster::SharedDirectory directory() const;  // the registry of nodes and keys; null if none
 
     struct Standing {
         bool is_spare = false;  // has a copy of the node registry, but replicates no shard

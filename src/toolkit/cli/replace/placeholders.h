@@ -1,7 +1,7 @@
 // cli/replace/placeholders.h: fills GNU parallel's placeholders, such as {.}, in arguments.
 //
-// Nothing is quoted, so a placeholder is refused where its argument may run as code. The values are
-// checked too, because an empty one turns out/{1} into the whole directory.
+// Nothing is quoted, so placeholders are refused in arguments that may run as code. The inserted
+// text is checked too, because an empty string would turn out/{1} into the whole directory.
 #pragma once
 
 #include <cstdint>
@@ -24,19 +24,19 @@ struct Placeholders {
         std::uint64_t slot = 1;
     };
     struct Filled {
-        std::vector<std::string> words{};  // the command; empty if the body has only empty columns
+        std::vector<std::string> words{};  // the command line; empty if all input columns are empty
         std::string warning{};             // a warning about this job's values; may be empty
         std::string advice{};  // a hint if --colsep or --csv seems to split the body wrongly
     };
 
-    bool is_on = false;  // fills all placeholders; if false, only arguments equal to "{}"
+    bool is_on = false;  // true: all placeholders are filled; false: only a bare "{}" is
     std::optional<std::string> separator{};  // the column separator, a regular expression
     bool is_csv = false;
 
     bool has_columns() const { return separator || is_csv; }
-    /// Fails with `invalid` if the separator is bad, or a placeholder cannot be filled safely.
+    /// Fails with `invalid` for a bad column separator, or a placeholder that could run as code.
     Status check(const std::vector<std::string>& words, const IsProgram& is_program) const;
-    /// Fails with `invalid` if a `sh -c` script needs $1, but no argument follows its $0.
+    /// Fails with `invalid` if `words` run a `sh -c` script that uses $1, but pass no value for $1.
     Status check_script(const std::vector<std::string>& words, BodyIn body) const;
     /// Returns a warning if a placeholder becomes the $0 of a `sh -c` script that never reads $0.
     std::optional<std::string> script_warning(const std::vector<std::string>& words) const;

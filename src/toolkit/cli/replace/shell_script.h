@@ -8,8 +8,8 @@
 
 namespace cmq::cmd {
 
-/// Returns whether a `sh -c` script certainly expands $1, $@ or $*, never mentions $0, and does not
-/// handle missing arguments. True makes cmq refuse the command, so any doubt gives false.
+/// Returns whether a `sh -c` script certainly uses $1, $@ or $*, does not handle their absence, and
+/// never reads $0 (its first argument). Doubt gives false, as true may stop cmq from running it.
 bool needs_first_argument(const std::string& script);
 
 /// Returns whether `script` mentions $1 or a later argument, but not $0.
