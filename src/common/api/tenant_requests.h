@@ -1,5 +1,5 @@
-// api/tenant_requests.h: the requests about namespaces, keys and the audit log that clients build.
-// broker/tenant_commands.h has the other such commands, and the rules common to all.
+// api/tenant_requests.h: client requests that manage namespaces, access keys and the audit log.
+// broker/tenant_commands.h has the remaining requests of this kind, and the rules common to all.
 #pragma once
 
 #include <cstdint>
@@ -43,8 +43,9 @@ struct SetKey {
     std::optional<Rights> rights{};
     std::optional<bool> enabled{};
     std::optional<Stamp> expires{};  // the key's new expiry time; 0: it never expires
-    bool force = false;  // allows a change that leaves no usable operator key. Since version 16
-    std::optional<std::string> name{};  // the new name; "" removes the name. Since version 16
+    // Since format version 16:
+    bool force = false;  // allows the change even if no usable key could then manage the cluster
+    std::optional<std::string> name{};  // the access key's new name; "" removes the name
 
     bool only_disables() const {
         return !enabled.value_or(true) && !description && !rights && !expires && !name;
@@ -62,8 +63,8 @@ inline constexpr Range audit_retention{3'600, 10 * year, 7'776'000};  // seconds
 inline constexpr Range audit_records{100, 100'000, 10'000};           // records kept per namespace
 inline constexpr Range audit_page{1, 1'000, 100};
 inline constexpr std::size_t audit_text_bytes_max = 1'024;  // longer audit fields are truncated
-/// The size limit of an audit record's `detail` field. Since format version 16, each value in that
-/// field is also limited to audit_text_bytes_max, except for a key's list of permissions.
+/// The size limit of an audit record's `detail`, which lists parameters. Since format version 16,
+/// each value in the list is also cut to audit_text_bytes_max, except an access key's permissions.
 inline constexpr std::size_t audit_detail_bytes_max = 32'768;
 
 /// The pseudo-namespace for audit records of cluster-wide changes (to nodes, namespaces or the

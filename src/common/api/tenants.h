@@ -17,7 +17,7 @@ namespace cmq::broker {
 
 using Namespace = Id<struct NamespaceTag>;  // identifies a tenant; numbered from 1
 inline constexpr Namespace default_namespace{1};
-/// The highest namespace number. The top two bits are reserved to tag an object's kind (`Kind`).
+/// The highest namespace number. The top two bits keep queue, topic and other names apart (`Kind`).
 inline constexpr Namespace namespace_max{(std::uint64_t{1} << 62) - 1};
 
 /// The built-in access key id for anyone who can read the cluster's root key. It has operator
@@ -55,7 +55,7 @@ struct Quotas {
 /// In a change of quotas, this value removes a limit; an empty optional leaves the limit as it is.
 inline constexpr std::int64_t unlimited = -1;
 
-/// Returns `quotas` with each field added in format version 16 unset if it has its default value.
+/// Returns `quotas` with default values unset. Affects only the fields new in format version 16.
 inline Quotas without_new_defaults(Quotas quotas) {
     for (auto* limit : {&quotas.subscriptions, &quotas.schedules, &quotas.delayed})
         if (*limit == unlimited) limit->reset();
@@ -72,7 +72,7 @@ struct Usage {
     std::uint64_t queues = 0, topics = 0, keys = 0;
     std::uint64_t stored_bytes = 0;  // includes deleted messages that a rewind can bring back
     std::uint64_t subscriptions = 0, schedules = 0;
-    std::uint64_t delayed = 0;  // delayed messages, and due or requeued ones not yet received
+    std::uint64_t delayed = 0;  // messages with a delay, and requeued ones, until they are received
     friend bool operator==(const Usage&, const Usage&) = default;
 };
 
@@ -117,7 +117,7 @@ struct NamespaceView {
     Stamp created{};
     Quotas quotas{};
     Usage usage{};
-    std::vector<ShardId> shards{};  // the shards that hold its data, sorted; empty with one shard
+    std::vector<ShardId> shards{};  // shards with its data, sorted; empty in a one-shard cluster
 };
 struct NamespaceList {
     std::uint64_t total = 0;
@@ -154,7 +154,7 @@ struct KeyDefinition {
     bool for_console = false;
     /// The key's name, unique in its namespace regardless of case; empty: none. Since version 16.
     std::string name{};
-    // Since version 17:
+    // The fields below exist since format version 17.
     std::string origin{};     // id that this key had before its first rotation; empty: unknown
     std::string successor{};  // id of the key that replaced this key in its latest rotation
     friend bool operator==(const KeyDefinition&, const KeyDefinition&) = default;
@@ -183,17 +183,18 @@ struct KeyView {
     Stamp created{};
     bool is_from_file = false;         // A node's key file, not an API call, defines the key.
     std::optional<Stamp> last_used{};  // set by the answering node, not by the state machine
-    bool has_origin_in_file = false;   // The key descends by rotation from a key in a node's file.
-    /// Whether an access key with the requested id or name was deleted in the past. Only a lookup
-    /// that includes deleted keys sets this. If no such key exists now, the namespace is 0.
+    /// Whether key rotation made this key from an original that a node's access key file defines.
+    bool has_origin_in_file = false;
+    /// Whether an access key with the requested id or name was ever deleted; set only by a lookup
+    /// that includes deleted keys. If the lookup finds no live key, `key.space` is 0.
     bool was_removed = false;
     std::vector<std::string> unknown_rights{};  // a newer broker's rights, unknown to this client
 };
 struct KeyList {
     std::uint64_t total = 0;
     std::vector<KeyView> keys{};  // sorted by key id
-    /// Warnings about edits to the nodes' access key files that the cluster has ignored. Only
-    /// operators get them, on the first page of the list.
+    /// One warning for each ignored edit of a node's access key file. Only cluster operators get
+    /// the warnings, on the first page of the list.
     std::vector<std::string> warnings{};
 };
 
@@ -201,7 +202,7 @@ struct KeyList {
 struct KeyChanged {
     KeyView view{};
     LogIndex index{};  // Raft index of the change; a node enforces it after syncing up to here
-    std::vector<LinkView> links{};  // subscriptions, schedules etc. that a revoked key created
+    std::vector<LinkView> links{};  // on revocation: subscriptions, schedules etc. made by the key
     // Filled in by the node that the client asked:
     std::string secret{};                  // a new key's secret; it is never shown again
     std::vector<std::uint64_t> lacking{};  // nodes that have not confirmed the change
@@ -209,7 +210,7 @@ struct KeyChanged {
     std::vector<ShardId> unlisted_shards{};
 };
 
-/// The answer to DeclareKeys, by which a node reports the access keys in its key file.
+/// The answer that a node gets when it reports the access keys in its key file (DeclareKeys).
 struct KeysDeclared {
     LogIndex index{};                    // Raft index from which the file's keys are in effect
     std::vector<std::string> ignored{};  // warnings about key file entries that have no effect

@@ -14,7 +14,7 @@ struct TrafficCounts {
     std::int64_t in = 0;       // messages that have arrived since the queue was created
     std::int64_t out = 0;      // messages that have left; for a subscription, only deliveries
     std::int64_t held = 0;     // messages that are in the queue and not yet deleted
-    std::int64_t dropped = 0;  // messages dropped by the broker; a queue counts them in `out` too
+    std::int64_t dropped = 0;  // messages that the broker dropped; for a queue, part of `out`
     std::int64_t failed = 0;   // failed delivery attempts
 
     friend bool operator==(const TrafficCounts&, const TrafficCounts&) = default;
@@ -50,7 +50,7 @@ inline constexpr std::size_t traffic_series_max = 100;
 /// current sample, by queue id. The leader adds past samples (engine/serve/traffic_recorder.h),
 /// and keeps only the queues whose counts changed recently.
 struct TrafficHistory {
-    std::vector<TrafficSample> total{};  // sums over the selected queues, if any; newest first
+    std::vector<TrafficSample> total{};  // the sum of all requested queues, if any; newest first
     std::vector<TrafficSeries> series{};
 
     /// Merges in another shard's history. `total` then covers only the period that both sampled.

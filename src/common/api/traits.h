@@ -31,20 +31,20 @@ enum class Issuer : std::uint8_t { client, internal };
 
 /// The rate limit that a command is charged to (cluster/route/rate_limit.h).
 enum class Cost : std::uint8_t {
-    free,     // no limit, because the command frees space
+    free,     // not rate-limited, because the command releases storage
     control,  // charged to the namespace's rate limit for administrative requests
     send,     // charged to the target queue's rate limit, once per message
     publish,  // charged to the target topic's rate limit, once per message
-    receive,  // uses the queue's rate limit: one message up front, any more after the reply
+    receive,  // charged to the queue's rate limit: one message at first, the rest after the reply
 };
 
-/// How a command affects stored messages. A receive waits for the commands before it on its TCP
-/// connection that enqueue messages. Offline repair uses the effects to recompute message ids.
+/// How a command affects stored messages. On a TCP connection, a receive waits for earlier commands
+/// that enqueue. Offline repair uses the effects to work out which message ids are already taken.
 enum class Effect : std::uint8_t {
     other,
     enqueues,     // The command enqueues messages, by sending them or committing a transaction.
     empties,      // The command removes all messages of the queue or topic that it names.
-    uses_ids,     // The command allocates message ids; their count cannot be read from the log.
+    uses_ids,     // The command takes message ids; its Raft entry does not tell repair how many.
     may_use_ids,  // The command allocates message ids only if there are subscriptions.
 };
 
@@ -52,15 +52,15 @@ struct Endpoint;
 
 /// A non-owning view of a command's message bodies, message properties and push endpoint.
 struct Payload {
-    /// The command's message bodies, or null. A body is later found by its index in the log entry.
+    /// Message bodies, or null. Stored messages refer to a body by its position in the Raft entry.
     const std::vector<std::string_view>* bodies = nullptr;
-    std::string_view properties{};  // encoded message properties; set only in a decoded command
+    std::string_view properties{};       // encoded; set only if the command was parsed from bytes
     const Endpoint* endpoint = nullptr;  // where messages will be pushed to
 };
 inline constexpr Payload no_payload;
 
-/// The rights that a command requires of the caller's key (broker/permission.h): a role, or verbs
-/// (such as send) on its queue or topic. State-dependent rights are checked when it is applied.
+/// The rights that a caller needs for a command (broker/permission.h): a role, or verbs (such as
+/// send) on the command's queue or topic. Rights that depend on state are checked at apply time.
 struct Needs {
     constexpr Needs(Role its_role) : role(its_role) {}
     constexpr Needs(Verb its_verb) : verb(its_verb) {}
@@ -75,22 +75,22 @@ struct Needs {
         needs.alternative = other;
         return needs;
     }
-    /// Returns these requirements plus a ban on temporary access keys, except the web console's. It
-    /// is for commands whose effect would outlast such a key, such as creating a subscription.
+    /// Returns these requirements plus a ban on temporary access keys (web console keys are
+    /// exempt). Use it if a command's effect would outlast such a key, as a new subscription does.
     constexpr Needs lasting() const {
         auto needs = *this;
         needs.is_lasting = true;
         return needs;
     }
-    /// Returns a copy that marks the command as granting lasting access rights. No temporary key
-    /// may run such a command, not even a key of the web console.
+    /// Returns these requirements plus a ban on all temporary access keys, even web console keys.
+    /// Use it for a command that gives out access rights, which could outlast the caller's key.
     constexpr Needs granting() const {
         auto needs = *this;
         needs.grants_access = true;
         return needs;
     }
-    /// Returns a copy that also requires the right to send to `queue`, for a command that routes
-    /// messages there. An empty `queue` adds no requirement.
+    /// Returns these requirements plus the right to send to `queue`, unless `queue` is empty. Use
+    /// it for a request that routes messages to `queue`, such as creating a subscription.
     constexpr Needs linking_to(std::string_view queue) const {
         auto needs = *this;
         for (auto& place : needs.sends_to) {
@@ -123,8 +123,8 @@ struct Traits {
           payload(its_payload),
           needs(its_needs) {}
 
-    /// The oldest format version that can encode the command with its field values. The log stores
-    /// it as the command's first byte, so it must never change for values that were valid before.
+    /// The oldest format version that supports this command and its arguments. It is the command's
+    /// first byte in the Raft log, so every release must compute the same version for that command.
     FormatVersion format;
     Repetition repetition;
     Issuer issuer;

@@ -8,8 +8,8 @@
 namespace cmq::broker {
 
 /// Returns whether a message that was dead-lettered from `queue` for `reason` was sent in a
-/// transaction that never committed. The reason "retention" implies this too, unless `queue` is a
-/// subscription ("topic.subscription"): an ordinary queue gives it only to expired transactions.
+/// transaction that never committed. Ordinary queues use the reason "retention" only for expired
+/// transactions, so that reason counts too, unless `queue` is a subscription ("topic.name").
 inline bool was_never_committed(std::string_view queue, std::string_view reason) {
     return reason == uncommitted_reason ||
            (reason == "retention" && queue.find('.') == std::string_view::npos);

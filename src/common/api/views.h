@@ -9,7 +9,7 @@ namespace cmq::broker {
 /// The failed delivery attempts of a queue or subscription, and when it last dropped a message.
 struct FailureSummary {
     std::uint64_t failed_attempts = 0;
-    std::optional<Stamp> counted_from{};  // when counting began; nothing: at the queue's creation
+    std::optional<Stamp> counted_from{};  // start of counting; unset means the queue's creation
     std::optional<Stamp> last_failure{}, last_drop{};
     bool accepts_drops = false;  // The user has muted `cmq doctor`'s warning of dropped messages.
 };
@@ -40,7 +40,7 @@ struct QueueView {
     /// Changes whenever the queue is rewound to replay messages; older brokers omit it.
     std::optional<std::uint64_t> generation{};
     std::optional<FailureSummary> failures{};  // empty until the cluster uses format version 18
-    /// The number of messages ever purged; may be empty, and always is before cluster format 19.
+    /// How many messages were ever purged. Unset if unknown, as it is before format version 19.
     std::optional<std::uint64_t> purged{};
     /// Whether every ready message of a FIFO queue waits for an earlier one of its message group.
     /// Empty for other kinds of queue, and if the leader runs an older release.
@@ -120,8 +120,8 @@ struct RemainingDeadLetter {
     std::uint64_t job = 0;  // the job's position in its batch, from 1
     std::uint64_t id = 0;   // the id of the message in the dead-letter queue
     std::string queue{};
-    /// Why retrying the job did not delete its dead letter: the message was "edited", "leased" or
-    /// "moved", is in an "otherShard" or from an "olderRelease", or access to it is "forbidden".
+    /// Why the retry did not delete the message from the dead-letter queue. One of: "edited",
+    /// "leased", "moved", "otherShard", "olderRelease" (which stored it), "forbidden" (no access).
     std::string reason{};
 };
 
@@ -131,10 +131,10 @@ struct Moved {
     std::uint64_t left_alone = 0;  // messages not redriven: they have no existing source queue
     std::optional<std::uint64_t> next{};  // the sequence number to continue from; nothing: done
     std::string full{};                   // the destination queue, if it filled up during the move
-    /// Moved messages that may still be in transit to another shard; set by the client's node.
+    /// Moved messages that may still be in transit to another shard; set by the answering node.
     std::uint64_t pending = 0;
-    // Since version 18:
-    std::uint64_t uncommitted = 0;  // moved messages whose transaction was never committed
+    // The fields below exist since format version 18.
+    std::uint64_t uncommitted = 0;  // moved messages that a producer sent but never committed
     /// For a command that retries failed jobs: how many of their old dead letters it deleted.
     std::uint64_t removed_dead_letters = 0;
     std::vector<RemainingDeadLetter> remaining{};
@@ -156,7 +156,7 @@ struct TraceEntry {
     std::string event;        // "send", "receive", "dead-letter", ...
     std::string queue;        // a queue, a topic, or "topic.subscription"
     std::string id;           // the message id; empty: the event concerns all messages of the queue
-    std::string client, key;  // the caller's address and key id; empty: no request caused it
+    std::string client, key;  // the caller's address and key id; empty for an internal event
     std::string detail;
 };
 

@@ -33,8 +33,8 @@ Result<std::vector<WebhookHeader>> parse_webhook_headers(std::string_view text);
 /// Fails with `invalid` unless `text` is USER:PASSWORD (RFC 7617).
 Status check_basic_auth(std::string_view text);
 
-/// Returns the Standard Webhooks signing key of `secret`: the Base64-decoded part after "whsec_",
-/// or without that prefix the secret itself. errors  invalid: that part is empty or not Base64.
+/// Returns the Standard Webhooks signing key. If `secret` begins with "whsec_", decodes the rest as
+/// Base64, and fails with `invalid` if that is empty or malformed. Otherwise returns `secret`.
 Result<std::string> webhook_key(std::string_view secret);
 
 /// Returns whether `protocol` pushes to a web server or a function, so that webhook settings apply.

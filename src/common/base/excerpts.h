@@ -1,4 +1,4 @@
-// base/excerpts.h: builds a text from a string and references to large buffers, without copying.
+// base/excerpts.h: builds output text that points to large buffers instead of copying them.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +19,7 @@ struct Excerpt {
 };
 using Excerpts = std::vector<Excerpt>;
 
-/// A response references a buffer of at least this size; a smaller buffer is cheaper to copy.
+/// Buffers smaller than this are copied into a response, which is cheaper than pointing to them.
 inline constexpr std::size_t excerpt_bytes_min = 12 << 10;
 
 inline std::size_t whole_size(std::string_view text, const Excerpts& excerpts) {
@@ -43,7 +43,7 @@ inline std::vector<std::string_view> parts_in_order(std::string_view text,
     return parts;
 }
 
-/// Returns `text` with the excerpts inserted, without the first `skipped` bytes of the result.
+/// Inserts each excerpt at its offset in `text`, and returns the result from byte `skipped` on.
 inline std::string whole_text(std::string_view text, const Excerpts& excerpts,
                               std::size_t skipped = 0) {
     std::string whole;

@@ -47,7 +47,7 @@ public:
         ++size_;
     }
 
-    /// Returns the value of the first field named `name`, in any case; "" if there is none.
+    /// Returns the value of the first field named `name` (case-insensitive); "" if there is none.
     std::string_view find(std::string_view name) const {
         for (const auto& [given, value] : *this)
             if (given.size() == name.size() && (given == name || equal_ignoring_case(given, name)))

@@ -1,8 +1,8 @@
-// base/large_variant.h: a std::variant of dozens of alternatives that is cheap to compile with.
+// base/large_variant.h: a std::variant that compiles quickly even with dozens of alternatives.
 //
-// A source that constructs, copies or destroys a std::variant instantiates templates for each of
-// its alternatives, and their number grows with the square of the alternatives. With LargeVariant,
-// only one source file instantiates them:
+// Each source file that constructs, copies or destroys a std::variant of N alternatives
+// instantiates on the order of N * N templates. With LargeVariant, only one source file
+// instantiates them:
 //
 //     using Replies = std::variant<Done, Sent, ...>;           // in the header
 //     struct Reply : LargeVariant<Replies> { using LargeVariant::LargeVariant; };

@@ -1,4 +1,4 @@
-// base/large_variant_members.h: LargeVariant's members, for the one source that instantiates them.
+// base/large_variant_members.h: defines LargeVariant's members. Include it to instantiate them.
 #pragma once
 
 #include <array>

@@ -1,9 +1,9 @@
 // base/log_output.h: writes log lines to standard error, through a buffer if needed.
 //
 // A broker must not wait for whoever reads its log. So after `buffer_output`, lines for a pipe, a
-// socket or a terminal go through a bounded buffer, which a thread empties. A line that does not
-// fit is dropped, and a line in place of the gap says how many were. Audit lines have more room, so
-// they are dropped last. A regular file has no reader to wait for, and is written at once.
+// socket or a terminal go through a bounded buffer, which a thread empties. Lines that do not fit
+// are dropped, and a notice in the log gives their number. Audit lines have more room, so they are
+// dropped last. A regular file has no reader to wait for, so it is written without the buffer.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// base/openssl_error.h: turns OpenSSL's failures into Error values. Depending on its configuration,
-// OpenSSL can refuse any algorithm or key, as the provider for FIPS does.
+// base/openssl_error.h: turns OpenSSL's failures into Error values. No algorithm or key is sure to
+// work, because OpenSSL's configuration (FIPS mode, for example) may forbid it.
 #pragma once
 
 #include <string>

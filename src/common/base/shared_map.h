@@ -1,8 +1,8 @@
-// base/shared_map.h: a persistent hash trie of immutable items, found by their member `id`.
+// base/shared_map.h: a copy-on-write hash trie of immutable items, found by their member `id`.
 //
-// Copies share their nodes, and a change replaces only those on the path to one bucket. So copying
-// a map, changing an item and finding what has changed do not visit the other items. Each copy may
-// belong to another thread.
+// Copies of a map share trie nodes. A change replaces only the nodes between the root and one
+// bucket. So it is cheap to copy a map, to change an item, and to compare two versions: unchanged
+// items are not visited. Each copy may belong to a different thread.
 #pragma once
 
 #include <algorithm>
@@ -27,7 +27,7 @@ public:
     std::size_t size() const { return root_ ? root_->size : 0; }
     bool empty() const { return !root_; }
 
-    /// Returns the item with `id`, or null. The reference is valid until the next change.
+    /// Returns a pointer to item `id`, null if absent. The reference lasts until the map changes.
     const Item& find(std::string_view id) const {
         const auto* node = &or_empty(root_);
         auto path = xxh3(id, 0);

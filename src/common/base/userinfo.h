@@ -9,7 +9,7 @@ namespace cmq {
 inline constexpr std::string_view no_userinfo =
     "a user name or password in the URL is not supported";
 
-/// Returns whether `url` seems to have a user name or a password, even one with a '/' in it.
+/// Returns whether `url` seems to have a user name or a password. The password may contain '/'.
 bool has_userinfo(std::string_view url);
 
 /// Returns `url` with "***" in place of all that may be a user name or a password.

@@ -1,6 +1,7 @@
 // config/invitation.h: encodes a client's connection settings, with a secret key, as one line.
 //
-//     "cmq-invite-" base64url( CRC32C of the rest, endpoints, id, key, CA; separated by NUL )
+//     "cmq-invite-" + base64url(CRC32C of FIELDS, in decimal + FIELDS)
+//     FIELDS = NUL endpoints NUL access key id NUL secret key NUL CA certificates
 #pragma once
 
 #include <filesystem>

@@ -1,6 +1,6 @@
-// config/lookalikes.h: warns of literal text that the user probably meant as syntax, in YAML files
-// and secrets. Such text is valid and keeps its meaning. No warning shows a secret, a URL or a
-// message body. config/variables.h warns of text that looks like a variable.
+// config/lookalikes.h: warns of likely mistakes in YAML files and secrets, such as a tag "a,b" that
+// was meant as a list. The text stays valid and is taken literally. No warning shows a secret, a
+// URL or a message body. config/variables.h warns of text that looks like a variable.
 #pragma once
 
 #include <iosfwd>
@@ -15,7 +15,7 @@ void warn_at(std::string_view file, Place place, std::string_view what, std::ost
 /// Returns whether the values of a YAML key are message bodies, which may be scripts or templates.
 bool is_body_key(std::string_view key);
 
-/// Warns of YAML strings that look like lists or wildcards, and of text that YAML silently drops.
+/// Warns of YAML strings that look like lists or wildcards, or that lose text to a `#` or `!`.
 void warn_of_lookalikes(const Yaml& root, std::string_view file, std::ostream& err);
 
 /// Warns of a secret that was probably copied together with the text around it.

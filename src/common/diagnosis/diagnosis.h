@@ -1,8 +1,8 @@
-// diagnosis/diagnosis.h: the rules that find whatever refuses, drops or blocks messages. Pure.
+// diagnosis/diagnosis.h: pure checks that find out why messages are refused, dropped or blocked.
 //
-//     shard leaders ──ShardFacts──┐                      ┌─► cmq doctor
-//                                 ├─► Facts ─► diagnose ─┼─► the console
-//     all nodes ─────NodeHealth───┘                      └─► cmq_findings
+//     shard leaders ──queue state──┐                      ┌─► `cmq doctor`
+//                                  ├─► facts ─► diagnose ─┼─► the web console
+//     all nodes ──────node health──┘                      └─► the metric cmq_findings
 //
 // node/examination.h gathers the facts. The client-side checks are in cmd/server/doctor.cpp.
 #pragma once
@@ -24,11 +24,11 @@ using Findings = std::vector<Finding>;
 
 struct Rule {
     std::string_view kind, severity;
-    bool attention = false;  // The finding is a fault, but fails only `cmq doctor --strict`.
+    bool attention = false;  // The problem makes `cmq doctor` fail, but only with --strict.
 };
 /// The kinds of problem that `cmq doctor` reports, with their severity, in report order. Give a new
 /// kind the severity "suggestion", since a new warning would fail users' scripts and raise alerts.
-/// A third value of `true` makes even a suggestion fail `cmq doctor --strict`.
+/// An entry that ends in `true` causes `cmq doctor --strict` to fail, whatever its severity.
 inline constexpr auto rules = std::to_array<Rule>({
     {"shard-down", "critical"},
     {"shard-recovering", "critical"},
@@ -102,8 +102,8 @@ struct Facts {
 /// Runs all health checks on `facts`, and returns the problems that the requesting client may see.
 broker::Diagnosis diagnose(const Facts& facts);
 
-/// Shortens each run of findings (reported problems) of one kind to `most`, and counts the omitted
-/// ones in Finding::more. Findings about the objects named in `subjects` are always kept.
+/// Keeps at most `most` consecutive findings (reported problems) of one kind, and counts the others
+/// in Finding::more. Findings about the objects named in `subjects` are always kept.
 Findings abridged(Findings findings, std::size_t most,
                   const std::vector<std::string>& subjects = {});
 
@@ -117,8 +117,8 @@ Findings warnings_about(const broker::ClusterView& cluster);
 /// Returns the `node-down` warning, worded for a node that runs but is cut off from its leader.
 Finding cut_off_warning(const broker::NodeView& node);
 
-/// Returns how messages name a node that runs a continuous backup (`cmq backup --follow`), such as
-/// "the continuous backup at 10.1.0.5:7900 (node 2, key ann)".
+/// Describes, for warnings, a node that runs `cmq backup --follow`: its address, number and access
+/// key name. Example: "the continuous backup at 10.1.0.5:7900 (node 2, key ann)".
 std::string backup_title(const broker::NodeView& node);
 
 }  // namespace cmq::diagnosis

@@ -58,7 +58,7 @@ private:
     std::set<std::pair<std::string, std::string>> reported_{};
 };
 
-/// Returns whether consumers are draining `queue`, so that a sender that waits for room gets it.
+/// Returns whether consumers are draining `queue`, in which case a blocked sender will get room.
 bool is_consumed(const QueueFacts& queue);
 
 std::string title_of(const QueueFacts& queue);        // e.g. queue "orders"

@@ -1,13 +1,13 @@
 // net/local_socket.h: the Unix socket by which the CLI reaches `cmq serve --dev` without TLS.
 //
 // The socket has a private directory in /tmp, as many programs cannot copy a data directory with a
-// socket in it. The private directory is named after a hash of the broker's URL, its network
-// namespace, its ca.pem and certificate.pem, and the inode of their directory. So a client finds no
-// socket if it wants another URL, if the same address means another listener in its container, or
-// if a certificate has changed since the broker started.
+// socket in it. The private directory is named after a hash of these facts about the broker: URL,
+// network namespace, the files ca.pem and certificate.pem, and the inode of their directory. So a
+// client finds no socket if it wants another URL, if it runs in a container with its own network,
+// or if a certificate has changed since the broker started.
 //
-// The broker writes one byte to each new connection, and HTTP follows. As with a TLS handshake, a
-// client thus sends no request to a broker that hangs, and may still turn to another node.
+// The broker greets each new connection with one byte, and HTTP follows. A client waits for that
+// byte, so it sends no request to a broker that hangs, and can safely try another node.
 #pragma once
 
 #include <chrono>
@@ -21,8 +21,8 @@
 
 namespace cmq::net {
 
-/// Returns the path at which the broker of `url` and `ca_file` would have its Unix socket. Returns
-/// nothing if the directory of `ca_file` is not this user's with mode 0700, or a file is missing.
+/// Returns the Unix socket path for the local broker that serves `url`. Returns nothing unless
+/// ca.pem (`ca_file`) and certificate.pem are in one directory, owned by this user with mode 0700.
 std::optional<std::filesystem::path> local_socket_path(const std::string& url,
                                                        const std::filesystem::path& ca_file);
 
@@ -35,9 +35,9 @@ Result<Descriptor> listen_locally(const std::filesystem::path& path);
 /// Writes the one-byte greeting that shows a newly accepted client that the broker is alive.
 void greet_local_client(int socket);
 
-/// Connects to the Unix socket of the broker of `url` and `ca_file`, and awaits its greeting byte.
+/// Connects to the local broker that serves `url` by its Unix socket, and awaits its greeting byte.
 /// `opened` gets the socket before the wait, so that another thread can interrupt the wait.
-/// errors  timed_out: the broker is silent for `timeout`; unreachable: it has no socket to use.
+/// Fails with `timed_out` after `timeout`, or `unreachable` if the socket is missing or unusable.
 Result<Descriptor> connect_locally(const std::string& url, const std::filesystem::path& ca_file,
                                    std::chrono::milliseconds timeout,
                                    const std::function<void(int)>& opened);

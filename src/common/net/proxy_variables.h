@@ -1,5 +1,5 @@
-// net/proxy_variables.h: detects HTTPS_PROXY and similar variables. cmq ignores them, and says so
-// when a connection fails that other programs would have made through a proxy.
+// net/proxy_variables.h: detects HTTPS_PROXY and similar variables. cmq ignores them. If a
+// connection fails and such a variable applies to it, cmq tells the user that no proxy was used.
 #pragma once
 
 #include <string>

@@ -15,7 +15,7 @@ namespace cmq::schedule {
 
 class Cron {
 public:
-    /// Parses five crontab time fields, or a nickname such as @daily. errors  invalid.
+    /// Parses five crontab time fields, or a nickname such as @daily. Otherwise fails as `invalid`.
     static Result<Cron> parse(std::string_view text);
 
     /// Returns the first matching minute from `from` on, or nothing if there is none up to `last`.
@@ -32,7 +32,7 @@ private:
 
     Values minutes_, hours_, days_, months_, weekdays_;
     bool has_fixed_time_ = false;
-    bool either_day_counts_ = false;  // Day of month and weekday are ORed; neither begins with `*`.
+    bool either_day_counts_ = false;  // ORs day of month and weekday, if neither begins with `*`
 };
 
 }  // namespace cmq::schedule

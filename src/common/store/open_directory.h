@@ -23,7 +23,7 @@ public:
         return fail(Code::io, path.string() + ": open: " + cause);
     }
 
-    /// Returns whether the directory certainly has no entry `name`; false after any other error.
+    /// Returns whether the directory certainly has no entry `name`; false if the lookup fails.
     bool lacks(const std::filesystem::path& name) const {
         return !inode_of(name) && (errno == ENOENT || errno == ENOTDIR);
     }

@@ -20,7 +20,7 @@ inline std::string_view json_part(std::string_view answer) {
     return answer.substr(0, answer.find(attachments_mark));
 }
 
-/// Reads, in order, the raw message bodies after an API response's JSON, without copying them.
+/// Reads, in order and without copying, the raw message bodies appended to an API response's JSON.
 class Attachments {
 public:
     explicit Attachments(std::string_view answer) : rest_(answer.substr(json_part(answer).size())) {

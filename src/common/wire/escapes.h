@@ -7,8 +7,8 @@
 
 namespace cmq::protocol {
 
-/// How many bytes are processed one by one from a byte that needs an escape, before the vectorised
-/// search resumes. Such bytes tend to come in clusters, as in JSON or in text that is not ASCII.
+/// After finding a byte to escape, the encoder handles this many bytes one by one, then resumes its
+/// vectorised search. Such bytes tend to come in clusters, as in JSON or in non-ASCII text.
 inline constexpr std::size_t cluster_bytes = 64;
 
 /// The output for one input byte when text is escaped: an escape sequence, or the byte itself.

@@ -1,8 +1,9 @@
 // wire/form_content.h: encodes message bodies and attributes as HTTP form parameters.
 //
-// Form values must be UTF-8. If any body of a request is not, all are sent in Base64, with the
-// message attribute cmq.encoding=base64. The broker decodes them and removes that attribute once.
-// To send text that already has this attribute, a client adds literalBody=true to prevent decoding.
+// Form values must be UTF-8. If a request has a body that is not UTF-8, all its bodies are sent in
+// Base64, marked by the message attribute cmq.encoding=base64. The broker decodes the bodies and
+// removes one copy of the mark. To send text that already has this attribute, a client adds
+// literalBody=true, which prevents decoding.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +26,6 @@ enum class BodyNames : std::uint8_t { single, numbered };
 void add_content(auth::Parameters& form, BodyNames names, std::span<const std::string_view> bodies,
                  std::span<const AttributeView> attributes);
 
-/// Returns whether a request has the message attribute cmq.encoding=base64.
 bool has_base64_mark(const Fields& fields);
 
 /// Decodes, in place, the message bodies of a request with the attribute cmq.encoding=base64. Check

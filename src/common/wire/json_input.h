@@ -24,7 +24,7 @@ struct JsonInput : rapidjson::MemoryStream {
     }
 };
 
-/// A stream for kParseInsituFlag, which decodes strings inside `text`. A NUL must follow the text.
+/// A RapidJSON input stream for in-place parsing, which overwrites the input. A NUL must follow it.
 struct InPlaceJsonInput : rapidjson::InsituStringStream {
     explicit InPlaceJsonInput(std::span<char> text)
         : rapidjson::InsituStringStream(text.data()), end(text.data() + text.size()) {}

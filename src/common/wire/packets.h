@@ -22,7 +22,8 @@ inline constexpr std::int32_t authenticate = 1020, send = 1021, batch_send = 102
                               end_transactions = 1041;
 /// The command code by which the broker asks a producer to commit or roll back open transactions.
 inline constexpr std::int32_t check_back = 1042;
-inline constexpr std::int32_t action = 2000;  // cmq's extension; carries any HTTP API action
+/// The command code of a packet that carries an HTTP API call. It is not in Tencent's protocol.
+inline constexpr std::int32_t action = 2000;
 }  // namespace command
 
 /// The Protocol Buffers field numbers of a packet.
@@ -51,8 +52,8 @@ std::string write(const Introduction& introduction, std::int64_t number);
 /// Returns the name of the HTTP API's action for the packet's command; empty if there is none.
 std::string_view action_name(const Packet& packet);
 
-/// Returns the last packet that a stopping broker sends, which says that no unanswered request was
-/// executed. This extends the protocol; Tencent's client takes the packet for a heartbeat.
+/// Returns the last packet of a stopping broker, which says that every executed request has been
+/// answered. This extends Tencent's protocol; Tencent's client treats the packet as a heartbeat.
 std::string farewell();
 
 /// The port of the broker's binary TCP protocol, as advertised to HTTP clients in an Alt-Svc header
@@ -64,14 +65,14 @@ struct Offer {
 };
 std::string write(const Offer& offer);
 std::optional<Offer> read_offer(std::string_view field);
-/// Returns the client name to log in with. Unless `cluster` is empty, other clusters reject it.
+/// Returns the login name. It embeds `cluster`, if given, so that other clusters refuse the login.
 std::string client_name(std::string_view cluster);
 bool is_for_other_cluster(const Introduction& introduction, std::string_view own);
 
 /// Encodes the start of a request packet: its id, `number`. The caller appends an encoded command.
 std::string begin(std::uint64_t number);
 std::string ask_heartbeat();
-std::string ask_action(std::string_view form);  // wraps a URL-encoded HTTP API call for TCP
+std::string ask_action(std::string_view form);  // encodes an HTTP API form as a binary command
 /// Encodes a request to send messages to `queue`; a batch request if there are several `bodies`.
 std::string ask_send(std::string_view queue, std::span<const std::string> bodies);
 std::string ask_remove(std::string_view queue, std::span<const std::uint64_t> handles);

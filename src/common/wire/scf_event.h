@@ -28,7 +28,8 @@ enum class ScfTags : std::uint8_t { list, text };
 std::string scf_event_of(std::string_view source, std::string_view subscription,
                          std::span<const ScfRecord> records, ScfTags form);
 
-/// Writes the JSON member msgBody. A non-UTF-8 body is in Base64, which msgAttributes then says.
+/// Writes the JSON member msgBody. For a non-UTF-8 body, uses Base64 and adds a flag saying so
+/// in the member msgAttributes.
 void add_json_body(JsonWriter& json, std::string_view body);
 
 }  // namespace cmq::protocol

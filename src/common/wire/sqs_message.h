@@ -83,7 +83,7 @@ std::string subscription_name_for(std::string_view queue);
 
 /// The system attributes and message attributes that a ReceiveMessage request asks for.
 struct Wanted {
-    std::vector<std::string_view> system, own;  // names of system and of message attributes
+    std::vector<std::string_view> system, own;  // attribute names; `own` is for message attributes
 
     bool has_system(std::string_view name) const {
         return std::ranges::any_of(system,

@@ -2,7 +2,7 @@
 //
 // The commands of a batch are submitted together, so they share a log entry. Deletes are merged
 // into one command, as are sends that differ only in their bodies. To keep a FIFO group in order,
-// each send lists the deduplication ids of the group's earlier sends, and fails without them.
+// each send names the group's earlier sends by deduplication id, and fails if one was not stored.
 //
 // If the broker refuses a merged command, its messages are submitted again one by one.
 #pragma once
@@ -15,7 +15,7 @@
 
 namespace cmq::amazon {
 
-/// The broker command for one message, which is a whole request or an entry of a batch.
+/// The broker command for one single-message request, or for one entry of a batch request.
 struct Work {
     broker::Action command;
     std::function<Checked<Texts>(const broker::Outcome&)> result;  // builds the answer; called once

@@ -1,8 +1,8 @@
-// amazon/browsers.h: keeps web pages away from a development broker, which asks for no key.
+// amazon/browsers.h: keeps web pages away from a development broker, which needs no credentials.
 //
 // Any page can make a browser send a form or a GET to this machine. The headers Origin, Referer,
-// Sec-Fetch-Site or User-Agent reveal such a request. A page can avoid that by having its own host
-// name resolve to this machine (DNS rebinding), but the Host header then shows that name.
+// Sec-Fetch-Site or User-Agent reveal such a request. A page can pass those checks by making its
+// host name resolve to this machine (DNS rebinding), but the Host header then shows that name.
 #pragma once
 
 #include <optional>
@@ -22,8 +22,8 @@ bool names_own_host(const Request& request, const Options& options);
 /// development mode (--dev), or if an untrusted web page may have sent the request.
 Checked<void> check_unsigned(const Request& request, const Options& options);
 
-/// Returns the CORS headers that let an allowed origin read the response, in the format of
-/// Response::fields. Returns an empty string for any other request.
+/// Returns the CORS header lines that let a web page read the response, each preceded by CRLF.
+/// Returns an empty string unless `request` comes from an allowed origin.
 std::string cors_fields(const Request& request, const Options& options);
 /// Answers a CORS preflight request from an allowed origin. Returns nothing for other requests.
 std::optional<Response> answer_preflight(const Request& request, const Options& options);

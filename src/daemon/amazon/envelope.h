@@ -19,7 +19,7 @@
 namespace cmq::amazon {
 
 /// An SNS publisher may give a different text for each protocol. The text for SQS is the message
-/// body; each other text is stored in a message attribute named this prefix plus the protocol.
+/// body. Each other text is stored in a message attribute, whose name is this prefix + protocol.
 inline constexpr std::string_view text_note = "AWS.Message.";
 
 /// The stored values from which an HTTP subscription's SubscribeURL and UnsubscribeURL are built.

@@ -17,7 +17,7 @@ public:
     /// Objects and arrays nested deeper than this limit appear empty. No API call nests so deep.
     static constexpr std::size_t depth_max = 16;
 
-    /// One JSON value. Members of an object or array directly follow it; their names may repeat.
+    /// One JSON value. In the document's array, its children come right after it. Keys may repeat.
     struct Value {
         Json::value_t type = Json::value_t::null;
         std::uint32_t descendants = 0;

@@ -31,7 +31,6 @@ Checked<void> check_topic_attribute(const Talk& talk, std::string_view topic, st
 void add_topic_policies(std::string_view topic_arn, Json& all);
 Json default_topic_policy(std::string_view topic_arn);
 
-/// Parses `text` as a JSON object; returns an empty object if `text` is anything else.
 Json object_or_empty(std::string_view text);
 /// Whether two texts are equal, or are equal as JSON objects.
 bool is_same_json(std::string_view one, std::string_view other);
@@ -39,31 +38,32 @@ bool is_same_json(std::string_view one, std::string_view other);
 /// compared as JSON, and a missing attribute equals its default.
 std::optional<std::string> first_difference(const Json& some, const Json& others);
 
-/// Stores a dead-letter queue's ARN as a label in `changes`. The broker knows that queue only by
-/// name, so the label preserves the client's account and region. An empty `arn` removes the label.
+/// Adds a dead-letter queue's ARN to `changes` as queue metadata; an empty `arn` removes it. The
+/// broker knows that queue only by name, so this preserves the client's account and region.
 void keep_target_arn(Talk& talk, broker::AttributeChanges& changes, std::string_view arn);
-/// Restores the dead-letter queue's ARN, as the client wrote it, in the RedrivePolicy of the
-/// response attributes `all`. Does nothing if `queue` now has a different dead-letter queue.
+/// Edits RedrivePolicy in `all`, an attribute response, to show the dead-letter ARN that the client
+/// gave, which `queue` stores. Does nothing if `queue` now has a different dead-letter queue.
 void show_target_arn(const broker::Attributes& queue, Json& all);
 
 bool is_kept_for_subscription(std::string_view name);
-/// Parses the JSON object of SNS attributes that a subscription only stores. Values are text.
+/// Parses a subscription's JSON object of SNS attributes, stored to be read back. Values are text.
 Json kept_in(std::string_view kept);
 /// Adds to the JSON object `kept` those SNS subscription `attributes` that the broker only stores,
 /// and returns the new JSON. Fails if a value is invalid or the result is too large.
 Checked<std::string_view> with_kept(Talk& talk, std::string_view kept,
                                     const Input::Pairs& attributes);
-/// Returns, as JSON, the values of an SNS Subscribe request that are stored only to be read back;
-/// nothing if there are none. They include ARNs of another account or region, and e-mail, SMS or
-/// Lambda endpoints, whose messages the broker puts into a queue instead.
+/// Returns, as JSON, the parts of an SNS Subscribe request that are needed only to show them to
+/// clients later; nothing if there are none. Examples are ARNs of another account or region, and
+/// e-mail, SMS or Lambda endpoints (the broker never contacts these; it delivers to a queue).
 Checked<std::optional<std::string_view>> kept_by_subscribe(Talk& talk);
 /// Returns whether `attributes` would change a value in `kept`, a subscription's stored SNS JSON.
 bool contradicts(std::string_view kept, const Input::Pairs& attributes);
 
-/// Sets TopicArn, Protocol and Endpoint in the response attributes `all` to the values that the
-/// client subscribed with, stored in the JSON `kept`. Adjusts SubscriptionArn to match TopicArn.
+/// Makes `all`, an attribute response, show the TopicArn, Protocol and Endpoint that the subscriber
+/// gave. `kept` is the JSON that stores them. Also adjusts SubscriptionArn to match TopicArn.
 void show_written_arns(std::string_view kept, Json& all);
-/// Adds SubscriptionPrincipal and the attributes stored in the JSON `kept` to the response `all`.
+/// Copies a subscription's stored SNS attributes from `kept` (JSON) into the response `all`. Also
+/// sets the attribute SubscriptionPrincipal to the ARN of the owner's account.
 void show_kept(std::string_view kept, Json& all);
 
 // AddPermission and RemovePermission of both SQS and SNS (permissions.cpp).

@@ -17,7 +17,7 @@ struct Leniency {
 
     std::string_view name;
     Handling handling = Handling::exempt;
-    /// Under --strict-aws: a refusal's error text, when a warning occurs, or why neither happens.
+    /// By `handling`: the error text (refused), the occasion (warned), or the reason (exempt).
     std::string_view detail;
 };
 

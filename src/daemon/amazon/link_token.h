@@ -1,10 +1,10 @@
 // amazon/link_token.h: the token in a SubscribeURL or UnsubscribeURL, which stands in for a
 // signature.
 //
-//     token = hex(hmac(key, topic, text)) hex(text)        text = SUBSCRIPTION/NONCE/KEY_ID
+//     token = hex(HMAC of the topic name and text) + hex(text)     text = SUBSCRIPTION/NONCE/KEY_ID
 //
-// The key is the subscriber's access key. So any node can verify a token and find its namespace
-// without the leader. The nonce keeps the token from working for a later subscription of that name.
+// The HMAC uses the subscriber's access key, so any node can verify a token and find the tenant
+// without the leader. The nonce keeps the token from working if the subscription is re-created.
 #pragma once
 
 #include <optional>

@@ -15,10 +15,10 @@ bool is_emulator_path(std::string_view path);  // true for LocalStack's paths un
 /// that lists messages and the broker runs in development mode.
 Checked<void> check_peek_path(std::string_view path, const Options& options);
 
-/// Lists messages without consuming them. Responses call it ReceiveMessage; metrics, PeekMessage.
+/// Lists messages, consuming none. Its name is ReceiveMessage in responses, PeekMessage in metrics.
 inline constexpr Action peek_action{"ReceiveMessage", nullptr, "PeekMessage"};
 /// Starts listing a queue's messages. Options come from the URL's `query`, even in a JSON request.
-/// errors  no_queue; over_limit: the messages are too many for one response.
+/// Fails with `no_queue` if the queue is missing, or `over_limit` if the response would be too big.
 Next begin_peek(Talk& talk, const auth::Parameters& query);
 
 /// Replaces the XML body of `response` by a JSON document with the messages listed in `result`.

@@ -1,10 +1,10 @@
 // amazon/queue_subscriptions.h: SNS Subscribe for a queue, which may be subscribed already.
 //
 // In SNS a topic has one subscription per queue. So Subscribe takes over a subscription made by
-// another API or a seed file; a second subscription would deliver each message twice.
+// another API or a seed (set-up) file; a second subscription would deliver each message twice.
 //
-// A development broker also takes e-mail addresses, phone numbers and functions. Each has an inbox:
-// an ordinary queue that is subscribed in its place.
+// A development broker also accepts e-mail addresses, phone numbers and Lambda functions as
+// endpoints. It delivers the messages for each such endpoint to an ordinary queue, the "inbox".
 #pragma once
 
 #include <functional>
@@ -30,16 +30,15 @@ using CompareSubscription = std::function<Next(const broker::SubscriptionView&)>
 Step subscribe_queue(Talk& talk, const broker::Subscribe& command,
                      const broker::SetSubscription& given, CompareSubscription compare);
 
-/// Returns true for e-mail, SMS and Lambda, whose messages the broker puts in a queue instead.
+/// Returns true for e-mail, SMS and Lambda, which the broker simulates by delivering to a queue.
 bool has_inbox(std::string_view protocol_name);
-/// An e-mail, SMS or Lambda subscription's name ends in this many hex digits of its address's hash.
+/// How many hex digits of the endpoint's hash go into an e-mail, SMS or Lambda subscription's name.
 inline constexpr std::size_t inbox_digest_digits = 24;
-/// Returns the name of the queue that stands in for an e-mail address, phone number or function,
-/// such as "email-ann-example-com". errors  invalid.
+/// Returns the name of the queue that collects the messages for an e-mail, SMS or Lambda endpoint,
+/// such as "email-ann-example-com". Fails with `invalid` if `endpoint` is malformed.
 Checked<std::string> inbox_for(std::string_view protocol_name, std::string_view endpoint);
-/// Creates the queue `inbox` unless it exists, then runs `step`.
 Next after_creating_inbox(const Talk& talk, std::string_view inbox, const Step& step);
-/// Creates the queue that `command` names unless it exists, and subscribes it.
+/// Subscribes the queue given in `command` to the topic, first creating the queue if it is missing.
 Next subscribe_inbox(Talk& talk, const broker::Subscribe& command, CompareSubscription compare);
 
 /// Carries out Unsubscribe; a missing subscription is no error. A queue's subscription that was not

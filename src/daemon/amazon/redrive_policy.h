@@ -12,11 +12,11 @@
 namespace cmq::amazon {
 
 /// Adds the RedrivePolicy `text` to `changes`, as the settings of a subscription that delivers to a
-/// queue. An empty `text` removes the policy. errors  invalid.
+/// queue. An empty `text` removes the policy. Fails with `invalid` if the policy is not valid.
 Checked<void> set_redrive_policy(Talk& talk, std::string_view topic, std::string_view text,
                                  broker::SubscriptionChanges& changes);
 
-/// Checks that the subscription of a FIFO `queue` gets a FIFO dead-letter queue. errors  invalid.
+/// Fails with `invalid` if `queue` is a FIFO queue but the dead-letter queue in `changes` is not.
 Checked<void> check_redrive_order(std::string_view queue,
                                   const broker::SubscriptionChanges& changes);
 
@@ -28,7 +28,6 @@ broker::SubscriptionChanges with_dead_letters(broker::SubscriptionChanges change
 /// Returns the RedrivePolicy JSON that names the subscription's dead-letter queue; empty if none.
 std::string redrive_policy_of(const Talk& talk, const broker::SubscriptionView& view);
 
-/// Returns whether the subscription already has the RedrivePolicy that `changes` would set.
 bool has_redrive_policy(const broker::SubscriptionView& view,
                         const broker::SubscriptionChanges& changes);
 

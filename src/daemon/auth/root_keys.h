@@ -1,7 +1,7 @@
 // auth/root_keys.h: encrypts the secrets that enter the log, with AES-256-GCM under a root key.
 //
-// broker/sealed.h has the layout of an encrypted ("sealed") value. The nonce is an HMAC of purpose
-// and secret, so encryption is deterministic, and different secrets never share a nonce.
+// broker/sealed.h has the layout of an encrypted ("sealed") value. The nonce is an HMAC of the
+// secret and a label for its use. So encryption is deterministic, and no two secrets share a nonce.
 #pragma once
 
 #include <cstddef>
@@ -18,8 +18,8 @@ inline constexpr std::size_t root_key_bytes = 32;
 /// Derives from `key` a 32-byte key for `purpose` alone. The result reveals nothing about `key`.
 std::string derive_key(std::string_view key, std::string_view purpose);
 
-/// Checks that OpenSSL provides the algorithms for encrypting secrets. Call it before encrypting:
-/// keys and nonces have fixed sizes, so one trial encryption covers all secrets.
+/// Checks that OpenSSL can encrypt secrets, by encrypting a test value. Call it before encrypting a
+/// real secret. One test is enough, because all keys and nonces have the same sizes.
 Status check_can_seal();
 
 /// Returns the 8-byte id by which encrypted values refer to `root_key`. The id is not secret.

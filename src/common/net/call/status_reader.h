@@ -23,7 +23,7 @@ public:
     StatusReader(std::size_t body_max, Connection connection)
         : body_max_(body_max), connection_(connection) {}
 
-    /// Consumes the next bytes. errors  invalid: the response does not begin with a status line.
+    /// Parses the next bytes. Fails with `invalid` unless the response begins with a status line.
     Status feed(std::string_view bytes);
     /// Tells the reader that the connection has ended.
     void end();

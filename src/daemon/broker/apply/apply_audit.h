@@ -15,15 +15,15 @@ namespace cmq::broker {
 Outcome on(Core& core, const Context& context, const SetAuditRetention& command);
 Outcome on(Core& core, const Context& context, const RecordCall& command);
 
-/// Adds an audit record of the caller's `action` on the messages of `queue`. Commands that are
-/// audited only in some cases call it while they are applied. Does nothing before format 16.
+/// Adds an audit record of the caller's `action` on the messages of `queue`. Call it when applying
+/// a command that is audited only in some cases. Does nothing before format version 16.
 void audit_messages(Core& core, const Context& context, const char* action, const Queue& queue,
                     std::string detail);
 
 /// Answers a query for audit records. `key` is the id of the caller's access key.
 Outcome list_audit(Core& core, std::string_view key, Stamp now, const ListAudit& question);
 
-/// Audits one command. Construct it before the command is applied; call `record` on success.
+/// Audits one Raft log command. Create this object before applying; call `record` on success.
 class CommandAudit {
 public:
     CommandAudit(Core& core, const Command& command);
@@ -34,10 +34,10 @@ private:
 
     Core& core_;
     const Command& command_;
-    // The fields below hold facts for the audit record that the command's reply lacks.
+    // The audit record needs the facts below, which the command's reply does not contain.
     std::vector<KeyRow> keys_;  // all access keys, as they were before a DeclareKeys command
     NamespaceView deleted_;     // the namespace that a DeleteNamespace command deletes
-    std::string parent_key_;    // issuer of the caller's key, saved in case the command deletes it
+    std::string parent_key_;    // the key that issued the caller's key, saved before any deletion
     bool ends_backup_ = false;  // the command removes a node that only takes backups
 };
 

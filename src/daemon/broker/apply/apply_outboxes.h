@@ -13,9 +13,9 @@
 // stopped outbox can be sent elsewhere without duplicating them. The exception is an unreachable
 // target, which may have accepted the messages already.
 //
-// If an upgrade skips version 16, the messages stored under version 15 keep that version's rules:
-// they wait for room without a time limit, and never change their target.
-// without a time limit, and do not follow a changed link. Version 16 treats them like all others.
+// If a cluster is upgraded from format version 15 directly to 17 or later, the messages already in
+// outboxes keep the old rules: they wait for room without a time limit, and never change their
+// target. Format version 16 itself treats such messages like all others.
 #pragma once
 
 #include <chrono>
@@ -34,14 +34,14 @@ bool may_exist(Core& core, Namespace space, std::string_view name);
 
 /// Returns the queue into which `source` puts messages for `target`: the target itself, or an
 /// outbox (a relay queue to another shard), made on demand. Null: the target is known not to exist.
-/// `target` is a queue, or a subscription that gets one of its dead letters back.
+/// `target` names a queue, or a subscription if dead letters are being redriven to it.
 Queue* way_to(Core& core, const Queue& source, Namespace target_space, std::string_view target);
 Queue* way_to(Core& core, const ScheduleView& schedule);
-/// Returns the queue to append to when a client moves messages to `target`: the target itself, or a
-/// queue that relays to the target's shard. `targets` has the target's limits. Null: no target.
+/// Returns the queue to append to when a client moves messages to `target`: that queue itself, or a
+/// relay to its shard. Returns null if `target` does not exist. `targets` gives its size limits.
 Queue* way_of_move(Core& core, const Queue& source, Namespace target_space, std::string_view target,
                    const TargetCapacities& targets);
-/// Ends a move of messages to other shards. Those that found their queue full go back to `source`.
+/// Ends a move of messages to other shards. Messages whose target queue is full return to `source`.
 Moved conclude_move(Core& core, Queue& source, const TargetCapacities& targets);
 
 inline bool is_outbox(const Queue& queue) { return queue.role == QueueRole::outbox; }
@@ -55,22 +55,22 @@ std::int64_t retention_of_outbox(Core& core, Queue& outbox);
 /// Returns the queues (outboxes) that relay messages of `source` to other shards, oldest first.
 std::vector<Queue*> outboxes_of(Core& core, const Queue& source);
 /// Returns whether a message in `outbox`, a queue that relays to another shard, is being
-/// dead-lettered. `origin` is the message's record of the queue in which it failed, or null.
+/// dead-lettered. Pass that message's `origin` (where it last failed), or null if it has none.
 bool is_dead_letter_in(const Queue& outbox, const Origin* origin);
-/// Counts a dead letter of `subscription`. If `to` relays to another shard, it is counted later.
+/// Counts a dead letter of `subscription`, or defers the count if `to` sends it to another shard.
 void count_dead_letter(Core& core, Subscription& subscription, const Queue& to);
 std::uint64_t count_under_way(Core& core, const Queue& source);  // messages bound for other shards
 void purge_under_way(Core& core, const Queue& source);
-/// Drops a deleted queue's messages that still await relay to other shards. Returns true if any.
+/// Drops a deleted queue's messages still bound for other shards. Returns whether it dropped any.
 bool purge_orphans(Core& core, Namespace space, std::string_view source);
-/// Drops the messages of `source` that wait for a missing queue in another shard, and up to format
-/// version 16 also those that wait for a full queue. Call it before `source` is deleted.
+/// Drops the messages of `source` that are stuck because their target queue in another shard is
+/// missing (or, before format version 17, full). Call it before `source` is deleted.
 void end_refused(Core& core, const Queue& source, Ending ending);
-/// Call it after `source` gets a new subscription target or dead-letter queue. Redirects to the new
-/// queue the messages that are waiting because the old one, in another shard, cannot take them.
+/// Redirects messages that a queue in another shard cannot take to the queue that replaced it. Call
+/// it after the subscription target or dead-letter queue of `source` has changed.
 void follow_links(Core& core, const Queue& source);
-/// Marks the messages now bound for other shards, so that they wait for room indefinitely and are
-/// never redirected, as in format version 15. Call it when an upgrade skips version 16.
+/// Makes messages now bound for other shards keep the rules of format version 15: they never change
+/// target, and wait indefinitely if it is full. Call it when an upgrade skips format version 16.
 void mark_legacy_messages(Core& core);
 /// Stops relaying messages to queues of the `removed` shard. The messages wait until their target
 /// queue exists again, even those that are otherwise dropped when their target is missing.

@@ -1,18 +1,18 @@
 // broker/apply/apply_results.h: stores the results of jobs until their sender collects them.
 //
-// The results of a batch of jobs are kept in a hidden queue "QUEUE#TICKET", called a ticket.
-// Sending a job appends an entry to the ticket, so the entries are in the order of the sends:
+// The results of a batch of jobs are kept in a hidden queue, called a ticket and named
+// "QUEUE#BATCH". Sending a job appends an entry to the ticket, so entries are in sending order:
 //
 //     collected | succeeded  failed  pending  succeeded  pending
-//               ^ low watermark      ^ GetResults stops here
+//               ^ first uncollected  ^ GetResults stops here
 //
-// An entry begins as a copy of the job. A worker's report replaces its body by the output, and its
-// outcome is set once, when the job leaves its queue. All functions here ignore a message that is
-// not a job with a pending entry.
+// An entry begins as a copy of the job. When a worker reports, the job's output replaces the
+// entry's body. The entry's outcome is set once, when the job leaves its queue. All functions here
+// ignore a message that is not a job with a pending entry.
 //
-// If the client chose the ticket's name, each job has two entries, input and result, and the low
-// watermark does not rise. A retry enqueues the input again and resets the result to pending. A
-// redrive does so too, with the body of the dead letter as the new input.
+// If the client named the batch, each job has two entries, input and result, and collected entries
+// are kept. A retry enqueues the input again and resets the result to pending. A redrive does so
+// too, with the body of the dead letter as the new input.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +29,8 @@ tl::expected<std::size_t, Refusal> check_jobs(Core& core, const Context& context
                                               const Queue& queue, const Send& send);
 /// Returns whether the first job in `send` is a duplicate of a job sent earlier.
 bool repeats_jobs(Core& core, Namespace space, const Send& send);
-/// Creates a placeholder for the result of each of `jobs`. Call it before they enter `queue`.
-/// Returns the metadata to store with the messages, by which their placeholders are found.
+/// Creates a pending result for each of `jobs`. Call it before the jobs enter `queue`. Returns
+/// metadata that links each job to its result; store the metadata with the jobs.
 Admission add_jobs(Core& core, const Context& context, const Queue& queue, const Send& send,
                    const Arrival& jobs);
 
@@ -39,8 +39,8 @@ std::optional<ReportWanted> report_wanted(Core& core, const Queue& queue, const 
 /// Returns a refusal if a worker's job report is invalid. Call it before changing any state.
 std::optional<Refusal> admit_report(Core& core, const std::optional<Report>& report);
 
-/// Records that an attempt at job `held` ended, as a failure unless `reason` is empty. Discards the
-/// report of any earlier attempt.
+/// Records the end of one attempt to run the job `held`. A non-empty `reason` means that it failed.
+/// Discards what a worker reported about any earlier attempt.
 void note_attempt(Core& core, const Queue& queue, const Held& held, std::string_view reason);
 /// Stores the worker's report on the latest attempt at job `held` as the job's result.
 void note_report(Core& core, const Context& context, const Queue& queue, const Held& held,
@@ -53,31 +53,32 @@ bool is_last_attempt(Core& core, const Queue& queue, const Held& held, std::uint
 /// nothing. The job is dead-lettered if there is room for it, or else dropped.
 std::optional<LeaseOutcome> fail_if_exhausted(Core& core, Queue& queue, Held& held);
 
-/// Records job `held`'s dead-letter queue `to`, for a later retry. Call it just before the move.
+/// Remembers, for a later retry, that the job `held` is dead-lettered to `to`. Call it beforehand.
 void note_dead_letter(Core& core, const Queue& queue, const Held& held, const Queue& to);
-/// If message `held` is a job, records in the job's result that the message is now in queue `to`.
-/// A later retry of the job tells the client so, and leaves it there. Call it before every move.
+/// If the message `held` is a job, records in the job's result that it moves to `to`. A retry of
+/// the job then reports the moved message instead of deleting it. Call it before any message moves.
 void note_moved_letter(Core& core, const Queue& from, const Held& held, const Queue& to);
 /// If `arrival` is an unsuccessful job that is being redriven, resets the job's stored result to
 /// pending and links the message to it. Call it before a moved message is appended to `queue`.
 void rejoin_ticket(Core& core, Queue& queue, Arrival& arrival);
 
-/// Sets how many failed jobs halt the batch (ticket) of `send`, if `send` gives such a limit.
+/// If `send` limits the number of failed jobs, stores the limit. The batch halts on reaching it.
 void set_halt_limit(Core& core, const Queue& queue, const Send& send);
-/// Returns whether job `held` must not be delivered, because its batch (ticket) has halted after
-/// too many failures, or because the job was cancelled while it ran.
+/// Returns whether the job in `held` must be withheld from workers: either its batch was stopped
+/// after too many failures, or the job was cancelled while it ran.
 bool is_halted_job(Core& core, const Queue& queue, const Held& held);
 void cancel_held_job(Core& core, Queue& queue, Held& held);
-/// Cancels up to `budget` waiting jobs if the batch `ticket` has halted. Returns the budget left.
+/// If too many jobs of a batch have failed, cancels up to `budget` of its waiting jobs. `ticket` is
+/// the hidden queue that holds the batch's results. Returns the budget left.
 std::int64_t cancel_halted_jobs(Core& core, Queue& ticket, std::int64_t budget);
 
 /// Returns the ready messages that may be delivered while the namespace exceeds its byte quota: the
-/// oldest one, and the first unfinished job of each batch. Returns nothing if no limit applies.
+/// oldest, and the first unfinished one of each submitted set of jobs. Nullopt means all of them.
 std::optional<std::vector<std::uint64_t>> deliverable_beyond_quota(Core& core, Queue& queue);
 
-std::vector<Queue*> tickets_of(Core& core, const Queue& queue);  // sorted by name
-/// Schedules an expiry check of the job results of `queue`. Call it when that queue's retention
-/// period shrinks. Covers only the batches of jobs whose name a client chose.
+std::vector<Queue*> tickets_of(Core& core, const Queue& queue);  // its queues of job results
+/// Schedules an expiry check of the results stored for jobs that were sent to `queue`. Call it when
+/// the queue's retention period shrinks. Skips a batch of jobs unless the client named the batch.
 void recheck_tickets(Core& core, const Queue& queue);
 /// Deletes `ticket`, the stored results of a batch of jobs, if all the jobs have ended and nothing
 /// has changed for a retention period. Otherwise sets the time at which to try again.

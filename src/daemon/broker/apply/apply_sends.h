@@ -6,7 +6,7 @@
 namespace cmq::broker {
 
 /// Returns the subscriptions of `topic` that a publish would reach, sorted by id.
-/// errors  the same as for a publish, if the message in `question` is invalid.
+/// If the message in `question` is invalid, returns the error that publishing it would cause.
 tl::expected<std::vector<QueueId>, Refusal> subscribers_of(Core& core, Topic& topic,
                                                            const MatchSubscriptions& question);
 

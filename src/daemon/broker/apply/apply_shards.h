@@ -1,9 +1,9 @@
 // broker/apply/apply_shards.h: the commands about shards (broker/shards.h), and the check that
-// keeps a shard from serving a name that it does not own.
+// keeps a shard from serving a queue or topic that it does not own.
 //
-// A queue or schedule is "foreign" if this shard stores it but does not serve it: it is blocked by
-// a split, has moved to another shard and is not deleted yet, or waits for a recovery to end.
-// Look-ups and lists skip a foreign queue or schedule, and its timers do not run.
+// A queue or schedule is "foreign" if this shard stores it but does not serve it: a shard split is
+// moving it, it has moved and is not deleted here yet, or this shard is not back in service after a
+// recovery. Look-ups and lists skip a foreign queue or schedule, and its timers do not run.
 #pragma once
 
 #include <optional>
@@ -26,18 +26,18 @@ Outcome on(Core& core, const Context& context, const RetireShard& command);
 std::optional<Refusal> objection_to(const Core& core, const Command& command);
 std::optional<Refusal> objection_to(const Core& core, const Query& query);
 
-/// Flags the queues and schedules that this shard stores but does not serve. Call it after a change
-/// of the names that this shard serves.
+/// Hides the locally stored queues and schedules for which this shard must not take requests, and
+/// unhides the others. Call it whenever their ownership changes, as in a shard split.
 void mark_foreign(Core& core);
-/// At start-up, marks in memory the queues and schedules that this shard stores but must not serve.
+/// At start-up, hides (in memory) stored queues and schedules that, say, moved to another shard.
 void mark_foreign_at_start(Core& core);
-/// Deletes the stale copies of `shard`'s queues that a split left in this shard, so that they never
-/// come back into use. Call it right after `shard` is removed, before calling mark_foreign().
+/// Deletes the stale local copies of queues that moved to `shard`, so that they never come back
+/// into use. Call it right after `shard` leaves the cluster, before mark_foreign() can unhide them.
 void forget_shard(Core& core, ShardId shard, Stamp now);
-/// Deletes what a restored or repaired shard still has in namespaces that were deleted since.
+/// Removes any data of deleted namespaces that a restore or repair has brought back to this shard.
 void trim_deleted_namespaces(Core& core, Stamp now);
 
-// Commands that change the cluster's registry of nodes, shards and owners (apply_layout.cpp).
+// Changes to the cluster's registry of nodes, shards and queue placement (apply_layout.cpp).
 Outcome on(Core& core, const Context& context, const SetScale& command);
 Outcome on(Core& core, const Context& context, const ChangeLayout& command);
 Outcome on(Core& core, const Context& context, const AdoptDirectory& command);
@@ -46,9 +46,10 @@ Outcome on(Core& core, const Context& context, const NoteUsage& command);
 
 /// Chooses the shard for a new namespace. `wanted` is the shard that CreateNamespace asks for.
 tl::expected<ShardId, Refusal> choose_home(const Core& core, Namespace space, ShardId wanted);
-/// Marks a namespace for deletion on all its shards. If no other shard has it, just returns false.
+/// Marks a namespace for deletion on all its shards, and returns true. If only the first shard has
+/// the namespace, marks nothing and returns false.
 bool close_namespace(Core& core, Namespace space);
-/// Returns whether this shard stores data of the namespace, or a shard split now involves it.
+/// Returns whether the namespace has data in this shard, or is being moved by a shard split.
 bool is_in_use(const Core& core, Namespace space);
 /// Returns the assignment (shard and role) of a joining node.
 NodePost post_for(const Core& core, const AddNode& command);
@@ -58,7 +59,8 @@ NodePost post_for(const Core& core, const AddNode& command);
 class DirectoryEdit {
 public:
     explicit DirectoryEdit(Core& core) : core_(core), before_(look()) {}
-    void finish(LogIndex index) const;  // if the cluster registry changed, raises its version
+    /// Raises the version of the cluster's registry of nodes and shards, if the registry changed.
+    void finish(LogIndex index) const;
 
 private:
     struct Marks {
@@ -69,8 +71,8 @@ private:
         AuditLimits audit_limits{};
         friend bool operator==(const Marks&, const Marks&) = default;
     };
-    /// Returns the cluster registry's change counters; all 0 unless sharding is on and this shard
-    /// owns the registry.
+    /// Returns counters that reveal any change to the cluster's registry of nodes, shards and keys.
+    /// All are 0 unless sharding is on and this shard owns the registry.
     Marks look() const;
 
     Core& core_;
