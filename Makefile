@@ -323,10 +323,10 @@ unit_links := $(patsubst tests/unit/%,$(BUILD)/unit-%,$(wildcard tests/unit/*))
 check-unit-links: $(unit_links)
 $(unit_links): $(BUILD)/unit-%: $(BUILD)/cmq_test tests/tidy/modules.txt
 	$(quiet)$(link) $(call unit_parts,$*) $(LDLIBS) -o $@ && : >$@
-# Only some test files: `make only FILES=tests/cli/expect.cpp`. Their helpers are found, unless FILES names some.
+# Only some test files: `make only FILES=tests/cli/messages/expect.cpp`. Their helpers are found, unless FILES names some.
 helpers := $(if $(FILES),$(if $(shell grep -L '^TEST_SUITE' $(FILES)),,$(call helpers_in,$(shell src/make/test_folders.sh $(FILES)))))
 only: $(if $(FILES),$(SRC) $(call tests_in,support) $(helpers) $(single) | $(BUILD)/cmq)
-	$(if $(FILES),,$(error name the test files: make only FILES=tests/cli/expect.cpp))
+	$(if $(FILES),,$(error name the test files: make only FILES=tests/cli/messages/expect.cpp))
 	$(say) link $(BUILD)/only
 	$(quiet)$(link) $^ $(LDLIBS) -o $(BUILD)/only
 	+$(for_tests) $(RUNNER) $(BUILD)/only $(ARGS)

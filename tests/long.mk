@@ -12,9 +12,9 @@ long-upgrade:      test-upgrade
 long-programs:     test-programs
 long-console:      test-console
 long-pipeline:
-	@PIPELINE_RUNS=100 $(MAKE) only FILES=tests/cli/first_page.cpp ARGS='-tc="*line for CI*"'
+	@PIPELINE_RUNS=100 $(MAKE) only FILES=tests/cli/readme.cpp ARGS='-tc="*line for CI*"'
 long-streams: all
-	@$(PYTHON) -B tests/cli/streams/grid.py $(BUILD)/cmq
+	@$(PYTHON) -B tests/cli/messages/streams/grid.py $(BUILD)/cmq
 long-shop: all deps
 	@$(PYTHON) -B tests/amazon/shop/run.py $(BUILD)/cmq bugs
 	@$(PYTHON) -B tests/amazon/shop/run.py $(BUILD)/cmq sound --runs 30 --busy

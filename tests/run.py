@@ -36,7 +36,7 @@ ALONE = [
     "tests/cluster/upgrade.cpp",  # the same
 ]
 if subprocess.run([OWN_NETWORK, "true"], capture_output=True).stderr:
-    ALONE.append("tests/cli/starts.cpp")  # expects the default ports to be free
+    ALONE.append("tests/cli/server/serve.cpp")  # expects the default ports to be free
 
 # These files compute in virtual time. They run at the lowest priority, on the CPU time that the others leave.
 COMPUTING = ["tests/simulation/*", "tests/tidy/*", "tests/unit/broker/*", "tests/unit/log/*", "tests/unit/raft/*"]
@@ -45,9 +45,9 @@ COMPUTING = ["tests/simulation/*", "tests/tidy/*", "tests/unit/broker/*", "tests
 LONGEST = [
     "tests/simulation/clusters.cpp",
     "tests/simulation/fleet_random.cpp",
-    "tests/cli/backup.cpp",
-    "tests/cli/disk_space.cpp",
-    "tests/cli/examples.cpp",
+    "tests/cli/server/backup.cpp",
+    "tests/cli/server/disk_space.cpp",
+    "tests/cli/help_examples.cpp",
     "tests/amazon/*",
     "tests/releases/*",
     "tests/api/*",

@@ -9,7 +9,7 @@ exhaustive_files = tests/simulation/*_planted.cpp tests/simulation/every_call.cp
 
 # `make test` has three programs, so that the tests of one run while the next is compiled. Those that mostly wait begin.
 stages := $(addprefix $(BUILD)/test-,commands simulation units)
-$(BUILD)/test-commands:   $(call tests_in,cli api amazon cluster chaos releases) $(call helpers_in,unit/net)
+$(BUILD)/test-commands:   $(call tests_in,cli api amazon cluster chaos harness releases) $(call helpers_in,unit/net)
 $(BUILD)/test-simulation: $(call tests_in,simulation)
 $(BUILD)/test-units:      $(call tests_in,unit tidy) $(call helpers_in,simulation)
 $(stages): $(SRC) $(call tests_in,support) $(BUILD)/tests/main.o

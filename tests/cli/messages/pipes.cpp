@@ -14,7 +14,7 @@ namespace {
 
 void check_pipes(const std::string& group) {
     const Broker own;
-    const auto script = std::filesystem::absolute("tests/cli/pipes.py").string();
+    const auto script = std::filesystem::absolute("tests/cli/messages/pipes.py").string();
     const auto outcome = run({python(), "-B", script, cmq_binary(), group}, own.options());
     CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
 }

@@ -11,7 +11,7 @@ using namespace cmq::support;
 namespace {
 
 void check_local_socket(const std::string& group) {
-    const auto outcome = run({python(), "-B", "tests/cli/local_socket.py", cmq_binary(), group});
+    const auto outcome = run({python(), "-B", "tests/cli/server/local_socket.py", cmq_binary(), group});
     CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
 }
 

@@ -10,13 +10,13 @@ using namespace cmq::support;
 TEST_SUITE("cli") {
     SCENARIO("each stream accounts for every message, in each ordinary event") {
         const auto outcome =
-            run({python(), "-B", "tests/cli/streams/grid.py", cmq_binary(), "--sample"});
+            run({python(), "-B", "tests/cli/messages/streams/grid.py", cmq_binary(), "--sample"});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
     }
 
     SCENARIO(
         "a pipelined group keeps its order through refusals, a purge and kills of the leader") {
-        const auto outcome = run({python(), "-B", "tests/cli/streams/order.py", cmq_binary()});
+        const auto outcome = run({python(), "-B", "tests/cli/messages/streams/order.py", cmq_binary()});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
     }
 }

@@ -19,7 +19,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "releases"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "releases"))
 
 from brokers import PATIENCE, Broker, Program, show_signs_of_life, wait_until  # noqa: E402
 

@@ -12,7 +12,7 @@ using namespace cmq::support;
 namespace {
 
 void check_gate(const std::string& gate) {
-    const auto outcome = run({python(), "tests/tidy/gates.py", "-v", gate});
+    const auto outcome = run({python(), "tests/harness/gates.py", "-v", gate});
     CHECK_MESSAGE(outcome.status == 0, outcome.err);
 }
 
@@ -30,7 +30,7 @@ TEST_SUITE("tidy") {
     }
 
     SCENARIO("each kind of machine gets the packages that suit it") {
-        const auto outcome = run({python(), "tests/tidy/dependencies.py", "-v"});
+        const auto outcome = run({python(), "tests/harness/dependencies.py", "-v"});
         CHECK_MESSAGE(outcome.status == 0, outcome.err);
     }
 
