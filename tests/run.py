@@ -1,9 +1,11 @@
 """Runs the test files in several processes, and prints a line of progress for each.
 
-    tests/run.py [--suite unit/broker] build/release/cmq_test
+    tests/run.py [--suite unit/broker] tests build/release/cmq_test
 
-The whole output of each file goes to test-logs/ beside the program, and is shown if the file fails. TEST_JOBS sets how
-many files that mostly wait run at once (default: twice the number of cores); 1 runs all files one after the other.
+A PROGRAM is a doctest program, or a directory, which stands for the pytest files below it.
+The whole output of each file goes to test-logs/ beside the doctest program or $CMQ_BINARY, and is shown if the file
+fails. TEST_JOBS sets how many files that mostly wait run at once (default: twice the number of cores); 1 runs all files
+one after the other.
 A case that lacks root or a tool is skipped, and named at the end; with TEST_SKIP=never it fails.
 A case that belongs to another run, such as `make chaos`, is named there too, with that command, and never fails.
 TEST_EXCLUDE has patterns of files to leave out. TEST_RESUME names a directory that records the files whose cases have
@@ -36,7 +38,8 @@ ALONE = [
     "tests/cluster/upgrade.cpp",  # the same
 ]
 if subprocess.run([OWN_NETWORK, "true"], capture_output=True).stderr:
-    ALONE.append("tests/cli/server/serve.cpp")  # expects the default ports to be free
+    # It expects the default ports to be free. The last release has it under the second name.
+    ALONE += ["tests/cli/server/serve.cpp", "tests/cli/starts.cpp"]
 
 # These files compute in virtual time. They run at the lowest priority, on the CPU time that the others leave.
 COMPUTING = ["tests/simulation/*", "tests/tidy/*", "tests/unit/broker/*", "tests/unit/log/*", "tests/unit/raft/*"]
@@ -45,9 +48,9 @@ COMPUTING = ["tests/simulation/*", "tests/tidy/*", "tests/unit/broker/*", "tests
 LONGEST = [
     "tests/simulation/clusters.cpp",
     "tests/simulation/fleet_random.cpp",
-    "tests/cli/server/backup.cpp",
-    "tests/cli/server/disk_space.cpp",
-    "tests/cli/help_examples.cpp",
+    "tests/cli/*backup.cpp",
+    "tests/cli/*disk_space.cpp",
+    "tests/cli/*examples.cpp",
     "tests/amazon/*",
     "tests/releases/*",
     "tests/api/*",
@@ -65,12 +68,44 @@ def matches(file, patterns):
     return bool(fitting) and not fitting[-1].startswith("!")
 
 
-def count_cases(command):
-    """Returns the number of test cases in each file. One that doctest::skip hides is counted, so its file fails."""
-    options = ["--list-test-cases", "--no-skip", "--reporters=xml"]
-    listing = subprocess.run([*command, *options], check=True, capture_output=True, timeout=600)
-    cases = ElementTree.fromstring(listing.stdout).iter("TestCase")
-    return Counter(case.get("filename") for case in cases)
+def listing_of(command):
+    done = subprocess.run(command, capture_output=True, text=True, timeout=600)
+    if done.returncode != 0:
+        sys.exit(f"{done.stdout}{done.stderr}could not list the cases: {shlex.join(command)}")
+    return done.stdout
+
+
+class Doctest:
+    """The C++ files of a test program, in the suites that begin with one of `suites`."""
+
+    def __init__(self, program, suites, options=()):
+        self.words = [program, "--test-suite=" + ",".join(f"{suite}*" for suite in suites), *options]
+        self.logs = Path(program).parent / "test-logs"
+
+    def cases(self):
+        """Returns the file and the name of each case. One that doctest::skip hides is listed, so its file fails."""
+        listing = listing_of([*self.words, "--list-test-cases", "--no-skip", "--reporters=xml"])
+        return [(case.get("filename"), case.get("name")) for case in ElementTree.fromstring(listing).iter("TestCase")]
+
+    def command(self, file):
+        return [*self.words, f"--source-file={file}"]
+
+
+class Pytest:
+    """The same for the Python files below a directory. The suite of a file is its path there."""
+
+    def __init__(self, directory, suites, options=()):
+        self.directory, self.suites = directory, tuple(suites)
+        self.words = [sys.executable, "-B", "-m", "pytest", "--quiet", *options]
+        self.logs = Path(os.environ.get("CMQ_BINARY") or "build/release/cmq").parent / "test-logs"
+
+    def cases(self):
+        listing = listing_of([*self.words, "--collect-only", self.directory])
+        return [(f"{self.directory}/{file}", name) for file, name in re.findall(r"(?m)^(\S+\.py)::(.*)$", listing)
+                if file.startswith(self.suites)]
+
+    def command(self, file):
+        return [*self.words, file]
 
 
 def reported(verdict, output):
@@ -94,22 +129,22 @@ def record_of(name):
 class File:
     """The cases of one source file, and the process that runs them."""
 
-    def __init__(self, command, name, cases):
-        self.command = command
+    def __init__(self, harness, name, cases):
+        self.command = harness.command(name)
         self.name = name
         self.cases = cases
-        self.log = Path(command[0]).parent / "test-logs" / (name.removeprefix("tests/").replace("/", "-") + ".log")
+        self.log = harness.logs / (name.removeprefix("tests/").replace("/", "-") + ".log")
         self.rank = next((at for at, pattern in enumerate(LONGEST) if fnmatch.fnmatch(name, pattern)), len(LONGEST))
         is_alone = JOBS <= 1 or matches(name, ALONE)
         self.lane = "alone" if is_alone else "computing" if matches(name, COMPUTING) else "waiting"
 
     def start(self):
         self.started = time.monotonic()
-        self.log.parent.mkdir(exist_ok=True)
+        self.log.parent.mkdir(parents=True, exist_ok=True)
         priority = ["nice", "-n", "19"] if matches(self.name, COMPUTING) else []
         with self.log.open("wb") as output:
             self.process = subprocess.Popen(
-                [OWN_NETWORK, *priority, *self.command, f"--source-file={self.name}"],
+                [OWN_NETWORK, *priority, *self.command],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
@@ -141,7 +176,7 @@ class Programs:
 
     def take(self):
         """Returns the next program, or None while it is being built."""
-        if self.make:
+        if self.make and not Path(self.left[0]).is_dir():
             make = shlex.split(os.environ.get("MAKE", "make"))
             command = ["nice", *make, "--no-print-directory", "--silent", self.left[0]]
             # The open descriptors lead to the job server of the calling make.
@@ -172,8 +207,8 @@ class Run:
 
     def add(self, program):
         """Queues the files of a program, and names those that are excluded or have passed earlier."""
-        command = [program, f"--test-suite={self.options.suite}*"]
-        for name, cases in sorted(count_cases(command).items()):
+        harness = (Pytest if Path(program).is_dir() else Doctest)(program, [self.options.suite])
+        for name, cases in sorted(Counter(file for file, _ in harness.cases()).items()):
             if not matches(name, self.options.only) or matches(name, self.options.without):
                 self.unselected[name.split("/")[1]] += cases
                 continue
@@ -183,7 +218,7 @@ class Run:
             elif record_of(name) and record_of(name).exists():
                 print(f"passed earlier: {name}: {cases} cases", flush=True)
             else:
-                self.queued.append(File(command, name, cases))
+                self.queued.append(File(harness, name, cases))
         self.queued.sort(key=lambda file: (file.lane == "alone", file.rank, file.name))
 
     def may_start(self, file):

@@ -3,8 +3,14 @@
     programs.py BINARY [FILE...] [DOCTEST_OPTION...]
     programs.py build/quick/cmq tests/cli/results.cpp 'tests/api/*' -tc='*halt*'
 
-A FILE is a pattern for the release's test files; one that begins with "!" leaves files out. exceptions.toml lists the
-cases that may differ. The files run as with tests/run.py, which describes TEST_JOBS, TEST_TIMEOUT and TEST_SKIP.
+A FILE is a pattern for the release's test files; one that begins with "!" leaves files out. With an option of doctest,
+no Python file runs. The files run as with tests/run.py, which describes TEST_JOBS, TEST_TIMEOUT and TEST_SKIP.
+
+The release's test program is built from git, in build/releases. Its cases use that release's README, manual, examples
+of --help and scripts, and all three Amazon clients run all cases. The logs of a failed run stay beside its binary.
+
+exceptions.toml lists the cases that may differ, each with its reason and the checks that may fail. A crash, a hang or
+another failed check fails the run, and so does an entry whose case does not exist.
 """
 
 import argparse
@@ -20,7 +26,6 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from xml.etree import ElementTree
 
 FOLDER = Path(__file__).resolve().parent
 ROOT = FOLDER.parents[1]
@@ -28,13 +33,14 @@ sys.path.insert(0, str(ROOT / "tests"))
 os.environ.setdefault("TEST_TIMEOUT", "14400")  # All of Amazon's cases with all clients are one file.
 import run  # noqa: E402
 
-SUITES = "--test-suite=cli,api,amazon"
+SUITES = ["cli", "api", "amazon"]
 EXCEPTIONS = FOLDER / "exceptions.toml"
 KINDS = {"correction": "for an ordered correction", "text": "for a changed text for people",
          "insides": "for the release's insides"}
 PATIENCE = 600  # seconds for copying and listing
 
 Case = tuple[str, str]  # its file and its name
+Harness = run.Doctest | run.Pytest
 
 
 @dataclass(frozen=True)
@@ -81,15 +87,12 @@ def plain_name(name: str) -> str:
     return name.strip().removeprefix("Scenario: ")
 
 
-def list_cases(command: list[str]) -> list[Case]:
-    options = ["--list-test-cases", "--no-skip", "--reporters=xml"]
-    listing = subprocess.check_output([*command, *options], timeout=PATIENCE)
-    return [(case.attrib["filename"], plain_name(case.attrib["name"]))
-            for case in ElementTree.fromstring(listing).iter("TestCase")]
+def list_cases(harness: Harness) -> list[Case]:
+    return [(file, plain_name(name)) for file, name in harness.cases()]
 
 
 def failed_checks(output: str) -> dict[str, list[str]]:
-    """Returns the failed checks of each failed case, from the summary that tests/main.cpp prints after doctest's."""
+    """Returns the failed checks of each failed case, from the summary of tests/main.cpp or tests/conftest.py."""
     summary = re.sub(r"\n\d+ passed, .*\n$", "", output.rpartition("[doctest] Status: ")[2])
     parts = re.split(r"^failed: (.*)\n(?=  \S*:\d+: )", summary, flags=re.MULTILINE)
     return {plain_name(name): re.split(r"\n(?=  \S*:\d+: )", checks) for name, checks in zip(parts[1::2], parts[2::2])}
@@ -98,15 +101,18 @@ def failed_checks(output: str) -> dict[str, list[str]]:
 class Guard(run.Run):
     """A run in which a listed case may fail its listed checks."""
 
-    def __init__(self, command: list[str], patterns: list[str], differences: list[Difference], logs: Path) -> None:
+    def __init__(self, harnesses: list[Harness], patterns: list[str], differences: list[Difference],
+                 logs: Path) -> None:
         super().__init__(argparse.Namespace(programs=[], make=False))
         self.differences = differences
         self.excepted: list[Difference] = []
         self.needless: list[Difference] = []
-        self.cases = [case for case in list_cases(command) if run.matches(case[0], patterns)]
-        for name, count in Counter(file for file, _ in self.cases).items():
-            self.queued.append(run.File(command, name, count))
-            self.queued[-1].log = logs / self.queued[-1].log.name
+        self.cases: list[Case] = []
+        for harness in harnesses:
+            harness.logs = logs
+            cases = [case for case in list_cases(harness) if run.matches(case[0], patterns)]
+            self.cases += cases
+            self.queued += [run.File(harness, *counted) for counted in Counter(file for file, _ in cases).items()]
         self.queued.sort(key=lambda file: (file.lane == "alone", file.rank, file.name))
         self.selected = len(self.queued)
 
@@ -163,7 +169,7 @@ class Guard(run.Run):
 
 
 def write_examples(tree: Path, folder: Path) -> None:
-    """Writes the examples of each command's --help, which its man page repeats, for tests/cli/examples.cpp."""
+    """Writes the examples of each command's --help, which its man page repeats, for the test that runs them."""
     folder.mkdir()
     for page in tree.glob("man/man1/cmq-*.1"):
         section = page.read_text().partition(".SH EXAMPLES\n")[2].partition("\n.SH ")[0]
@@ -191,13 +197,15 @@ def enter_release(release: str, binary: Path, built: Path, place: Path) -> None:
     shutil.copy(binary, place / "bin/cmq")
     os.environ.update(CMQ_BINARY=str(place / "bin/cmq"), CMQ_PREVIOUS_BINARY=str(built / "cmq_previous"),
                       CMQ_EXAMPLES=str(place / "examples"))
-    os.environ.setdefault("AMAZON_CASES", "all")
+    os.environ.setdefault("AMAZON_CASES", "all")  # for 0.5.0; later releases read the next one
+    os.environ.setdefault("TEST_LONG", "amazon")
     os.chdir(tree)
 
 
-def plan(command: list[str], words: tuple[str, ...], logs: Path) -> Guard:
+def plan(program: str, words: tuple[str, ...], logs: Path) -> Guard:
     """Checks the exceptions against all cases, and queues those that the patterns and options in `words` select."""
-    cases = list_cases(command)
+    has_pytest = Path("tests/conftest.py").exists()
+    cases = list_cases(run.Doctest(program, SUITES)) + (list_cases(run.Pytest("tests", SUITES)) if has_pytest else [])
     differences = read_differences(EXCEPTIONS.read_text(), cases, (ROOT / "man/upgrading.md").read_text())
     options = [word for word in words if word.startswith("-")]
     patterns = [word for word in words if word not in options]
@@ -206,9 +214,14 @@ def plan(command: list[str], words: tuple[str, ...], logs: Path) -> Guard:
             sys.exit(f"the release has no file {pattern} in the suites cli, api and amazon")
     if not patterns or patterns[0].startswith("!"):
         patterns.insert(0, "*")
-    if skipped := ["*" + one.name.replace(",", "?") for one in differences if one.skip]:
-        options.append("--test-case-exclude=" + ",".join(skipped))
-    guard = Guard([*command, *options], patterns, differences, logs)
+    skipped = [one for one in differences if one.skip]
+    excluded = ",".join("*" + one.name.replace(",", "?") for one in skipped)
+    harnesses: list[Harness] = [
+        run.Doctest(program, SUITES, [*options, f"--test-case-exclude={excluded}"] if skipped else options)]
+    if has_pytest and not options:
+        deselected = [f"--deselect={one.file.removeprefix('tests/')}::{one.name}" for one in skipped]
+        harnesses.append(run.Pytest("tests", SUITES, deselected))
+    guard = Guard(harnesses, patterns, differences, logs)
     if not guard.cases:
         sys.exit("no test case was selected")
     return guard
@@ -227,7 +240,7 @@ def main(binary: str, *words: str) -> int:
     with tempfile.TemporaryDirectory() as place:
         enter_release(release, Path(binary).resolve(), built, Path(place).resolve())
         logs = built / f"logs-{os.getpid()}"
-        guard = plan([str(built / "test-commands"), SUITES], words, logs)
+        guard = plan(str(built / "test-commands"), words, logs)
         print(f"running {len(guard.cases)} cases of {release} against {binary}", flush=True)
         try:
             guard.run()
