@@ -21,8 +21,9 @@ std::string name_of(Number node) { return "node" + std::to_string(node); }
 
 }  // namespace
 
-Nodes::Nodes(std::vector<Place> places) {
-    std::filesystem::create_directory(directory_.path() / "work");
+Nodes::Nodes(std::vector<Place> places) : Command(support::ProcessOptions{}) {
+    environment()["HOME"] = directory() / "work";
+    std::filesystem::create_directory(directory() / "work");
     options_.connect_time = 1s;
     options_.answer_time = 2s;
     options_.repeats_receives = false;
@@ -36,7 +37,7 @@ Nodes::~Nodes() = default;
 
 std::filesystem::path Nodes::data(Number node) const {
     const auto& chosen = nodes_[node].place.data;
-    return chosen.empty() ? directory_.path() / name_of(node) : chosen;
+    return chosen.empty() ? directory() / name_of(node) : chosen;
 }
 
 std::vector<std::string> Nodes::words(Number node, int ready) const {
@@ -44,8 +45,8 @@ std::vector<std::string> Nodes::words(Number node, int ready) const {
     auto words = place.launcher;
     words.insert(words.end(), {place.program, "serve", "--dev", "--data", data(node).string(),
                                "--port", "0", "--listen", place.address, "--port-file",
-                               (directory_.path() / (name_of(node) + ".json")).string(),
-                               "--ready-fd", std::to_string(ready)});
+                               (directory() / (name_of(node) + ".json")).string(), "--ready-fd",
+                               std::to_string(ready)});
     words.insert(words.end(), place.options.begin(), place.options.end());
     const bool joins = node > 0 && nodes_[node].id.empty();
     if (joins) words.insert(words.end(), {"--join", join_address_, "--token", join_token()});
@@ -79,10 +80,10 @@ void Nodes::start(Number node) {
     support::Readiness ready;
     support::ProcessOptions options;
     options.environment = nodes_[node].place.environment;
-    options.environment["HOME"] = directory_.path() / "work";
+    options.environment["HOME"] = directory() / "work";
     options.environment.try_emplace("CMQ_VERBOSE", "true");
     options.inherited = ready.descriptor();
-    options.error_file = directory_.path() / (name_of(node) + ".log");
+    options.error_file = directory() / (name_of(node) + ".log");
     nodes_[node].process =
         std::make_unique<support::Process>(words(node, ready.descriptor()), options);
     if (!ready.wait()) throw std::runtime_error(name_of(node) + " did not come up: " + log(node));
@@ -92,7 +93,7 @@ void Nodes::start(Number node) {
 void Nodes::read_port_file(Number node) {
     auto& its = nodes_[node];
     const auto ports =
-        nlohmann::json::parse(support::read_file(directory_.path() / (name_of(node) + ".json")));
+        nlohmann::json::parse(support::read_file(directory() / (name_of(node) + ".json")));
     // Certificates of --dev are for loopback only.
     const bool secure = its.place.address == "127.0.0.1";
     its.endpoint = url(node, secure ? "https" : "http");
@@ -102,13 +103,17 @@ void Nodes::read_port_file(Number node) {
     its.ports.clear();
     for (const char* listener : {"https", "http", "peer", "tcp", "tcps"})
         if (ports.contains(listener)) its.ports.push_back(ports.at(listener).get<std::uint16_t>());
+    environment()["CMQ_ENDPOINT"] = broker().endpoints;
     if (node > 0) return;
     join_address_ = url(node, "https");
     options_.ca_file = ports.at("ca_file").get<std::string>();
     options_.signer.secret_id = ports.at("secret_id").get<std::string>();
-    key_file_ = ports.at("secret_key_file").get<std::string>();
-    options_.signer.secret_key = support::read_file(key_file_);
+    const auto key_file = ports.at("secret_key_file").get<std::string>();
+    options_.signer.secret_key = support::read_file(key_file);
     while (options_.signer.secret_key.ends_with('\n')) options_.signer.secret_key.pop_back();
+    environment()["CMQ_CA_FILE"] = options_.ca_file;
+    environment()["CMQ_SECRET_ID"] = options_.signer.secret_id;
+    environment()["CMQ_SECRET_KEY_FILE"] = key_file;
 }
 
 /// A member needs its old ports to restart, and a new node of this test could draw one meanwhile.
@@ -159,12 +164,8 @@ void Nodes::resume(Number node) { nodes_[node].process->signal(SIGCONT); }
 
 void Nodes::replace(Number node) {
     std::filesystem::remove_all(data(node));
-    support::ProcessOptions options;
-    options.environment = environment();
-    const auto joined =
-        support::run({support::cmq_binary(), "cluster", "replace", id(node), join_address_,
-                      "--token", join_token(), "--data", data(node).string(), "--port", "0"},
-                     options);
+    const auto joined = cmq({"cluster", "replace", id(node), join_address_, "--token", join_token(),
+                             "--data", data(node).string(), "--port", "0"});
     if (joined.status != 0) throw std::runtime_error("not replaced: " + joined.err);
     start(node);
 }
@@ -178,7 +179,7 @@ bool Nodes::is_gone(Number node) const {
 }
 
 std::string Nodes::log(Number node) const {
-    return support::read_file(directory_.path() / (name_of(node) + ".log"));
+    return support::read_file(directory() / (name_of(node) + ".log"));
 }
 
 std::string Nodes::last_words(Number node) const {
@@ -198,7 +199,7 @@ void Nodes::write_keys(Number node, const std::vector<std::string>& entries) con
 
 std::string Nodes::url(Number node, const std::string& scheme) const {
     const auto ports =
-        nlohmann::json::parse(support::read_file(directory_.path() / (name_of(node) + ".json")));
+        nlohmann::json::parse(support::read_file(directory() / (name_of(node) + ".json")));
     return scheme + "://" + nodes_[node].place.address + ':' +
            std::to_string(ports.at(scheme).get<int>());
 }
@@ -223,13 +224,8 @@ client::Options Nodes::broker() const {
     return broker(all);
 }
 
-std::map<std::string, std::string> Nodes::environment() const {
-    const auto options = broker();
-    return {{"HOME", directory_.path() / "work"},
-            {"CMQ_ENDPOINT", options.endpoints},
-            {"CMQ_CA_FILE", options.ca_file},
-            {"CMQ_SECRET_ID", options.signer.secret_id},
-            {"CMQ_SECRET_KEY_FILE", key_file_}};
+support::Command Nodes::at(Number node) const {
+    return with({{"CMQ_ENDPOINT", nodes_[node].endpoint}});
 }
 
 std::optional<client::ClusterDetails> Nodes::ask(Number node) const {
@@ -271,7 +267,7 @@ void Nodes::await(const std::string& what, const std::function<bool()>& look) co
     const auto logs = [&] {
         std::string text;
         for (Number node = 0; node < count(); ++node) {
-            const auto log = support::read_file(directory_.path() / (name_of(node) + ".log"));
+            const auto log = support::read_file(directory() / (name_of(node) + ".log"));
             text +=
                 "\n" + name_of(node) + ":\n" + log.substr(log.size() - std::min(log.size(), told));
         }

@@ -11,8 +11,7 @@
 
 #include "base/descriptor.h"
 #include "client/client.h"
-#include "tests/support/process.h"
-#include "tests/support/temporary.h"
+#include "tests/support/command.h"
 #include "tests/support/timers.h"
 
 namespace cmq::chaos {
@@ -35,7 +34,8 @@ inline std::vector<Place> steady_places(std::size_t count = 3) {
     return std::vector(count, steady_place());
 }
 
-class Nodes {
+/// Its commands are clients of all nodes.
+class Nodes : public support::Command {
 public:
     /// The first is a cluster of one, the others join it. All copies are in sync when it returns.
     explicit Nodes(std::vector<Place> places = std::vector<Place>(3));
@@ -65,8 +65,8 @@ public:
     /// As a client knows the cluster: every node, or these.
     client::Options broker() const;
     client::Options broker(const std::vector<Number>& of) const;
-    client::Options plain_broker() const;                    // every node, over HTTP
-    std::map<std::string, std::string> environment() const;  // for commands
+    client::Options plain_broker() const;  // every node, over HTTP
+    Command at(Number node) const;         // its commands are clients of this node alone
 
     std::optional<Number> leader() const;                  // as a majority sees it now
     std::optional<client::ClusterDetails> status() const;  // as whoever answers first says
@@ -83,7 +83,6 @@ public:
 
     Place& place(Number node) { return nodes_[node].place; }  // for its next start
     std::filesystem::path data(Number node) const;
-    const std::filesystem::path& directory() const { return directory_.path(); }
 
     /// Throws with the logs of all nodes when it takes too long.
     void await(const std::string& what, const std::function<bool()>& look) const;
@@ -102,12 +101,10 @@ private:
     void end_by(Number node, int signal, int status);
     std::optional<client::ClusterDetails> ask(Number node) const;
 
-    support::TemporaryDirectory directory_;
     std::vector<Node> nodes_;
     std::map<std::uint16_t, Descriptor> reserved_ports_;
     std::string join_address_;  // of the first node
     client::Options options_;   // but for the endpoints
-    std::filesystem::path key_file_;
 };
 
 }  // namespace cmq::chaos

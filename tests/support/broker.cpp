@@ -13,8 +13,9 @@
 namespace cmq::support {
 Broker::Broker(std::filesystem::path data, Environment environment, std::string binary)
     : data_(std::move(data)), binary_(std::move(binary)), own_environment_(std::move(environment)) {
-    if (data_.empty()) data_ = directory_.path() / "data";
-    std::filesystem::create_directory(directory_.path() / "work");
+    if (data_.empty()) data_ = directory() / "data";
+    std::filesystem::create_directory(directory() / "work");
+    options().directory = directory() / "work";
     start();
 }
 
@@ -34,12 +35,12 @@ Broker::~Broker() {
 
 void Broker::start() {
     Readiness ready;
-    const auto port_file = directory_.path() / "ports.json";
+    const auto port_file = directory() / "ports.json";
     std::filesystem::remove(port_file);
     ProcessOptions options;
     options.environment = own_environment_;
-    options.environment["HOME"] = directory_.path() / "work";
-    options.error_file = directory_.path() / "log";
+    options.environment["HOME"] = directory() / "work";
+    options.error_file = directory() / "log";
     options.inherited = ready.descriptor();
     process_ = std::make_unique<Process>(
         std::vector<std::string>{binary_, "serve", "--dev", "--data", data_.string(), "--port", "0",
@@ -55,29 +56,12 @@ void Broker::read_port_file(const std::filesystem::path& file) {
     const auto port = [&](const char* name) { return std::to_string(ports.at(name).get<int>()); };
     https_ = "https://127.0.0.1:" + port("https");
     http_ = "http://127.0.0.1:" + port("http");
-    environment_ = {{"HOME", directory_.path() / "work"},
-                    {"CMQ_ENDPOINT", ports.at("endpoint").get<std::string>()},
-                    {"CMQ_CA_FILE", ports.at("ca_file").get<std::string>()},
-                    {"CMQ_SECRET_ID", ports.at("secret_id").get<std::string>()},
-                    {"CMQ_SECRET_KEY_FILE", ports.at("secret_key_file").get<std::string>()}};
-    environment_.insert(own_environment_.begin(), own_environment_.end());
-}
-
-ProcessOptions Broker::options() const {
-    ProcessOptions options;
-    options.environment = environment_;
-    options.directory = directory_.path() / "work";
-    return options;
-}
-
-Outcome Broker::cmq(std::vector<std::string> words, const std::string& input) const {
-    words.insert(words.begin(), cmq_binary());
-    return run(words, options(), input);
-}
-
-std::unique_ptr<Process> Broker::start_cmq(std::vector<std::string> words) const {
-    words.insert(words.begin(), cmq_binary());
-    return std::make_unique<Process>(words, options());
+    environment() = {{"HOME", directory() / "work"},
+                     {"CMQ_ENDPOINT", ports.at("endpoint").get<std::string>()},
+                     {"CMQ_CA_FILE", ports.at("ca_file").get<std::string>()},
+                     {"CMQ_SECRET_ID", ports.at("secret_id").get<std::string>()},
+                     {"CMQ_SECRET_KEY_FILE", ports.at("secret_key_file").get<std::string>()}};
+    environment().insert(own_environment_.begin(), own_environment_.end());
 }
 
 void Broker::stop() { end_by(SIGTERM, 0); }
@@ -92,7 +76,7 @@ void Broker::end_by(int signal, int status) {
                                  ": " + log());
 }
 
-std::string Broker::log() const { return read_file(directory_.path() / "log"); }
+std::string Broker::log() const { return read_file(directory() / "log"); }
 
 void Broker::restart() { start(); }
 

@@ -7,14 +7,13 @@
 #include <string>
 #include <vector>
 
-#include "tests/support/process.h"
-#include "tests/support/temporary.h"
+#include "tests/support/command.h"
 
 namespace cmq::support {
 
-class Broker {
+/// Its commands are its clients, in an empty directory.
+class Broker : public Command {
 public:
-    using Environment = std::map<std::string, std::string>;
     /// Ready when it returns; its data there, or in its own directory. `environment` is also that
     /// of its clients.
     explicit Broker(std::filesystem::path data = {}, Environment environment = {},
@@ -25,12 +24,6 @@ public:
     /// several tests shared it.
     ~Broker();
 
-    /// `cmq` with these words, as a client of this broker.
-    Outcome cmq(std::vector<std::string> words, const std::string& input = {}) const;
-    /// The same, still running.
-    std::unique_ptr<Process> start_cmq(std::vector<std::string> words) const;
-    ProcessOptions options() const;  // environment of its clients, in an empty directory
-
     void stop();     // SIGTERM, and waits; throws unless it ends well
     void kill();     // SIGKILL, and waits; throws when it had ended by itself
     void restart();  // on the same directory, after stop or kill
@@ -39,8 +32,6 @@ public:
     pid_t id() const { return process_->id(); }
     const std::string& https() const { return https_; }
     const std::string& http() const { return http_; }
-    const Environment& environment() const { return environment_; }
-    const std::filesystem::path& directory() const { return directory_.path(); }
     const std::filesystem::path& data() const { return data_; }
 
 private:
@@ -48,11 +39,10 @@ private:
     void end_by(int signal, int status);
     void read_port_file(const std::filesystem::path& file);
 
-    TemporaryDirectory directory_;
     std::filesystem::path data_;
     std::string binary_;  // of the broker, not of its clients
     std::unique_ptr<Process> process_;
-    Environment own_environment_, environment_;
+    Environment own_environment_;
     std::string https_, http_;
 };
 

@@ -18,48 +18,37 @@
 
 namespace cmq::support {
 
-class Shards {
+class Shards : public chaos::Nodes {
 public:
-    using Words = std::vector<std::string>;
-
     /// Starts `count` nodes, at least three, in the zones a, b, c, a, ... The first three are shard
     /// 1, and the others spares. `settings` are more options of `cmq cluster set`; unless they say
     /// otherwise, nothing splits by itself. Every node runs like `model`.
     explicit Shards(std::size_t count, const Words& settings = {},
                     chaos::Place model = chaos::steady_place())
-        : model_(std::move(model)),
-          nodes_(std::vector{place_in("a"), place_in("b"), place_in("c")}) {
+        : Nodes({place_in(model, "a"), place_in(model, "b"), place_in(model, "c")}),
+          model_(std::move(model)) {
         Words words{"cluster", "set", "--replicas", "3"};
         words.insert(words.end(), settings.begin(), settings.end());
         for (const auto* option : {"--split-at-disk", "--split-at-load"})
             if (std::ranges::count(settings, std::string(option)) == 0)
                 words.insert(words.end(), {option, "0"});
         good(cmq(words));
-        while (nodes_.count() < count) join();
+        while (Nodes::count() < count) join();
         await_settled();
     }
 
-    chaos::Nodes& nodes() { return nodes_; }
-    const chaos::Nodes& nodes() const { return nodes_; }
+    chaos::Nodes& nodes() { return *this; }
+    const chaos::Nodes& nodes() const { return *this; }
 
     /// Starts one more node, by default in the next zone. Shard 1 and node 0 must be up.
     chaos::Number join(const std::string& zone = {}) {
-        const std::string next(1, static_cast<char>('a' + nodes_.count() % 3));
-        return nodes_.add(place_in(zone.empty() ? next : zone));
+        const std::string next(1, static_cast<char>('a' + count() % 3));
+        return add(place_in(model_, zone.empty() ? next : zone));
     }
 
-    /// Runs `cmq` with these words, as a client of all nodes.
-    Outcome cmq(Words words, const std::string& input = {}) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, {.environment = nodes_.environment()}, input);
-    }
-
-    /// The same, as a client of one node.
-    Outcome cmq_at(chaos::Number node, Words words, const std::string& input = {}) const {
-        auto environment = nodes_.environment();
-        environment["CMQ_ENDPOINT"] = nodes_.broker({node}).endpoints;
-        words.insert(words.begin(), cmq_binary());
-        return run(words, {.environment = environment}, input);
+    /// Runs `cmq` as a client of one node.
+    Outcome cmq_at(chaos::Number node, const Words& words, const std::string& input = {}) const {
+        return at(node).cmq(words, input);
     }
 
     /// Founds an empty shard on three spares, and returns its number once it is settled.
@@ -89,7 +78,7 @@ public:
     /// Waits until the shard has a leader.
     chaos::Number leader_of(std::uint64_t shard) const {
         std::optional<chaos::Number> leader;
-        nodes_.await("leader of shard " + std::to_string(shard), [&] {
+        await("leader of shard " + std::to_string(shard), [&] {
             for (const auto& shown : status().nodes)
                 if (shown.shard == shard && shown.role == "leader") leader = number_of(shown);
             return leader.has_value();
@@ -100,14 +89,14 @@ public:
     /// Waits until some node answers.
     client::ClusterDetails status() const {
         std::optional<client::ClusterDetails> answer;
-        nodes_.await("status", [&] { return (answer = nodes_.status()).has_value(); });
+        await("status", [&] { return (answer = Nodes::status()).has_value(); });
         return answer.value_or(client::ClusterDetails{});
     }
 
     /// Waits until every listed node is up, and a spare or a replica in sync; and every shard has a
     /// leader, its replicas, and no split under way.
     void await_settled() const {
-        nodes_.await("settled cluster", [this] { return is_settled(status()); });
+        await("settled cluster", [this] { return is_settled(status()); });
     }
 
     static bool is_settled(const client::ClusterDetails& cluster) {
@@ -125,16 +114,14 @@ public:
     }
 
 private:
-    chaos::Place place_in(const std::string& zone) const {
-        auto place = model_;
+    static chaos::Place place_in(chaos::Place place, const std::string& zone) {
         place.options.insert(place.options.end(), {"--zone", zone});
         return place;
     }
 
     chaos::Number number_of(const client::ClusterNode& shown) const {
-        for (chaos::Number node = 0; node < nodes_.count(); ++node)
-            if (broker::number_of(NodeId{std::stoull(nodes_.id(node))}) == shown.number)
-                return node;
+        for (chaos::Number node = 0; node < count(); ++node)
+            if (cmq::broker::number_of(NodeId{std::stoull(id(node))}) == shown.number) return node;
         throw std::runtime_error("the cluster lists an unknown node: " + shown.id);
     }
 
@@ -145,7 +132,6 @@ private:
     }
 
     chaos::Place model_;
-    chaos::Nodes nodes_;
 };
 
 }  // namespace cmq::support
