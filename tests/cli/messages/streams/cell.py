@@ -13,7 +13,7 @@ import time
 from contextlib import suppress
 
 from judge import Outcome, announces_wait
-from sites import Shell
+from sites import PatientCommand
 from waiting import TIMEOUT, attempts
 
 
@@ -25,11 +25,11 @@ def numbers_in(text):
 class Reader:
     """The other end of a command's standard output. It reads only when it is told to."""
 
-    def __init__(self, shell, is_caller):
+    def __init__(self, cell, is_caller):
         self.end, self.command_end = os.pipe()
         self.text, self.thread = "", None
         # A command may treat its caller differently, so a sibling holds the pipe too, as in a pipeline.
-        self.sibling = None if is_caller else shell.spawn(["sleep", "3600"], stdin=self.end)
+        self.sibling = None if is_caller else cell.spawn("sleep", 3600, stdin=self.end)
         if self.sibling:
             fcntl.fcntl(self.end, fcntl.F_SETPIPE_SZ, 16384)  # less than the first page of an export
 
@@ -56,17 +56,17 @@ class Reader:
         self.end = None
 
 
-class Cell(Shell):
+class Cell(PatientCommand):
     """A command gets the `first` messages, meets the event, and then gets the `rest`.
 
-    Its subclasses in commands.py say where messages come from and where they go.
+    Its subclasses in stream_commands.py say where messages come from and where they go.
     """
     traits = ""
     queue = "in"  # the one that an event deletes
 
-    def __init__(self, site, name, command, timeout, long_pause):
-        super().__init__(site.binary, site.home / name.replace("/", "-"))
-        self.site, self.name, self.command, self.timeout, self.long_pause = site, name, command, timeout, long_pause
+    def __init__(self, site, name, command, long_pause):
+        super().__init__()
+        self.site, self.name, self.command, self.long_pause = site, name, command, long_pause
         self.all = range(1, command.count + 1)
         self.first, self.rest = (self.all[:3], self.all[3:]) if command.count > 1 else ((), self.all)
         self.refused = None  # the number of a message that is too large, or that the program rejects
@@ -105,7 +105,7 @@ class Cell(Shell):
 
     def wait(self, holds=lambda: False):
         """Waits until the condition holds or the command has ended. Returns False after the timeout."""
-        end = time.monotonic() + self.timeout
+        end = time.monotonic() + TIMEOUT
         for _ in attempts(self.name, pause_max=1, timeout=math.inf):
             if self.process.poll() is not None or holds():
                 return True
@@ -114,7 +114,7 @@ class Cell(Shell):
 
     # The steps of events.
 
-    def start(self, options="", output="pipeline"):
+    def begin(self, options="", output="pipeline"):
         """Starts the command with the first messages. One that takes a single message starts with go_on()."""
         with self.site.starting:
             self.set_up(options, output)
@@ -124,26 +124,27 @@ class Cell(Shell):
                 self.supply(self.first)
 
     def set_up(self, options, output):
-        self.site.cmq(f"namespace create {self.home.name}")
-        key = json.loads(self.site.cmq(f"key create user --role admin --namespace {self.home.name} -o json"))
-        self.environment.update(CMQ_ENDPOINT=self.site.environment["CMQ_ENDPOINT"], CMQ_CA_FILE=str(self.site.ca_file),
+        self.site.cmq(f"namespace create {self.name}")
+        key = json.loads(self.site.cmq(f"key create user --role admin --namespace {self.name} -o json"))
+        self.environment.update(CMQ_ENDPOINT=self.site.environment["CMQ_ENDPOINT"], CMQ_CA_FILE=self.site.ca_file,
                                 CMQ_SECRET_ID=key["secret_id"], CMQ_SECRET_KEY=key["secret_key"])
         self.prepare()
         self.reader = Reader(self, is_caller=output == "caller")
         line, dashes, program = self.command.line.partition(" -- ")
-        self.words = [self.binary, *shlex.split(f"{line} {options}{dashes}{program}")]
+        self.words = shlex.split(f"{line} {options}{dashes}{program}")
         self.variables = {"CMQ_ENDPOINT": self.site.endpoints("tcps" if self.command.has("tcp") else "https")}
         self.is_disk_full = output == "full disk"
 
     def launch(self):
         with open(self.home / "errors", "w") as errors, open("/dev/full", "w") as full:
-            self.process = self.spawn(self.words, self.variables, bufsize=0, stdin=subprocess.PIPE, stderr=errors,
+            self.process = self.spawn(self.binary, *self.words, variables=self.variables, bufsize=0,
+                                      stdin=subprocess.PIPE, stderr=errors,
                                       stdout=full if self.is_disk_full else self.reader.command_end)
         os.close(self.reader.command_end)
 
     def get_under_way(self, options=""):
         """Starts the command, and returns when the first messages have arrived. The reader then pauses."""
-        self.start(options)
+        self.begin(options)
         if not self.first:
             return
         if not self.command.has("quiet"):

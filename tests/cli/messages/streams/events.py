@@ -29,13 +29,13 @@ def lose_output(cell):
 
 
 def reader_late(cell):
-    cell.start()
+    cell.begin()
     neglect(cell)
     cell.must_finish()
 
 
 def reader_absent(cell, options="", output="pipeline"):
-    cell.start(options, output)
+    cell.begin(options, output)
     neglect(cell)
     cell.reader.close()
     lose_output(cell)
@@ -62,7 +62,7 @@ def reader_dies(cell):
 
 
 def caller_reads_after_exit(cell):
-    cell.start(output="caller")
+    cell.begin(output="caller")
     cell.go_on(reads=False)
     deletes_unread = cell.command.has("prints takes, send-results")
     cell.must_end(due=cell.all, statuses=(0,), says="--await-reader" if deletes_unread else "")
@@ -73,7 +73,7 @@ def caller_absent(cell):
 
 
 def disk_full(cell):
-    cell.start(output="full disk")
+    cell.begin(output="full disk")
     cell.go_on()
     if cell.command.has("works follows !quiet"):  # Its jobs fail, which is no reason for a worker to end.
         cell.wait(cell.errors)
@@ -86,7 +86,7 @@ def disk_full(cell):
 
 def one_refused(cell):
     cell.refused = cell.rest[:2][-1]
-    cell.start()
+    cell.begin()
     cell.go_on()
     statuses = {"follows": 130, "work": 1, "single, send-ticket": 2, "any": 10}
     cell.must_finish(statuses=[status for commands, status in statuses.items() if cell.command.has(commands)][:1])
@@ -100,8 +100,8 @@ def fill_queue(cell):
 
 
 def fill_quota(cell):
-    cell.site.cmq(f"namespace set {cell.home.name} --max-bytes 1")
-    return lambda: cell.site.cmq(f"namespace set {cell.home.name} --max-bytes unlimited")
+    cell.site.cmq(f"namespace set {cell.name} --max-bytes 1")
+    return lambda: cell.site.cmq(f"namespace set {cell.name} --max-bytes unlimited")
 
 
 def no_room(fill, options=""):
@@ -192,7 +192,7 @@ def carry_on(cell):
 class Event(NamedTuple):
     name: str
     steps: Callable
-    site: type = sites.Broker
+    site: type = sites.Site
 
 
 EVENTS = [Event(*row) for row in [

@@ -94,8 +94,3 @@ SAMPLES = [
     ("crashed", replace(SENT, status=-signal.SIGABRT, errors="a check failed")),
     ("hangs", replace(SENT, status=None)),
 ]
-
-
-def check_samples():
-    for rule, outcome in SAMPLES:
-        assert list(judge(outcome)) == ([rule] if rule else []), f"{outcome}: {judge(outcome)}, not {rule}"

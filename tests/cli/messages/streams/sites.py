@@ -7,41 +7,25 @@ import select
 import shutil
 import signal
 import socket
-import subprocess
 import threading
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from functools import cache
 from http.client import HTTPConnection
 from pathlib import Path
 
+from broker import Broker
+from process import Command
 from waiting import TIMEOUT, attempts, wait_until
 
 LOOPBACK = "127.0.0.1"
 
 
-class Shell(ExitStack):
-    """Runs programs in a new directory, and kills those that are left at the end."""
-
-    def __init__(self, binary, home):
-        super().__init__()
-        home.mkdir()
-        self.binary, self.home = binary, home
-        self.environment = {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
-        self.environment.update(HOME=str(home), PATH=os.environ["PATH"])
-
-    def spawn(self, words, variables=(), **streams):
-        process = subprocess.Popen(words, cwd=self.home, env=self.environment | dict(variables), **streams)
-        self.callback(process.wait, TIMEOUT)
-        self.callback(process.kill)
-        return process
-
+class PatientCommand(Command):
     def cmq(self, line, stdin="", statuses=(0,)):
         """Returns the output of a command that prepares or inspects. It is repeated if a node stalls."""
         for _ in attempts(f"an answer to cmq {line}", pause_max=1):
-            done = subprocess.run([self.binary, *line.split()], input=stdin, cwd=self.home, env=self.environment,
-                                  capture_output=True, text=True, timeout=TIMEOUT)
+            done = self.run(*line.split(), stdin=stdin, statuses=(*statuses, 9, 12))
             if done.returncode not in (9, 12):
-                assert done.returncode in statuses, f"cmq {line}: status {done.returncode}: {done.stderr}"
                 return done.stdout
 
 
@@ -95,81 +79,66 @@ def comes_from(process, connection):
     return False
 
 
-class Node:
-    def __init__(self, site, name):
-        self.site, self.name = site, name
-        self.ports = {}
-        for listener in "http", "https", "tcps", "peer":
-            # A socket that does not listen keeps other tests from the port, and lets the node bind it.
-            reserved = site.enter_context(socket.socket())
-            reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            reserved.bind((LOOPBACK, 0))
-            self.ports[listener] = reserved.getsockname()[1]
-
-    def start(self, cluster, **settings):
-        settings.update({f"{scheme}_port": self.ports[scheme] for scheme in ("http", "https", "tcps")},
-                        data=self.name, keys="keys.yaml", loops=1, timer_speedup=10,
-                        cluster={"peer_port": self.ports["peer"], **cluster})
-        (self.site.home / f"{self.name}.yaml").write_text(json.dumps(settings))
-        self.log = self.site.home / f"{self.name}.log"
-        with open(self.log, "w") as log:
-            self.process = self.site.spawn(
-                [self.site.binary, "serve", "--config", f"{self.name}.yaml", "--ready-line", "READY"],
-                stdout=log, stderr=log)
-
-    def is_ready(self):
-        with closing(HTTPConnection(LOOPBACK, self.ports["http"], timeout=TIMEOUT)) as connection:
-            connection.request("GET", "/readyz")
-            return connection.getresponse().status == 200
-
-    def await_ready(self):
-        wait_until(self.log.read_text, lambda: "READY" in self.log.read_text() or self.process.poll() is not None)
-        assert self.process.poll() is None, self.log.read_text()
+def get(node, path):
+    """Returns the status and the text of a page."""
+    with closing(HTTPConnection(node.address(), timeout=TIMEOUT)) as connection:
+        connection.request("GET", path)
+        answer = connection.getresponse()
+        return answer.status, answer.read().decode()
 
 
-class Broker(Shell):
-    """A broker to which nothing happens."""
+class Site(PatientCommand):
+    """A production broker to which nothing happens."""
 
     def open(self):
         self.starting = threading.Semaphore(2)  # Many cells may wait at once, but few compute.
         self.cmq("init .")
         self.ca_file = self.home / "identity/ca.pem"
         self.environment.update(CMQ_SECRET_ID=re.search(r'id: "(\w+)"', (self.home / "keys.yaml").read_text())[1],
-                                CMQ_SECRET_KEY_FILE=str(self.home / "identity/secret_key"))
+                                CMQ_SECRET_KEY_FILE=self.home / "identity/secret_key")
         self.start_nodes()
 
-    def start_nodes(self):
-        self.use([Node(self, "node")])
-        self.start()
+    def reserve_port(self):
+        """A socket that does not listen keeps other tests from the port, and lets a node bind it."""
+        reserved = self.enter_context(socket.socket())
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind((LOOPBACK, 0))
+        return reserved.getsockname()[1]
 
-    def start(self):
-        self.nodes[0].start({"ca_key": "identity/ca_key.pem"},
-                            tls={name: f"identity/{name}.pem" for name in ("certificate", "key", "ca")})
-        self.nodes[0].await_ready()
+    def serve(self, name, **settings):
+        """Starts a node that has the same ports after a restart."""
+        settings.update({f"{scheme}_port": self.reserve_port() for scheme in ("http", "https", "tcps")},
+                        data=name, keys="keys.yaml", loops=1, timer_speedup=10)
+        (self.home / f"{name}.yaml").write_text(json.dumps(settings))
+        return Broker(self, "--config", f"{name}.yaml", name=name, dev=False)
+
+    def start_nodes(self):
+        node = self.serve("node", cluster={"peer_port": self.reserve_port(), "ca_key": "identity/ca_key.pem"},
+                          tls={name: f"identity/{name}.pem" for name in ("certificate", "key", "ca")})
+        self.use([node.ready()])
 
     def use(self, nodes):
         """The commands under test begin with the first node. The test itself asks the last, over plain HTTP."""
         self.nodes = nodes
-        self.environment["CMQ_ENDPOINT"] = f"http://{LOOPBACK}:{nodes[-1].ports['http']}"
+        self.environment["CMQ_ENDPOINT"] = nodes[-1].url()
 
     def endpoints(self, scheme):
-        return ",".join(f"{scheme}://{LOOPBACK}:{node.ports[scheme]}" for node in self.nodes)
+        return ",".join(node.url(scheme) for node in self.nodes)
 
     @contextmanager
     def outage(self):
         yield
 
 
-class KilledBroker(Broker):
+class KilledBroker(Site):
     @contextmanager
     def outage(self):
-        self.nodes[0].process.kill()
-        self.nodes[0].process.wait(TIMEOUT)
+        self.nodes[0].kill()
         yield
-        self.start()
+        self.nodes[0].start().ready()
 
 
-class RotatedBroker(Broker):
+class RotatedBroker(Site):
     """Follows the steps of man/security.md, and then makes the clients reconnect."""
 
     def open(self):
@@ -190,20 +159,20 @@ class RotatedBroker(Broker):
         yield
 
 
-class Cluster(Broker):
+class Cluster(Site):
     """Three nodes that reach each other through relays. The first node of the clients has the `role`."""
     role = "voter"
 
     def start_nodes(self):
         self.ca_file.write_text(self.cmq("init --secrets secrets.pem"))
-        self.use([Node(self, f"node{number}") for number in range(3)])
-        self.relays = {node: Relay(node.ports["peer"]) for node in self.nodes}
-        addresses = {node: f"{LOOPBACK}:{relay.port}" for node, relay in self.relays.items()}
-        for node in self.nodes:
-            node.start({"secrets": "secrets.pem", "seeds": list(addresses.values()), "name": node.name,
-                        "peer_address": addresses[node], "election_timeout": "2s" if self.role == "leader" else "3s"})
-        for node in self.nodes:
-            node.await_ready()
+        relays = [Relay(self.reserve_port()) for _ in range(3)]
+        seeds = [f"{LOOPBACK}:{relay.port}" for relay in relays]
+        nodes = [self.serve(f"node{number}", cluster={
+            "secrets": "secrets.pem", "seeds": seeds, "name": f"node{number}", "peer_port": relays[number].target,
+            "peer_address": seeds[number], "election_timeout": "2s" if self.role == "leader" else "3s"})
+            for number in range(3)]
+        self.relays, addresses = dict(zip(nodes, relays)), dict(zip(nodes, seeds))
+        self.use([node.ready() for node in nodes])
         for _ in attempts("three voters", pause_max=0.5):
             roles = {one["address"]: one["role"] for one in json.loads(self.cmq("cluster status -o json"))["nodes"]}
             if sorted(roles.values()) == ["leader", "voter", "voter"]:
@@ -229,7 +198,7 @@ class CutOffFollower(Cluster):
         for node in others:
             self.relays[node].discards = lambda connection: comes_from(first.process, connection)
         yield
-        wait_until("the node to notice that it is cut off", lambda: not first.is_ready())
+        wait_until("the node to notice that it is cut off", lambda: get(first, "/readyz")[0] != 200)
 
 
 class SilentLeader(SilentFollower):

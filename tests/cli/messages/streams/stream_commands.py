@@ -68,7 +68,7 @@ class SendJobs(Send):
 
     def prepare(self):
         self.cmq("queue create out --max-message-size 1KiB --results on")
-        self.spawn([self.binary, *"receive out --follow --arg -- echo".split()], stderr=subprocess.DEVNULL)
+        self.start(*"receive out --follow --arg -- echo".split(), stderr=subprocess.DEVNULL)
 
     arrived = Cell.arrived
 

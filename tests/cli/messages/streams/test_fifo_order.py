@@ -4,11 +4,8 @@ import fcntl
 import json
 import re
 import subprocess
-import sys
-import tempfile
-from contextlib import closing
-from http.client import HTTPConnection
-from pathlib import Path
+
+import pytest
 
 import sites
 from judge import Outcome, judge
@@ -26,9 +23,9 @@ class Stream:
         source, self.log = site.home / f"{queue}.in", site.home / f"{queue}.err"
         source.write_text("".join(f"{number}{' ' * 2000 * (number in refused)}\n" for number in ALL))
         with open(source) as lines, open(self.log, "w") as log:
-            self.process = site.spawn(
-                [site.binary, *f"send {queue} --lines --group g --timeout {TIMEOUT}s {options}".split()],
-                {"CMQ_ENDPOINT": site.endpoints(scheme), "CMQ_CA_FILE": str(site.ca_file)},
+            self.process = site.start(
+                *f"send {queue} --lines --group g --timeout {TIMEOUT}s {options}".split(),
+                variables={"CMQ_ENDPOINT": site.endpoints(scheme), "CMQ_CA_FILE": site.ca_file},
                 stdin=lines, stdout=subprocess.PIPE, stderr=log, pipesize=4096)
 
     def read(self, count=len(ALL)):
@@ -45,28 +42,37 @@ class Stream:
         return [int(one["body"]) for one in held]
 
 
-def commits(node):
-    with closing(HTTPConnection(sites.LOOPBACK, node.ports["http"], timeout=TIMEOUT)) as connection:
-        connection.request("GET", "/metrics")
-        return float(re.search(r"(?m)^cmq_log_commits_total (\S+)", connection.getresponse().read().decode())[1])
+class LedCluster(sites.Cluster):
+    role = "leader"
 
 
-def batches_share_commits(site):
-    for scheme in "http", "https", "tcps":
-        before = commits(site.nodes[0])
-        stream = Stream(site, f"calm-{scheme}", scheme=scheme)
-        assert stream.finish() == ALL and stream.status == 0 and not stream.errors, stream.errors
-        assert commits(site.nodes[0]) - before < len(ALL) / 16, scheme
+@pytest.fixture(scope="module")
+def site():
+    with sites.Site() as site:
+        site.open()
+        yield site
 
 
-def lines_are_refused(site):
+def commits(site):
+    return float(re.search(r"(?m)^cmq_log_commits_total (\S+)", sites.get(site.nodes[0], "/metrics")[1])[1])
+
+
+@pytest.mark.parametrize("scheme", ["http", "https", "tcps"])
+def test_batches_share_commits(site, scheme):
+    before = commits(site)
+    stream = Stream(site, f"calm-{scheme}", scheme=scheme)
+    assert stream.finish() == ALL and stream.status == 0 and not stream.errors, stream.errors
+    assert commits(site) - before < len(ALL) / 16
+
+
+def test_lines_are_refused(site):
     refused = 17, 3000, 3001, 3500
     stream = Stream(site, "refusing", refused=refused)
     assert stream.finish() == [number for number in ALL if number not in refused]
     assert stream.status == 10 and f"4 of {len(ALL)} messages failed" in stream.errors, stream.errors
 
 
-def queue_stays_full(site):
+def test_queue_stays_full(site):
     stream = Stream(site, "full")
     stream.read(100)
     site.cmq("queue set full --max-messages 6005")
@@ -75,7 +81,7 @@ def queue_stays_full(site):
     assert not judge(Outcome(len(ALL), stored, status=stream.status, errors=stream.errors, sends=True)), stream.errors
 
 
-def queue_gets_room(site):
+def test_queue_gets_room(site):
     stream = Stream(site, "tight", "--retry-for forever")
     stream.read(100)
     site.cmq("queue set tight --max-messages 6005")
@@ -86,7 +92,7 @@ def queue_gets_room(site):
     assert stream.finish() == ALL and stream.status == 0, stream.errors
 
 
-def queue_is_purged(site):
+def test_queue_is_purged(site):
     stream = Stream(site, "purged")
     stream.read(2000)
     site.cmq("queue purge purged --yes")
@@ -102,36 +108,14 @@ def leader_of(site):
             return next(node for node in site.nodes if leaders[0].endswith(f":{site.relays[node].port}"))
 
 
-def leaders_are_killed(site):
+def test_leaders_are_killed():
     """The first leader is the sender's own node."""
-    stream = Stream(site, "failing", "--retry-for forever")
-    for count in 1500, 4500:
-        leader = leader_of(site)
-        stream.read(count)
-        leader.process.kill()
-        leader.process.wait(TIMEOUT)
-        with open(leader.log, "w") as log:
-            leader.process = site.spawn(leader.process.args, stdout=log, stderr=log)
-        leader.await_ready()
-    assert stream.finish() == ALL and stream.status == 0, stream.errors
-
-
-class LedCluster(sites.Cluster):
-    role = "leader"
-
-
-def main():
-    cases = {
-        sites.Broker: [batches_share_commits, lines_are_refused, queue_stays_full, queue_gets_room, queue_is_purged],
-        LedCluster: [leaders_are_killed]}
-    with tempfile.TemporaryDirectory() as home:
-        for kind, its_cases in cases.items():
-            with kind(Path(sys.argv[1]).resolve(), Path(home, kind.__name__)) as site:
-                site.open()
-                for case in its_cases:
-                    print(case.__name__, flush=True)
-                    case(site)
-
-
-if __name__ == "__main__":
-    main()
+    with LedCluster() as site:
+        site.open()
+        stream = Stream(site, "failing", "--retry-for forever")
+        for count in 1500, 4500:
+            leader = leader_of(site)
+            stream.read(count)
+            leader.kill()
+            leader.start().ready()
+        assert stream.finish() == ALL and stream.status == 0, stream.errors

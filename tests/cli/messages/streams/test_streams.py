@@ -1,27 +1,26 @@
-"""Crosses every command that moves or follows messages (commands.py) with every ordinary event (events.py).
+"""Crosses every command that moves or follows messages (stream_commands.py) with every ordinary event (events.py).
 
 One judge (judge.py) serves all cells: each message is in the reader's hands, still in the broker, or reported as unsent
 or unknown; no send is doubled unannounced; exit status 0 means that all was done; a wait says why.
+
+A cell's id is COMMAND-EVENT, so `-k tail-away` selects three. The sample has short stalls. With TEST_LONG=streams, or
+if a cell outside the sample is selected, stalls take 35 seconds and the outage more than a minute.
 """
 
-import argparse
+import os
 import re
 import signal
-import sys
-import tempfile
-import textwrap
-import time
 import traceback
-from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from fnmatch import fnmatch
-from pathlib import Path
+
+import pytest
 
 import sites
-from commands import COMMANDS
 from events import EVENTS
-from judge import check_samples, judge
-from waiting import TIMEOUT
+from judge import SAMPLES, judge
+from stream_commands import COMMANDS
 
 # The cells that are not run: commands, events, and the reason.
 LEFT_OUT = [
@@ -64,12 +63,16 @@ SAMPLE = """
     subscribe/reader-stalls       subscribe-work/disk-full      tail/away-limited           tail-phase/sigint
     events/reader-dies            results/away-forever          export/away-forever         drain/one-refused
     drain-far/sigkill             receive-count/reader-stalls-dies
-""".split()
+""".replace("/", "-").split()
 
 
 def rows_for(table, command, event):
     return [rest for commands, events, *rest in table
             if command.has(commands) and any(fnmatch(event.name, pattern) for pattern in events.split())]
+
+
+GRID = {f"{command.name}-{event.name}": (command, event) for command in COMMANDS for event in EVENTS
+        if not rows_for(LEFT_OUT, command, event)}
 
 
 def describe(evidence):
@@ -80,74 +83,73 @@ def describe(evidence):
     return "messages " + ", ".join(f"{a}" if a == b else f"{a} to {b}" for a, b in zip(firsts, lasts))
 
 
-def play(cell, event, verdicts, is_verbose):
-    """Runs and judges one cell. It yields where its event does."""
-    begun = time.monotonic()
+def play(cell, event, verdicts):
+    """Runs and judges one cell, whose verdict is empty if it passes. It yields where its event does."""
     try:
         with cell:
             yield from event.steps(cell) or ()
             outcome = cell.outcome()
+        assert not re.search("there is no option|--exact needs", outcome.errors), outcome.errors
         waived = [rule for rule, said, _ in rows_for(WAIVED, cell.command, event) if re.search(said, outcome.errors)]
         broken = [f"{rule}: {describe(evidence)}" for rule, evidence in judge(outcome).items() if rule not in waived]
-        details = f"$ cmq {' '.join(cell.words[1:])}\n{outcome.errors[-1500:]}exit status {outcome.status}"
+        details = f"$ cmq {' '.join(cell.words)}\n{outcome.errors[-1500:]}exit status {outcome.status}"
     except Exception:
         broken, details = ["not judged"], traceback.format_exc(-2).strip()
-    verdict = "FAILED" if broken else "passed"
-    if cell.process and re.search("there is no option|--exact needs", cell.errors()):  # an earlier release
-        verdict, broken = "LACKS AN OPTION", []
-    verdicts.append(verdict)
-    report = f"{verdict} {cell.name} ({time.monotonic() - begun:.0f} s) {'; '.join(broken)}\n"
-    print(report + (textwrap.indent(details, "    ") + "\n" if broken or is_verbose else ""), end="", flush=True)
+    verdicts[cell.name] = f"{'; '.join(broken)}\n{details}" if broken else ""
 
 
-def run_site(kind, cells, home, options):
-    """Runs the cells side by side, and returns their verdicts."""
-    verdicts = []
-    with kind(options.binary.resolve(), home / kind.__name__) as site:
+def run_site(kind, names, long_pause, verdicts):
+    """Runs the cells side by side, through one outage."""
+    with kind() as site:
         site.open()
-        plays = [play(command.kind(site, name, command, options.timeout, 3 if options.sample else 35), event, verdicts,
-                      options.verbose) for name, (command, event) in cells.items()]
+        plays = []
+        for name in names:
+            command, event = GRID[name]
+            cell = command.kind(site, name, command, long_pause)
+            plays.append(site.enter_context(closing(play(cell, event, verdicts))))
 
         def advance(at_once):
             with ThreadPoolExecutor(at_once) as pool:
                 list(pool.map(lambda steps: next(steps, None), plays))
 
-        advance(32 if kind is sites.Broker else 8)
+        advance(32 if kind is sites.Site else 8)
         with site.outage():
             advance(len(plays))
         advance(len(plays))
-    assert len(verdicts) == len(cells)
-    return verdicts
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("binary", type=Path)
-    parser.add_argument("cells", nargs="*", default=["*"], help="patterns for COMMAND/EVENT, such as 'tail/away*'")
-    parser.add_argument("--sample", action="store_true", help="run each command and each event, with short stalls")
-    parser.add_argument("--timeout", type=float, default=TIMEOUT, help="seconds after which a command counts as hung")
-    parser.add_argument("--verbose", action="store_true", help="also show standard error of the cells that pass")
-    options = parser.parse_intermixed_args()
+@pytest.fixture(scope="module")
+def runs(request):
+    """Starts the sites of all selected cells. Gives the run of each site, and the verdicts that they fill in."""
     signal.signal(signal.SIGINT, signal.default_int_handler)  # If it were ignored, the commands would inherit that.
-    check_samples()
-
-    grid = {f"{command.name}/{event.name}": (command, event) for command in COMMANDS for event in EVENTS
-            if not rows_for(LEFT_OUT, command, event)}
-    if options.sample:
-        grid = {name: grid[name] for name in SAMPLE}
-        unsampled = {one.name for one in {*COMMANDS, *EVENTS}.difference(*grid.values())}
-        assert unsampled == {"leader-silent", "follower-cut-off"}, f"the sample lacks {unsampled}"
-    by_site = {}
-    for pattern in options.cells:
-        for name in [name for name in grid if fnmatch(name, pattern)] or parser.error(f"no cell matches {pattern}"):
-            by_site.setdefault(grid[name][1].site, {})[name] = grid[name]
-
-    with tempfile.TemporaryDirectory() as home, ThreadPoolExecutor(len(by_site) if options.sample else 2) as pool:
-        runs = [pool.submit(run_site, kind, cells, Path(home), options) for kind, cells in by_site.items()]
-        verdicts = Counter(verdict for run in runs for verdict in run.result())
-    print(", ".join(f"{verdict}: {count}" for verdict, count in verdicts.items()))
-    return set(verdicts) != {"passed"}
+    names = [item.callspec.params["name"] for item in request.session.items if item.function is test_cell]
+    is_full = "streams" in os.environ.get("TEST_LONG", "").split() or not set(names) <= set(SAMPLE)
+    by_site, verdicts = {}, {}
+    for name in names:
+        by_site.setdefault(GRID[name][1].site, []).append(name)
+    pool = ThreadPoolExecutor(2 if is_full else len(by_site))
+    yield {kind: pool.submit(run_site, kind, cells, 35 if is_full else 3, verdicts)
+           for kind, cells in by_site.items()}, verdicts
+    pool.shutdown(cancel_futures=True)
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.parametrize("name", [
+    pytest.param(name, marks=() if name in SAMPLE else pytest.mark.long("streams")) for name in GRID])
+def test_cell(runs, name):
+    by_site, verdicts = runs
+    site_error = by_site[GRID[name][1].site].exception()
+    if verdicts.get(name):
+        pytest.fail(verdicts[name], pytrace=False)
+    if site_error:
+        raise site_error
+    assert name in verdicts
+
+
+def test_the_sample_has_each_command_and_event():
+    unsampled = {*COMMANDS, *EVENTS}.difference(*(GRID[name] for name in SAMPLE))
+    assert {one.name for one in unsampled} == {"leader-silent", "follower-cut-off"}
+
+
+@pytest.mark.parametrize("rule, outcome", SAMPLES, ids=[rule or "sound" for rule, _ in SAMPLES])
+def test_the_judge_names_the_broken_rule(rule, outcome):
+    assert list(judge(outcome)) == ([rule] if rule else [])
