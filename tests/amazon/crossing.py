@@ -4,7 +4,7 @@
     crossing.py cross FILE            runs those that have links again, with the names of the plan
 
 In between, the caller splits the shard with the options under "departing" in FILE, which name one end of each link.
-A case runs through boto3, or through the SDK for Node.js if boto3 cannot express it.
+A case runs through boto3, or through the SDK for Node.js if boto3 cannot express it. The first failure ends the run.
 """
 
 import functools
@@ -13,10 +13,10 @@ import re
 import sys
 from pathlib import Path
 
+from catalog import cases, check, drivers_of
 from client import Client, current
 from drivers import DRIVERS
 from errors import Refusal
-from run import cases, passes
 
 QUEUE_ARN = re.compile(r"arn:aws:sqs:[\w-]+:\d+:([\w.-]+)")
 SOURCES = {"QueueName": "queue", "QueueUrl": "queue", "SourceArn": "queue", "TopicArn": "topic",
@@ -30,7 +30,7 @@ def driver_named(name):
 
 def client_for(case):
     """Returns None for a case that only the AWS command line can express."""
-    names = [name for name in ("boto3", "node") if name in getattr(case, "drivers", DRIVERS)]
+    names = [name for name in ("boto3", "node") if name in drivers_of(case)]
     return Client(driver_named(names[0])) if names else None
 
 
@@ -83,44 +83,39 @@ def renamed(text):
 
 
 def plan(path, pattern=""):
-    results, names, departing = [], {}, []
+    names, departing = {}, []
     for title, case in cases():
         if not re.search(pattern, title) or not (client := client_for(case)):
             continue
         current.begin()
-        results.append(passes(title, case, client))
+        check(title, case, client)
         made, refused = links_of_case(client)
         if made or refused:
             names[title] = [renamed(name) for name in current.names]
             departing += [word for kind, name in one_side_of(made + refused) for word in (f"--{kind}", renamed(name))]
+    assert names, "no case has links"
     Path(path).write_text(json.dumps({"departing": departing, "names": names}))
-    return results
 
 
 def cross(path):
-    planned, results = json.loads(Path(path).read_text()), []
+    planned = json.loads(Path(path).read_text())
     departed = {(option.removeprefix("--"), name)
                 for option, name in zip(planned["departing"][::2], planned["departing"][1::2])}
-    for title, case in cases():
-        if title not in planned["names"]:
-            continue
-        if hasattr(case, "why_within_a_shard"):
-            print(f"skip  {title}: {case.why_within_a_shard}")
-            continue
+    crossing = [(title, case) for title, case in cases()
+                if title in planned["names"] and not hasattr(case, "why_within_a_shard")]
+    assert crossing, "no case can cross"
 
-        def checked(client):
-            case(client)
-            for source, target in links_of_case(client)[0]:
-                assert (source in departed) != (target in departed), f"{source} and {target} are in one shard"
+    def checked(case, client):
+        case(client)
+        for source, target in links_of_case(client)[0]:
+            assert (source in departed) != (target in departed), f"{source} and {target} are in one shard"
 
+    for title, case in crossing:
         current.begin(crossing_names=planned["names"][title])
-        results.append(passes(title, checked, client_for(case)))
-    return results
+        check(title, functools.partial(checked, case), client_for(case))
 
 
 if __name__ == "__main__":
     if len(sys.argv) < 3 or sys.argv[1] not in ("plan", "cross"):
         sys.exit(__doc__)
-    outcomes = {"plan": plan, "cross": cross}[sys.argv[1]](*sys.argv[2:])
-    print(f"{sys.argv[1]}: {outcomes.count(True)} passed, {outcomes.count(False)} failed")
-    sys.exit(0 if outcomes and all(outcomes) else 1)
+    {"plan": plan, "cross": cross}[sys.argv[1]](*sys.argv[2:])

@@ -4,17 +4,14 @@ import contextlib
 import os
 import re
 import subprocess
-import sys
 from pathlib import Path
 
 from botocore.auth import SigV4Auth, SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
+from needs import preloading
 from raw import ask, call, check_refused, signed
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "releases"))
-from brokers import faked_clock  # noqa: E402
 
 KEYS = """keys:
   - {id: AKIDown, secret_key: secret}
@@ -27,7 +24,9 @@ OWN, TENANT = Credentials("AKIDown", "secret"), Credentials("AKIDtenant", "other
 @contextlib.contextmanager
 def serving(minutes_ahead=0):
     """Yields the endpoint of a broker whose clock is ahead of the one that botocore signs with."""
-    environment = os.environ | faked_clock(Path.cwd(), 60 * minutes_ahead)
+    clock = Path.cwd() / f"clock{minutes_ahead}"
+    clock.symlink_to(str(60 * minutes_ahead))
+    environment = os.environ | PRELOAD | {"FAKED_CLOCK": str(clock)}
     command = [os.environ["CMQ_BINARY"], "serve", "--config", "broker/cmq.yaml", "--print-env"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment) as broker:
         try:
@@ -105,6 +104,7 @@ def check_namespaces(at):
 
 
 os.chdir(os.environ["HOME"])
+PRELOAD = preloading("faked_clock", Path.cwd())
 subprocess.run([os.environ["CMQ_BINARY"], "init", "broker"], check=True, capture_output=True)
 Path("broker/keys.yaml").write_text(KEYS)
 Path("broker/cmq.yaml").write_text("http_port: 0\nkeys: keys.yaml\n")

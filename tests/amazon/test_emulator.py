@@ -1,43 +1,56 @@
-"""What scripts expect of an emulator: a chosen port, STS, unsigned requests, CORS and a health page.
-
-It starts its own brokers. CMQ_BINARY is the path of `cmq`.
-"""
+"""What scripts expect of an emulator: a chosen port, STS, unsigned requests, CORS and a health page."""
 
 import contextlib
 import http.client
 import json
 import os
+import re
 import socket
-import subprocess
-import tempfile
+from unittest import mock
 from urllib.parse import urlsplit
 from xml.etree import ElementTree
 
-import botocore.session
+import pytest
 
+from broker import Broker
+from needs import need_modules
+from process import ROOT, Command
 from waiting import wait_until
 
-CMQ = os.environ["CMQ_BINARY"]
+ISOLATED = {"AWS_CONFIG_FILE": os.devnull, "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
+            "AWS_EC2_METADATA_DISABLED": "true"}
 PAGE = "http://localhost:3000"
 CREATE = "/?Action=CreateQueue&QueueName=planted"
 MADE_UP = "AWS4-HMAC-SHA256 Credential=a/20260101/us-east-1/sqs/aws4_request, SignedHeaders=host, Signature=0"
 
 
-def serve(data, *options):
-    return [CMQ, "serve", "--dev", "--data", data, "--port-file", f"{data}/ports.json", *options]
-
-
 @contextlib.contextmanager
-def broker(*options):
-    """Yields the endpoint that the broker gives to clients of STS."""
-    with tempfile.TemporaryDirectory() as data, subprocess.Popen(
-            serve(data, "--port", "0", "--print-env", *options), stdout=subprocess.PIPE, text=True) as process:
-        try:
-            line = next(line for line in process.stdout if "AWS_ENDPOINT_URL_STS" in line)
-            yield line.split("'")[1]
-        finally:
-            process.terminate()
-    assert process.returncode == 0
+def reserved_port():
+    """While the socket is bound the kernel gives its port to nobody else, but the broker may listen there."""
+    with socket.socket() as reserved:
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        yield reserved.getsockname()[1]
+
+
+@pytest.fixture
+def port():
+    with reserved_port() as port:
+        yield port
+
+
+def serve(cmq, *options):
+    """Returns the endpoint that the broker gives to clients of STS."""
+    log = Broker(cmq, "--print-env", *options).ready().log
+    return wait_until(log.read_text, lambda: re.search("AWS_ENDPOINT_URL_STS='(.*?)'", log.read_text()))[1]
+
+
+@pytest.fixture(scope="module")
+def at():
+    with reserved_port() as port, Command() as cmq:
+        endpoint = serve(cmq, "--listen", "127.0.0.1", "--http-port", port, "--name", "queues.example")
+        assert urlsplit(endpoint).port == port
+        yield endpoint
 
 
 def ask(at, target, body=None, method=None, **headers):
@@ -55,36 +68,35 @@ def value(at, target, element, body=None, **headers):
     return ElementTree.fromstring(text).findtext(f".//{{*}}{element}")
 
 
-def ready_means_seeded(port, path):
+@pytest.mark.parametrize("path", ["/readyz", "/servingz", "/health", "/_localstack/health", "/_localstack/init/ready"])
+def test_ready_means_seeded(cmq, port, path):
     at = f"http://127.0.0.1:{port}"
 
     def is_ready():
         with contextlib.suppress(ConnectionError):
             return ask(at, path)[0] == 200
 
-    with tempfile.TemporaryDirectory() as data, tempfile.NamedTemporaryFile("w") as seed:
-        print(json.dumps({"queues": {f"q{number}": {} for number in range(150)}}), file=seed, flush=True)
-        with subprocess.Popen(serve(data, "--port", "0", "--listen", "127.0.0.1", "--http-port", str(port),
-                                    "--queue", "first", "--seed", seed.name)) as process:
-            try:
-                wait_until(path, is_ready)
-                assert ask(at, "/?Action=ListQueues")[2].count("<QueueUrl>") == 151, path
-            finally:
-                process.terminate()
+    (cmq.home / "seed.json").write_text(json.dumps({"queues": {f"q{number}": {} for number in range(150)}}))
+    broker = Broker(cmq, "--listen", "127.0.0.1", "--http-port", port, "--queue", "first", "--seed", "seed.json")
+    wait_until(path, is_ready)
+    assert ask(at, "/?Action=ListQueues")[2].count("<QueueUrl>") == 151
+    broker.ready()
 
 
-def sts_tells_the_account(at):
-    sts = botocore.session.Session().create_client("sts", "us-east-1", endpoint_url=at, aws_access_key_id="any",
-                                                   aws_secret_access_key="key")
+def test_sts_tells_the_account(at):
+    need_modules("botocore")
+    import botocore.session
+    with mock.patch.dict(os.environ, ISOLATED, clear=True):
+        sts = botocore.session.Session().create_client("sts", "us-east-1", endpoint_url=at, aws_access_key_id="any",
+                                                       aws_secret_access_key="key")
     assert sts.get_caller_identity().items() >= {"Account": "000000000000",
                                                  "Arn": "arn:aws:iam::000000000000:root"}.items()
-    try:
-        raise AssertionError(sts.get_session_token())
-    except sts.exceptions.ClientError as error:
-        assert error.response["Error"]["Code"] == "InvalidAction"
+    with pytest.raises(sts.exceptions.ClientError) as refusal:
+        sts.get_session_token()
+    assert refusal.value.response["Error"]["Code"] == "InvalidAction"
 
 
-def curl_needs_no_signature(at):
+def test_curl_needs_no_signature(at):
     path = urlsplit(value(at, "/?Action=CreateQueue&QueueName=jobs", "QueueUrl")).path
     assert value(at, "/queue/jobs", "MessageId", "Action=SendMessage&MessageBody=hello")
     assert value(at, f"{path}?Action=ReceiveMessage&Version=2012-11-05", "Body") == "hello"
@@ -123,14 +135,29 @@ def an_allowed_page_is_served(at, origin):
         assert "x-amzn-query-error" in fields["Access-Control-Expose-Headers"]
 
 
-def the_health_page_lists_the_services(at):
+def test_no_web_page_is_allowed_by_default(at):
+    web_pages_are_refused(at)
+    assert ask(at, CREATE, Origin=PAGE)[0] == 403
+
+
+def test_cors_allows_only_the_named_page(cmq):
+    at = serve(cmq, "--cors", PAGE + "/")
+    an_allowed_page_is_served(at, PAGE)
+    web_pages_are_refused(at)
+
+
+def test_cors_can_allow_all_pages(cmq):
+    an_allowed_page_is_served(serve(cmq, "--cors", "*"), "https://page.example")
+
+
+def test_the_health_page_lists_the_services(at):
     status, _, text = ask(at, "/_localstack/health")
     assert status == 200 and '"sqs": "running"' in text, text
     assert json.loads(text)["services"] == {"sns": "running", "sqs": "running", "sts": "running"}
     assert all(f'"{service}": "available"' in text for service in ("sns", "sqs", "sts")), text
 
 
-def the_init_pages_say_that_the_seed_is_applied(at):
+def test_the_init_pages_say_that_the_seed_is_applied(at):
     for stage, completed in ("ready", "true"), ("READY", "true"), ("boot", "true"), ("shutdown", "false"):
         status, _, text = ask(at, "/_localstack/init/" + stage)
         assert status == 200 and f'"completed": {completed}' in text and json.loads(text)["scripts"] == [], text
@@ -141,52 +168,25 @@ def the_init_pages_say_that_the_seed_is_applied(at):
     assert [ask(at, "/_localstack/init" + rest)[0] for rest in ("/other", "ready", "/ready/1")] == [404] * 3
 
 
-def the_image_says_when_its_queues_are_ready():
-    settings = {"PATH": os.path.dirname(CMQ), "CMQ_DEV": "true", "CMQ_LISTEN": "127.0.0.1", "CMQ_PORT": "0",
+def test_the_image_says_when_its_queues_are_ready(cmq):
+    settings = {"PATH": cmq.binary.parent, "CMQ_DEV": "true", "CMQ_LISTEN": "127.0.0.1", "CMQ_PORT": "0",
                 "CMQ_QUEUE": "jobs", "CMQ_ACCOUNT_ID": "123456789012", "CMQ_STRICT_AWS": "true"}
-    start = ["/bin/sh", "src/packaging/image/usr/bin/cmq-start", "--print-env"]
-    with tempfile.TemporaryDirectory() as home, subprocess.Popen(
-            start, env={**settings, "HOME": home}, stdout=subprocess.PIPE, text=True) as process:
-        try:
-            exported = dict(line.split("'")[:2] for line in iter(process.stdout.readline, "Ready.\n"))
-            assert exported["export CMQ_ACCOUNT_ID="] == "123456789012"
-            at = exported["export CMQ_HTTP_ENDPOINT="]
-            assert value(at, "/?Action=ListQueues", "QueueUrl") == at + "/123456789012/jobs"
-            assert [ask(at, "/123456789012/jobs?Action=PurgeQueue")[0] for _ in range(2)] == [200, 403]
-        finally:
-            process.terminate()
+    output = cmq.home / "output"
+    with output.open("w") as file:
+        cmq.spawn("/bin/sh", ROOT / "src/packaging/image/usr/bin/cmq-start", "--print-env", variables=settings,
+                  stdout=file)
+    before = wait_until(output.read_text, lambda: re.match(r"(?s)(.*\n)Ready\.\n", output.read_text()))[1]
+    exported = dict(line.split("'")[:2] for line in before.splitlines())
+    assert exported["export CMQ_ACCOUNT_ID="] == "123456789012"
+    at = exported["export CMQ_HTTP_ENDPOINT="]
+    assert value(at, "/?Action=ListQueues", "QueueUrl") == at + "/123456789012/jobs"
+    assert [ask(at, "/123456789012/jobs?Action=PurgeQueue")[0] for _ in range(2)] == [200, 403]
 
 
-def wrong_options_are_refused(port):
-    for options, words in ((["--port", "0", "--cors", "localhost:3000"], "--cors must be"),
-                           (["--port", "0", "--cors", PAGE + "/app"], "--cors must be"),
-                           (["--port", "0", "--account-id", "123"], "12 digits"),
-                           (["--port", str(port), "--http-port", str(port)], "another listener")):
-        with tempfile.TemporaryDirectory() as data:
-            done = subprocess.run(serve(data, *options), capture_output=True, text=True)
-        assert done.returncode == 2 and words in done.stderr, done.stderr
-
-
-os.environ.update(AWS_EC2_METADATA_DISABLED="true", no_proxy="*")
-# While this socket is bound the kernel gives its port to nobody else, but the broker may listen there.
-with socket.socket() as reserved:
-    reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    reserved.bind(("127.0.0.1", 0))
-    chosen = reserved.getsockname()[1]
-    wrong_options_are_refused(min(chosen, 65531))
-    for route in ("/readyz", "/servingz", "/health", "/_localstack/health", "/_localstack/init/ready"):
-        ready_means_seeded(chosen, route)
-    with broker("--listen", "127.0.0.1", "--http-port", str(chosen), "--name", "queues.example") as endpoint:
-        assert urlsplit(endpoint).port == chosen
-        sts_tells_the_account(endpoint)
-        curl_needs_no_signature(endpoint)
-        web_pages_are_refused(endpoint)
-        assert ask(endpoint, CREATE, Origin=PAGE)[0] == 403
-        the_health_page_lists_the_services(endpoint)
-        the_init_pages_say_that_the_seed_is_applied(endpoint)
-the_image_says_when_its_queues_are_ready()
-with broker("--cors", PAGE + "/") as endpoint:
-    an_allowed_page_is_served(endpoint, PAGE)
-    web_pages_are_refused(endpoint)
-with broker("--cors", "*") as endpoint:
-    an_allowed_page_is_served(endpoint, "https://page.example")
+def test_wrong_options_are_refused(cmq, port):
+    port = min(port, 65531)
+    for options, words in ((["--port", 0, "--cors", "localhost:3000"], "--cors must be"),
+                           (["--port", 0, "--cors", PAGE + "/app"], "--cors must be"),
+                           (["--port", 0, "--account-id", "123"], "12 digits"),
+                           (["--port", port, "--http-port", port], "another listener")):
+        assert words in cmq.run("serve", "--dev", "--data", "data", *options, statuses=(2,)).stderr

@@ -1,7 +1,4 @@
-"""What tests that were written for LocalStack rely on: a chosen account, and a receive that only looks.
-
-    cmq with --nodes 3 --account-id 123456789012 -- python3 tests/amazon/localstack.py
-"""
+"""What tests that were written for LocalStack rely on: a chosen account, and a receive that only looks."""
 
 import json
 import os
@@ -10,18 +7,28 @@ import urllib.request
 from pathlib import Path
 from unittest import mock
 
-import boto3
+import pytest
 
-import client
 from client import Client, Queue, bodies, cmq, string
 from drivers import Boto3, Node, endpoint
 from errors import refused
+from inside import boto3_inside, close
+from needs import need_npm_packages
 from web_server import visit
 
-ACCOUNT = client.ACCOUNT = "123456789012"
-NODES = [f"http://127.0.0.1:{json.loads(path.read_text())['http']}"
-         for path in sorted(Path(os.environ["CMQ_WITH"]).glob("?.json"))]
+ACCOUNT = "123456789012"
 PEEK = "/_aws/sqs/messages"
+
+
+@pytest.fixture(scope="module")
+def aws():
+    with boto3_inside("--nodes", 3, "--account-id", ACCOUNT) as client, mock.patch("client.ACCOUNT", ACCOUNT):
+        yield client
+
+
+def nodes():
+    port_files = sorted(Path(os.environ["CMQ_WITH"]).glob("?.json"))
+    return [f"http://127.0.0.1:{json.loads(path.read_text())['http']}" for path in port_files]
 
 
 def client_at(url, driver=Boto3):
@@ -35,7 +42,7 @@ def peek_in_json(queue, query=""):
         return json.load(response)["ReceiveMessageResponse"]["ReceiveMessageResult"]
 
 
-def a_strict_test_reports_what_a_missing_queue_loses(aws):
+def test_a_strict_test_reports_what_a_missing_queue_loses(aws):
     topic, binary = aws.topic(), os.environ["CMQ_BINARY"]
     queue = topic.raw_queue()
     topic.call("Subscribe", Protocol="sqs", Endpoint=queue.arn + "-typo")
@@ -44,8 +51,9 @@ def a_strict_test_reports_what_a_missing_queue_loses(aws):
     assert done.returncode == 11 and f"there is no queue {queue.name}-typo" in done.stderr, done.stderr
 
 
-def the_account_is_in_all_urls_and_arns(aws):
-    for node in NODES:
+def test_the_account_is_in_all_urls_and_arns(aws):
+    import boto3
+    for node in nodes():
         assert boto3.client("sts", endpoint_url=node).get_caller_identity()["Account"] == ACCOUNT
     topic, dead = aws.topic(), aws.queue()
     queue = aws.queue(RedrivePolicy={"deadLetterTargetArn": dead.arn, "maxReceiveCount": 1})
@@ -64,11 +72,12 @@ def the_account_is_in_all_urls_and_arns(aws):
         assert ACCOUNT in str(shown) and "000000000000" not in str(shown), shown
 
 
-def an_sdk_sees_all_messages_and_takes_none(aws):
+def test_an_sdk_sees_all_messages_and_takes_none(aws):
+    need_npm_packages()
     queue, texts = aws.queue(), [str(n) for n in range(110)]  # more than a page
     sent = queue.send("first", MessageAttributes={"a": string("b")})
     queue.send_all(texts)
-    for node, driver in zip(NODES, (Boto3, Boto3, Node), strict=True):
+    for node, driver in zip(nodes(), (Boto3, Boto3, Node), strict=True):
         looking = Queue(client_at(node + PEEK, driver), queue.url)
         first, *others = looking.receive_with(MaxNumberOfMessages=1)
         assert (first["MessageId"], first["MessageAttributes"]) == (sent["MessageId"], {"a": string("b")})
@@ -77,10 +86,11 @@ def an_sdk_sees_all_messages_and_takes_none(aws):
             looking.call("PurgeQueue")
         with refused("ReceiptHandleIsInvalid"):
             queue.delete(first)
+        close(looking.client.driver)
     assert queue.counts() == (111, 0, 0)
 
 
-def curl_can_ask_for_hidden_messages(aws):
+def test_curl_can_ask_for_hidden_messages(aws):
     queue = aws.queue(VisibilityTimeout=900)
     queue.delete(queue.in_flight("deleted"))
     queue.in_flight("taken")
@@ -94,7 +104,7 @@ def curl_can_ask_for_hidden_messages(aws):
     assert "<Body>ready</Body>" in visit(f"{endpoint('sqs')}{PEEK}?QueueUrl={queue.url}")[1]
 
 
-def a_message_in_flight_hides_its_fifo_group(aws):
+def test_a_message_in_flight_hides_its_fifo_group(aws):
     queue = aws.fifo_queue(VisibilityTimeout=900)
     queue.in_flight("a1", MessageGroupId="a")
     for body in ("a2", "b1", "b2"):
@@ -103,7 +113,7 @@ def a_message_in_flight_hides_its_fifo_group(aws):
     assert bodies(peek_in_json(queue, "ShowInvisible=true")["Message"]) == ["a1", "a2", "b1", "b2"]
 
 
-def other_paths_are_refused(aws):
+def test_other_paths_are_refused(aws):
     queue = aws.queue("messages")
     queue.send()
     for path in ("/_aws", "/_aws/sqs", "//_aws/sns/sms-messages", PEEK + "/messages"):
@@ -114,12 +124,3 @@ def other_paths_are_refused(aws):
     for query in ("", "?QueueUrl=absent"):
         assert "NonExistentQueue" in visit(endpoint("sqs") + PEEK + query)[1]
     assert queue.counts() == (1, 0, 0)
-
-
-ordinary = Client(Boto3())
-a_strict_test_reports_what_a_missing_queue_loses(ordinary)
-the_account_is_in_all_urls_and_arns(ordinary)
-an_sdk_sees_all_messages_and_takes_none(ordinary)
-curl_can_ask_for_hidden_messages(ordinary)
-a_message_in_flight_hides_its_fifo_group(ordinary)
-other_paths_are_refused(ordinary)

@@ -1,7 +1,4 @@
-"""Two losses of which a strict test warns, although no message is dropped and no send is refused.
-
-    cmq with --queue orders -- python3 tests/amazon/silent_losses.py
-"""
+"""Two losses of which a strict test warns, although no message is dropped and no send is refused."""
 
 import base64
 import contextlib
@@ -14,15 +11,30 @@ import time
 import types
 import urllib.parse
 
-from client import Client, string
-from drivers import Boto3, endpoint
+import pytest
+
+from client import string
+from drivers import endpoint
 from errors import refused
+from inside import boto3_inside
 from web_server import WebServer, visit
 
 ALL_CLEAR = "ok: nothing is dropped, refused or left over"
 MISSING = "a program looked up this queue, which does not exist"
 LOST = r"a message was lost: the subscriber news\.\S+ had not confirmed, and no other took it"
 NO_ORDERS = ("orders", "--none")
+
+
+@pytest.fixture(scope="module")
+def aws():
+    with boto3_inside("--queue", "orders") as client:
+        yield client
+
+
+@pytest.fixture
+def server():
+    with WebServer() as server:
+        yield server
 
 
 @contextlib.contextmanager
@@ -50,7 +62,7 @@ def attempt(*words):
     return subprocess.run([os.environ["CMQ_BINARY"], *words], capture_output=True, text=True)
 
 
-def look_up(name):
+def look_up(aws, name):
     with refused("QueueDoesNotExist"):
         aws.existing_queue(name)
 
@@ -66,13 +78,13 @@ def look_up_with_tencents_api(name):
     assert answer["code"] == 4440, answer
 
 
-def a_misspelt_look_up_is_a_warning():
+def test_a_misspelt_look_up_is_a_warning(aws):
     with strict_run(*NO_ORDERS) as run:
-        look_up("ordres")
+        look_up(aws, "ordres")
     check(run, 0, f"cmq: warning: ordres: {MISSING}")
     with strict_run(*NO_ORDERS, "--fail-on-warning") as run:
-        look_up("ordres")
-        look_up("orders.dlq")
+        look_up(aws, "ordres")
+        look_up(aws, "orders.dlq")
         look_up_with_tencents_api("odrers")
         with refused("QueueDoesNotExist"):
             aws.sqs("GetQueueAttributes", QueueUrl=aws.existing_queue("orders").url + "s")
@@ -80,22 +92,22 @@ def a_misspelt_look_up_is_a_warning():
     assert "ordres" not in attempt("doctor").stdout
 
 
-def other_look_ups_are_sound():
+def test_other_look_ups_are_sound(aws):
     earlier = aws.queue("earlier")
     with strict_run(*NO_ORDERS, "--fail-on-warning", "--ignore", "optional") as run:
-        look_up("optional")
-        look_up("created")
+        look_up(aws, "optional")
+        look_up(aws, "created")
         aws.queue("created")
-        look_up("temporary")
+        look_up(aws, "temporary")
         aws.queue("temporary").call("DeleteQueue")
         earlier.call("DeleteQueue")
-        look_up("earlier")
+        look_up(aws, "earlier")
         for words in (["queue", "show"], ["queue", "peek"], ["receive"]):
             assert attempt(*words, "absent").returncode != 0
     check(run, 0)
 
 
-def a_publish_for_an_unconfirmed_webhook_is_a_warning(server):
+def test_a_publish_for_an_unconfirmed_webhook_is_a_warning(aws, server):
     topic = aws.topic("news")
 
     def subscribe(protocol, address, *kinds):
@@ -122,10 +134,3 @@ def a_publish_for_an_unconfirmed_webhook_is_a_warning(server):
         assert visit(server.next().json["SubscribeURL"])[0] == 200
         publish("mail")
     check(run, 0)
-
-
-aws = Client(Boto3())
-a_misspelt_look_up_is_a_warning()
-other_look_ups_are_sound()
-with WebServer() as web_server:
-    a_publish_for_an_unconfirmed_webhook_is_a_warning(web_server)

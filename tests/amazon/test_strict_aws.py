@@ -1,19 +1,29 @@
-"""Requests that only --strict-aws refuses, or warns of.
+"""Requests that only --strict-aws refuses, or warns of."""
 
-    cmq with --strict-aws --queue seeded -- python3 tests/amazon/strict_aws.py
-"""
-
+import json
 import os
 import re
-import subprocess
+import ssl
+import urllib.request
 from pathlib import Path
 
-from client import Client, advance, bodies, cmq
-from drivers import Boto3
+import pytest
+
+from client import Topic, advance, arn_of, bodies, cmq
 from errors import refused
+from inside import boto3_inside
+from process import ROOT
+from web_server import WebServer
 
 
-def a_fifo_handle_expires_with_its_visibility_timeout(aws):
+@pytest.fixture(scope="module")
+def aws():
+    with boto3_inside("--strict-aws", "--queue", "seeded") as client:
+        cmq("clock", "freeze")
+        yield client
+
+
+def test_a_fifo_handle_expires_with_its_visibility_timeout(aws):
     queue = aws.fifo_queue(VisibilityTimeout=30)
     old = queue.in_flight(MessageGroupId="g")
     advance(29)
@@ -32,7 +42,7 @@ def a_fifo_handle_expires_with_its_visibility_timeout(aws):
     assert queue.counts() == (0, 0, 0)
 
 
-def the_handle_of_a_standard_queue_does_not(aws):
+def test_the_handle_of_a_standard_queue_does_not(aws):
     queue = aws.queue()
     message = queue.in_flight()
     advance(60)
@@ -40,7 +50,7 @@ def the_handle_of_a_standard_queue_does_not(aws):
     assert queue.counts() == (0, 0, 0)
 
 
-def a_purge_and_a_deletion_last_60_seconds(aws):
+def test_a_purge_and_a_deletion_last_60_seconds(aws):
     purged, deleted = aws.queue(), aws.queue()
     purged.call("PurgeQueue")
     deleted.call("PurgeQueue")
@@ -61,7 +71,7 @@ def a_purge_and_a_deletion_last_60_seconds(aws):
     aws.queue(deleted.name)
 
 
-def a_delivery_policy_must_be_in_range(aws):
+def test_a_delivery_policy_must_be_in_range(aws):
     topic = aws.topic()
     subscription = topic.subscribe()
     for wrong in ({"numRetries": 101}, {"minDelayTarget": 0}, {"maxDelayTarget": 3601}, {"numNoDelayRetries": 4},
@@ -80,7 +90,7 @@ def a_delivery_policy_must_be_in_range(aws):
     subscription.set(DeliveryPolicy="")
 
 
-def a_telephone_number_must_be_well_formed(aws):
+def test_a_telephone_number_must_be_well_formed(aws):
     topic = aws.topic()
     for wrong in ("+", "---", "+1", "0123456", "+1--2025550100", "+12025550100.", "/12025550100", "1" * 16, "1x2"):
         with refused("InvalidParameter"):
@@ -92,7 +102,7 @@ def a_telephone_number_must_be_well_formed(aws):
         aws.sns("Publish", PhoneNumber=right, Message="a")
 
 
-def a_message_is_hidden_for_12_hours_in_all(aws):
+def test_a_message_is_hidden_for_12_hours_in_all(aws):
     queue = aws.queue()
     message = queue.in_flight()
     queue.hide(message, 43200)
@@ -106,7 +116,7 @@ def a_message_is_hidden_for_12_hours_in_all(aws):
     queue.hide(queue.receive_one(), 43200)
 
 
-def a_queue_must_let_its_topic_send(aws):
+def check_policies(aws):
     topic = aws.topic("guarded")
     sns = {"Effect": "Allow", "Principal": {"Service": "sns.amazonaws.com"}, "Action": "sqs:SendMessage",
            "Resource": "*", "Condition": {"ArnEquals": {"aws:SourceArn": topic.arn}}}
@@ -131,7 +141,15 @@ def a_queue_must_let_its_topic_send(aws):
     assert sorted(warned) == sorted([f"lacking{number}" for number in range(len(lacking))] * 2), log
 
 
-def a_reset_ends_the_waits(aws):
+def test_a_queue_must_let_its_topic_send_and_cmq_with_warns_once(capfd):
+    with boto3_inside("--strict-aws") as aws:
+        check_policies(aws)
+    said = capfd.readouterr().err
+    assert said.count("cmq: warning: --strict-aws: queue lacking0 has no Policy that lets topic guarded send to it, "
+                      "so Amazon would not deliver its messages\n") == 1, said
+
+
+def test_a_reset_ends_the_waits(aws):
     for _ in range(2):
         aws.existing_queue("seeded").call("PurgeQueue")
         aws.queue("own").call("DeleteQueue")
@@ -140,25 +158,62 @@ def a_reset_ends_the_waits(aws):
         cmq("reset")
 
 
-def the_option_needs_a_development_broker():
-    done = subprocess.run([os.environ["CMQ_BINARY"], "serve", "--strict-aws"], capture_output=True, text=True,
-                          env={"HOME": os.environ["CMQ_WITH"]}, timeout=30)
-    assert done.returncode == 2 and "--strict-aws" in done.stderr, done
+def test_the_option_needs_a_development_broker(cmq):
+    assert "--strict-aws" in cmq.run("serve", "--strict-aws", statuses=(2,)).stderr
 
 
-cmq("clock", "freeze")
-strict = Client(Boto3())
-cases = {"early_create": a_purge_and_a_deletion_last_60_seconds,
-         "early_purge": a_purge_and_a_deletion_last_60_seconds,
-         "late_fifo_handle": a_fifo_handle_expires_with_its_visibility_timeout,
-         "long_visibility": a_message_is_hidden_for_12_hours_in_all,
-         "delivery_ranges": a_delivery_policy_must_be_in_range,
-         "phone_number": a_telephone_number_must_be_well_formed,
-         "queue_policy": a_queue_must_let_its_topic_send}
-manual = Path("man/sqs-reference.md").read_text()
-assert re.findall(r"^\| `(\w+)` \|.*\| (?:Refused|Warned): ", manual, re.MULTILINE) == list(cases)
-for case in dict.fromkeys(cases.values()):
-    case(strict)
-the_handle_of_a_standard_queue_does_not(strict)
-a_reset_ends_the_waits(strict)
-the_option_needs_a_development_broker()
+def test_each_refusal_and_warning_of_the_manual_has_a_case():
+    cases = {"early_create": test_a_purge_and_a_deletion_last_60_seconds,
+             "early_purge": test_a_purge_and_a_deletion_last_60_seconds,
+             "late_fifo_handle": test_a_fifo_handle_expires_with_its_visibility_timeout,
+             "long_visibility": test_a_message_is_hidden_for_12_hours_in_all,
+             "delivery_ranges": test_a_delivery_policy_must_be_in_range,
+             "phone_number": test_a_telephone_number_must_be_well_formed,
+             "queue_policy": test_a_queue_must_let_its_topic_send_and_cmq_with_warns_once}
+    manual = (ROOT / "man/sqs-reference.md").read_text()
+    assert re.findall(r"^\| `(\w+)` \|.*\| (?:Refused|Warned): ", manual, re.MULTILINE) == list(cases)
+
+
+def gets_an_envelope(topic, server):
+    id = topic.call("Publish", Message="hello", Subject="greeting")["MessageId"]
+    post = server.next()
+    assert post.sns_headers == {"message-type": "Notification", "message-id": id, "topic-arn": topic.arn,
+                                "subscription-arn": f"{topic.arn}:web"}, post
+    assert post.json.items() >= {"Type": "Notification", "Message": "hello", "Subject": "greeting"}.items(), post
+    cmq("wait")
+    return post.json
+
+
+def test_a_seeded_webhook_gets_envelopes_and_a_seeded_queue_needs_no_policy(tmp_path):
+    def seed(**webhook):
+        subscriptions = {"work": {"to": "queue:work"}, "web": {"to": server.url, **webhook}}
+        file.write_text(json.dumps({"rules": "amazon", "queues": {"work": {}},
+                                    "topics": {"news": {"subscriptions": subscriptions}}}))
+
+    file = tmp_path / "seed.yaml"
+    file.write_text("queues: {work: {}}\n")
+    with boto3_inside("--strict-aws", "--seed", file) as aws, WebServer() as server:
+        topic = Topic(aws, arn_of("sns", "news"))
+        seed()
+        cmq("reset")
+        envelope = gets_an_envelope(topic, server)
+        assert "queue_policy" not in Path(os.environ["CMQ_WITH"], "1.log").read_text()
+        cmq("apply", str(file), "--diff", "--defaults")
+        assert "envelopes" not in (exported := cmq("apply", "--export")) and exported.count("content: envelope") == 2
+
+        # A reset restores a subscription that its endpoint has ended.
+        trust = ssl.create_default_context(cafile=os.environ["CMQ_CA_FILE"])
+        urllib.request.urlopen(envelope["UnsubscribeURL"], context=trust, timeout=50).close()
+        assert server.next().json["Type"] == "UnsubscribeConfirmation"
+        cmq("reset")
+        gets_an_envelope(topic, server)
+
+        seed(content="json")
+        cmq("apply", str(file))
+        topic.publish("plain")
+        assert server.next().sns_headers == {}
+        cmq("wait")
+
+        seed()
+        cmq("apply", str(file))
+        gets_an_envelope(topic, server)

@@ -4,6 +4,7 @@
 
 A block that begins with a file's name in a comment is saved. In a `shell-session` block, each line after "$ " must
 succeed and print the lines below it, where "..." stands for any text. `python3` is the Python that runs this file.
+It is a program so that it can run in a network namespace, and with any Python; tests/support must be on PYTHONPATH.
 """
 
 import argparse
@@ -12,12 +13,13 @@ import os
 import re
 import shlex
 import signal
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from process import ROOT, Command
+
+PAGE_SECONDS = 600
 PRODUCTION = """
 cmq init broker >&2
 echo 'keys: [{id: reader, secret_key: secret}]' > broker/keys.yaml
@@ -44,22 +46,21 @@ def matches(expected, printed):
     return re.fullmatch(re.sub(r"\d{16}", r"\\d{16}", pattern), printed.strip(), re.S)
 
 
-def run(script, cmq):
+def run(script, binary):
     """Returns the script's output, and stops what it leaves running."""
-    with tempfile.TemporaryDirectory() as home, tempfile.TemporaryFile("w+") as output:
-        Path(home, "node_modules").symlink_to(ROOT / "build/npm/node_modules")
-        Path(home, "bin").mkdir()
-        Path(home, "bin/cmq").symlink_to(cmq)
-        Path(home, "bin/python3").write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
-        Path(home, "bin/python3").chmod(0o755)
-        environment = {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
-        environment.update(HOME=home, PATH=f"{home}/bin:{os.environ['PATH']}", AWS_EC2_METADATA_DISABLED="true")
-        shell = subprocess.Popen(["bash", "-ec", script], cwd=home, env=environment, stdin=subprocess.DEVNULL,
-                                 stdout=output, start_new_session=True)
+    with Command(binary) as cmq, tempfile.TemporaryFile("w+") as output:
+        (cmq.home / "node_modules").symlink_to(ROOT / "build/npm/node_modules")
+        programs = cmq.home / "bin"
+        programs.mkdir()
+        (programs / "cmq").symlink_to(cmq.binary)
+        (programs / "python3").write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
+        (programs / "python3").chmod(0o755)
+        cmq.environment.update(PATH=f"{programs}:{os.environ['PATH']}", PYTHONPATH=None)
+        shell = cmq.spawn("bash", "-ec", script, stdout=output, start_new_session=True)
         try:
-            shell.wait()
+            shell.wait(PAGE_SECONDS)
         finally:
-            subprocess.run([cmq, "stop", "--data", "broker"], cwd=home, env=environment, capture_output=True)
+            cmq("stop", "--data", "broker", statuses=None)
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(shell.pid, signal.SIGTERM)
         output.seek(0)

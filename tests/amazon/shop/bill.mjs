@@ -1,4 +1,4 @@
-// The shop with sqs-consumer. Bob's card is declined once. BUG plants one of the bugs that run.py lists.
+// The shop with sqs-consumer. Bob's card is declined once. BUG plants one of the bugs that test_shops.py lists.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { load } from "../packages.mjs";

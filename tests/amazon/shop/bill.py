@@ -1,4 +1,4 @@
-"""The shop with boto3. Bob's card is declined once. BUG plants one of the bugs that run.py lists."""
+"""The shop with boto3. Bob's card is declined once. BUG plants one of the bugs that test_shops.py lists."""
 
 import json
 import os

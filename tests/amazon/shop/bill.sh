@@ -1,5 +1,5 @@
 #!/bin/sh
-# The shop with `cmq receive`. Bob's card is declined once. BUG plants one of the bugs that run.py lists.
+# The shop with `cmq receive`. Bob's card is declined once. BUG plants one of the bugs that test_shops.py lists.
 set -eu
 
 if [ $# = 0 ]; then

@@ -1,22 +1,19 @@
-"""Checks that one expectation file passes four sound shops, and fails each planted bug for the right reason.
+"""Checks that one expectation file passes four sound shops, and fails each planted bug for the right reason."""
 
-    run.py CMQ sample     one run of each shop, for CI
-    run.py CMQ bugs       each bug in each shop
-    run.py CMQ sound      each sound shop, one of them with jobs of 5 s; see --runs and --busy
-"""
-
-import argparse
-import concurrent.futures
-import contextlib
 import os
-import pathlib
 import re
 import shlex
 import subprocess
 import sys
-import tempfile
+import threading
+from pathlib import Path
 
-HERE = pathlib.Path(__file__).resolve().parent
+import pytest
+
+from needs import need_modules, need_npm_packages
+from process import Command
+
+HERE = Path(__file__).resolve().parent
 SHOPS = {"receive": ("sh", "bill.sh"), "boto3": (sys.executable, "bill.py"), "sqs-consumer": ("node", "bill.mjs")}
 ORDERS = """printf '{"customer":"%s","number":%s}\\n' ann 1 bob 2 eve 3 | cmq send orders.fifo --lines --group all"""
 
@@ -47,62 +44,63 @@ HINTS = {
     r"final_answer|\(copy \d|\.live-\d": [],
 }
 SLOW = [("receive", "slow")]  # Only `cmq receive` is waited for beyond --lease-grace.
-SAMPLE = [("receive", "drops-and-doubles"), ("boto3", "doubles"), ("sqs-consumer", "sound")]
+SAMPLE = [("receive", "drops-and-doubles"), ("boto3", "doubles")]
+LONG = pytest.mark.long("shop")
+
+pytestmark = pytest.mark.concurrent(at_most=len(SHOPS))
 
 
-def check(cmq, shop, bug):
-    """Returns what is wrong with the verdict on one run, and the output."""
+def check(shop, bug):
+    need_npm_packages()
+    need_modules("boto3")
     program, source = SHOPS[shop]
     # As a supervisor would, this restarts a shop that was killed.
     service = shlex.join([program, str(HERE / source)])
     service = f"while :; do {service}; status=$?; [ $status = 137 ] || exit $status; done"
-    # There is no --ready, so that the expectations themselves must notice a shop that is late.
-    command = [cmq, "with", "--seed", HERE / "shop.yaml", "--service", service, "--",
-               cmq, "expect", "--file", HERE / "shop.test.yaml", "--", "sh", "-c", ORDERS]
-    with tempfile.TemporaryDirectory() as home:
-        variables = {"PATH": f"{cmq.parent}:{os.environ['PATH']}", "HOME": home, "TMPDIR": home, "BUG": bug,
-                     "AWS_EC2_METADATA_DISABLED": "true"}
-        done = subprocess.run(["timeout", "--foreground", "-k", "30", "360", *command], cwd=home, env=variables,
-                              text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    with Command() as cmq:
+        # There is no --ready, so that the expectations themselves must notice a shop that is late.
+        command = [cmq.binary, "with", "--seed", HERE / "shop.yaml", "--service", service, "--",
+                   cmq.binary, "expect", "--file", HERE / "shop.test.yaml", "--", "sh", "-c", ORDERS]
+        variables = {"PATH": f"{cmq.binary.parent}:{os.environ['PATH']}", "TMPDIR": cmq.home, "BUG": bug}
+        done = cmq.execute("timeout", "--foreground", "-k", 30, 360, *command, variables=variables,
+                           stderr=subprocess.STDOUT, statuses=None, timeout=400)
     status, *patterns = SOUND if bug in ("sound", "slow") else BUGS[bug]
-    wrong = [f"the output lacks {pattern!r}" for pattern in patterns if not re.search(pattern, done.stdout)]
+    output = done.stdout
+    assert done.returncode == status, output
+    for pattern in patterns:
+        assert re.search(pattern, output), f"the output lacks {pattern!r}:\n{output}"
     for hint, concerned in HINTS.items():
-        if len(re.findall(hint, done.stdout)) > (bug in concerned):
-            wrong.append(f"the output has too much of {hint!r}")
-    if done.returncode != status:
-        wrong.append(f"the exit status is {done.returncode}, not {status}")
-    if "cmq: warning: the command left" in done.stdout:
-        wrong.append("processes are left")
-    if status == 0 and "cmq: warning:" in done.stdout:
-        wrong.append("there is a warning")
-    return wrong, done.stdout
+        assert len(re.findall(hint, output)) <= (bug in concerned), f"the output has too much of {hint!r}:\n{output}"
+    assert "cmq: warning: the command left" not in output, output
+    assert status != 0 or "cmq: warning:" not in output, output
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("cmq", type=pathlib.Path)
-    parser.add_argument("which", choices=["sample", "bugs", "sound", "slow", *BUGS])
-    parser.add_argument("--runs", type=int, default=1, help="repeat each case this often")
-    parser.add_argument("--busy", action="store_true", help="run a busy loop for each core")
-    parser.add_argument("--verbose", action="store_true", help="show the output of every run")
-    options = parser.parse_args()
-    bugs = BUGS if options.which == "bugs" else [options.which]
-    cases = [(shop, bug) for bug in bugs for shop in SHOPS]
-    cases = options.runs * {"sample": SAMPLE, "sound": cases + SLOW, "slow": SLOW}.get(options.which, cases)
-    failed = 0
-    with contextlib.ExitStack() as stack:
-        for _ in os.sched_getaffinity(0) if options.busy else []:
-            stack.callback(subprocess.Popen(["sh", "-c", "while kill -0 $PPID; do :; done"]).kill)
-        pool = concurrent.futures.ThreadPoolExecutor(len(SHOPS))
-        stack.callback(pool.shutdown, cancel_futures=True)
-        results = pool.map(lambda case: check(options.cmq.absolute(), *case), cases)
-        for (shop, bug), (wrong, output) in zip(cases, results):
-            failed += bool(wrong)
-            print("FAIL" if wrong else "ok  ", shop, bug, "; ".join(wrong), flush=True)
-            if wrong or options.verbose:
-                print(output, flush=True)
-    print(f"shop: {len(cases) - failed} passed, {failed} failed")
-    return 1 if failed else 0
+def test_a_sound_shop_passes():
+    check("sqs-consumer", "sound")
 
 
-sys.exit(main())
+@pytest.mark.parametrize("shop, bug", [pytest.param(shop, bug, marks=[] if (shop, bug) in SAMPLE else LONG)
+                                       for bug in BUGS for shop in SHOPS])
+def test_a_planted_bug_is_explained(shop, bug):
+    check(shop, bug)
+
+
+@pytest.fixture(scope="module")
+def occupy_cores():
+    """A function whose first call starts a busy loop for each core. Until then the other cases run undisturbed."""
+    def occupy():
+        if once.acquire(blocking=False):
+            for _ in os.sched_getaffinity(0):
+                loops.spawn("sh", "-c", "while kill -0 $PPID; do :; done")
+
+    once = threading.Lock()
+    with Command() as loops:
+        yield occupy
+
+
+@LONG
+@pytest.mark.parametrize("shop, kind", [(shop, "sound") for shop in SHOPS] + SLOW)
+@pytest.mark.parametrize("run", range(1, 31), ids="run{:02}".format)
+def test_a_sound_shop_passes_on_a_busy_machine(occupy_cores, run, shop, kind):
+    occupy_cores()
+    check(shop, kind)
