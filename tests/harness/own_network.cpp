@@ -30,7 +30,7 @@ void need_own_network(const Words& launcher = {}) {
 
 }  // namespace
 
-TEST_SUITE("cli") {
+TEST_SUITE("harness") {
     SCENARIO("a port on which another test listens is closed and free in a test's own network") {
         need_own_network();
         const Broker other;
