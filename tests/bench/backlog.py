@@ -1,5 +1,10 @@
 """Counts what one node spends to receive and delete a message behind backlogs of different sizes, with callgrind.
 
+    backlog.py BINARY [--kind standard|fair|delayed|fifo] [--backlog MESSAGES]
+
+By default it counts instructions and checkpoint bytes behind 32,000, 320,000 and a million messages, in all four kinds
+of queue. It needs valgrind, and a few minutes for each row.
+
 Each backlog is filled at full speed. The node then starts again under callgrind, which counts a short stretch of
 consuming, and then the checkpoint that follows it. If `checkpoints` is above 1, a busy machine has stretched the
 run, and the column `serving` includes a checkpoint.
@@ -8,10 +13,10 @@ run, and the column `serving` includes a checkpoint.
 import argparse
 import random
 import re
-import tempfile
 from pathlib import Path
 
-from counts import Broker, ProfiledProgram, Program, connect, wait_until
+from counts import CALLGRIND, Broker, Command, client_for, connect, control_callgrind
+from waiting import attempts, wait_until
 
 WARM_UP, COUNTED = 4096, 1024  # messages
 CONNECTIONS = 32
@@ -24,22 +29,17 @@ KINDS = {
     "fifo": (["q.fifo"], lambda number, backlog: {"MessageGroupId": str(random.randrange(backlog // 4)),
                                                   "MessageDeduplicationId": str(number)}),
 }
+# After a start, a node verifies and compacts its log files, whether or not anybody consumes.
+# These are whole names: a wildcard would also match their lambdas, which would turn counting on again.
+UPKEEP = ("BackgroundWorker::scrub(unsigned long, unsigned long)", "BackgroundWorker::tidy()",
+          "StateWriter::on(cmq::engine::FindLiving)")
+LAUNCHER = [*CALLGRIND, "--instr-atstart=no", *(f"--toggle-collect=cmq::engine::{name}" for name in UPKEEP),
+            "--collect-atstart=yes"]
 
 
-class CountedProgram(ProfiledProgram):
-    def command(self, words):
-        command = super().command(words)
-        # After a start, a node verifies and compacts its log files, whether or not anybody consumes.
-        # These are whole names: a wildcard would also match their lambdas, which would turn counting on again.
-        upkeep = ("BackgroundWorker::scrub(unsigned long, unsigned long)", "BackgroundWorker::tidy()",
-                  "StateWriter::on(cmq::engine::FindLiving)")
-        toggles = (f"--toggle-collect=cmq::engine::{name}" for name in upkeep)
-        options = "--instr-atstart=no", *toggles, "--collect-atstart=yes"
-        return [command[0], *options, *command[1:]] if words[0] == "serve" else command
-
-    def instructions(self, broker, dump):
-        self.control(broker, "--dump")
-        return int(re.search(r"(?m)^totals: (\d+)", (self.home / f"profile.{dump}").read_text())[1])
+def instructions(broker, dump):
+    control_callgrind(broker, "--dump")
+    return int(re.search(r"(?m)^totals: (\d+)", (broker.cmq.home / f"profile.{dump}").read_text())[1])
 
 
 def metric(api, name):
@@ -58,18 +58,18 @@ def next_checkpoint(broker):
                               lambda: state.stat().st_mtime_ns != before and Path(f"{state}-wal").stat().st_size == 0)
 
 
-def fill(program, kind, backlog):
+def fill(cmq, kind, backlog):
     (queue, *options), properties = KINDS[kind]
     random.seed(1)
-    broker = Broker(program, "data")
-    api = broker.use()
-    program.run("clock", "freeze")
-    program.run("queue", "create", queue, "--visibility-timeout", "10m", *options)
+    broker = Broker(cmq)
+    api = client_for(broker)
+    cmq("clock", "freeze")
+    cmq("queue", "create", queue, "--visibility-timeout", "10m", *options)
     clients = [connect("sqs", broker) for _ in range(CONNECTIONS)]
     url = f"http://{api.host}/000000000000/{queue}"
     for first in range(0, backlog, 10 * CONNECTIONS):
         if first and first % DELAYED_MAX == 0:
-            program.run("clock", "advance", "16m")
+            cmq("clock", "advance", "16m")
         starts = range(first, backlog, 10)
         for client, start in zip(clients, starts):
             entries = [{"Id": str(number), "MessageBody": "x" * 100, **properties(number, backlog)}
@@ -78,8 +78,8 @@ def fill(program, kind, backlog):
         for client, _ in zip(clients, starts):
             if failed := client.read_answer().get("Failed"):
                 raise RuntimeError(f"the broker refused messages: {failed}")
-    program.run("clock", "advance", "16m")  # ends the delays and the deduplication
-    program.run("clock", "resume")
+    cmq("clock", "advance", "16m")  # ends the delays and the deduplication
+    cmq("clock", "resume")
     next_checkpoint(broker)()
     if (ready := api("GetQueueAttributes", queueName=queue)["activeMsgNum"]) != backlog:
         raise RuntimeError(f"{ready} of {backlog} messages are ready")
@@ -94,25 +94,30 @@ def consume(api, queue, left):
         left -= len(handles)
 
 
-def count(program, kind):
+def count(cmq, kind):
     """Returns the three costs for each message, and the number of checkpoints."""
     queue = KINDS[kind][0][0]
-    broker = Broker(program, "data")
-    api = broker.use()
+    broker = Broker(cmq, launcher=LAUNCHER)
+    for _ in attempts("the node to load its backlog", timeout=600):
+        if broker.port_file.exists() or broker.process.poll() is not None:
+            break
+    api = client_for(broker)
     consume(api, queue, WARM_UP - 32)
-    program.control(broker, "--instr=on")
+    control_callgrind(broker, "--instr=on")
     consume(api, queue, 32)  # Callgrind translates the code anew.
     next_checkpoint(broker)()
     checkpoints = metric(api, "cmq_flushes_total")
-    program.control(broker, "--zero")
+    control_callgrind(broker, "--zero")
     consume(api, queue, COUNTED)
     wait_for_checkpoint = next_checkpoint(broker)  # On a busy machine it may come during the dump.
-    serving = program.instructions(broker, 1)
+    serving = instructions(broker, 1)
     before = bytes_written(broker)
     wait_for_checkpoint()
     written = bytes_written(broker) - before
-    costs = [total // COUNTED for total in (serving, program.instructions(broker, 2), written)]
-    return *costs, metric(api, "cmq_flushes_total") - checkpoints
+    costs = [total // COUNTED for total in (serving, instructions(broker, 2), written)]
+    checkpoints = metric(api, "cmq_flushes_total") - checkpoints
+    broker.kill()  # A clean stop would take long under callgrind.
+    return *costs, checkpoints
 
 
 def main():
@@ -127,11 +132,9 @@ def main():
     print("|---|--:|--:|--:|--:|--:|")
     for kind in options.kind or KINDS:
         for backlog in options.backlog or (32_000, 320_000, 1_000_000):
-            with tempfile.TemporaryDirectory() as home:
-                with Program(options.binary, home) as program:
-                    fill(program, kind, backlog)
-                with CountedProgram(options.binary, home) as program:
-                    print(f"| {kind} |", *(f"{figure:,} |" for figure in (backlog, *count(program, kind))), flush=True)
+            with Command(options.binary) as cmq:
+                fill(cmq, kind, backlog)
+                print(f"| {kind} |", *(f"{figure:,} |" for figure in (backlog, *count(cmq, kind))), flush=True)
 
 
 if __name__ == "__main__":

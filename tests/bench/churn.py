@@ -6,24 +6,16 @@ Prints each node's anonymous resident memory once a minute. The default is two h
 """
 
 import sys
-import tempfile
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "releases"))
+TESTS = Path(__file__).resolve().parents[1]
+sys.path += [str(TESTS / "releases"), str(TESTS / "support")]
 
-from brokers import Broker, Endpoint, PatientClient, Program, wait_until  # noqa: E402
-
-
-def start_cluster(program):
-    first = Broker(program, "node1", "--port", "7800")
-    client = first.use()
-    nodes = [first]
-    for number in 2, 3:
-        join = "--join", "https://127.0.0.1:7800", "--token", program.run("cluster", "token").strip()
-        nodes.append(Broker(program, f"node{number}", "--port", 7790 + 10 * number, *join))
-        nodes[-1].ready()
-    return nodes, PatientClient(first.ready()["http"], client.key, client.now)
+from broker import Cluster  # noqa: E402
+from brokers import Endpoint, PatientClient  # noqa: E402
+from process import Command  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 
 def cycle(api, webhook, number):
@@ -51,8 +43,9 @@ def mebibytes(node):
 
 
 def measure(binary, minutes=120, rate=3):
-    with tempfile.TemporaryDirectory() as home, Program(binary, home) as program:
-        nodes, api = start_cluster(program)
+    with Command(binary) as cmq:
+        nodes = Cluster(cmq, variables={}).nodes
+        api = PatientClient(nodes[0].ports["http"], nodes[0].key)
         webhook = Endpoint()
         begun, cycles, failures = time.monotonic(), 0, 0
         print("| minute | cycles | failed | node 1, MiB | node 2, MiB | node 3, MiB |\n|--:|--:|--:|--:|--:|--:|")

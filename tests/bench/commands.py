@@ -1,5 +1,10 @@
 """Times the commands themselves with a development broker, beside valkey-cli and xargs, and prints a Markdown table.
 
+    commands.py BINARY PEERS
+
+`make bench-commands` runs it, and needs micromamba for Valkey. It times single commands, streams and jobs. The output
+is the first table of man/performance.md.
+
 Both servers run on this machine, keep their data in TMPDIR, and sync each write before they answer. The two commands
 of a row take turns, and the table shows their medians.
 """
@@ -12,13 +17,16 @@ import socket
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "releases"))
+TESTS = Path(__file__).resolve().parents[1]
+sys.path += [str(TESTS / "releases"), str(TESTS / "support")]
 
-from brokers import PATIENCE, Broker, Program, wait_until  # noqa: E402
+from broker import Broker  # noqa: E402
+from brokers import client_for  # noqa: E402
+from process import Command  # noqa: E402
+from waiting import TIMEOUT, wait_until  # noqa: E402
 
 SINGLES, STARTS, ROUNDS = 200, 21, 3
 LINES, FIFO_LINES, JOBS = 200_000, 50_000, 2_000
@@ -28,38 +36,36 @@ def lines(count):
     return [f"{number:099}" for number in range(count)]
 
 
-def start_valkey(program, server):
+def start_valkey(cmq, server):
     """Returns the words that begin a command of its client."""
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port = str(probe.getsockname()[1])
-    program.started.append(subprocess.Popen(
-        [server, "--bind", "127.0.0.1", "--port", port, "--appendonly", "yes", "--appendfsync", "always", "--save", "",
-         "--auto-aof-rewrite-percentage", "0"], cwd=program.home, stdout=subprocess.DEVNULL))
+    cmq.spawn(server, "--bind", "127.0.0.1", "--port", port, "--appendonly", "yes", "--appendfsync", "always",
+              "--save", "", "--auto-aof-rewrite-percentage", "0", stdout=subprocess.DEVNULL)
     client = [str(server.with_name("valkey-cli")), "-e", "-h", "127.0.0.1", "-p", port]
-    wait_until("Valkey starts",
-               lambda: subprocess.run([*client, "ping"], capture_output=True, timeout=PATIENCE).returncode == 0)
+    wait_until("Valkey starts", lambda: cmq.execute(*client, "ping", statuses=None).returncode == 0)
     return client
 
 
 class Bench:
-    def __init__(self, program, valkey):
-        self.program, self.valkey = program, valkey
+    def __init__(self, cmq, valkey):
+        self.cmq, self.valkey = cmq, valkey
         self.times = {}  # by the title of the row: those of cmq, and those of the other command
 
     def file(self, name, rows):
-        path = self.program.home / name
+        path = self.cmq.home / name
         path.write_text("".join(f"{row}\n" for row in rows))
         return path
 
     def seconds(self, words, source, printed):
         """Runs a command that reads `source`, and checks that it prints so many lines."""
-        output = self.program.home / "output"
+        output = self.cmq.home / "output"
         with open(source or os.devnull) as given, open(output, "w") as out:
-            signal.alarm(PATIENCE)  # A wait with a timeout would poll, and add a millisecond.
+            signal.alarm(TIMEOUT)  # A wait with a timeout would poll, and add a millisecond.
             begun = time.perf_counter()
-            ended = subprocess.run(words, stdin=given, stdout=out, stderr=subprocess.PIPE, env=self.program.environment,
-                                   cwd=self.program.home)
+            ended = subprocess.run(words, stdin=given, stdout=out, stderr=subprocess.PIPE, env=self.cmq.environment,
+                                   cwd=self.cmq.home)
             taken = time.perf_counter() - begun
             signal.alarm(0)
         count = output.read_bytes().count(b"\n")
@@ -69,14 +75,14 @@ class Bench:
 
     def row(self, title, words, other=None, sources=(None, None), printed=(1, 1)):
         ours, theirs = self.times.setdefault(title, ([], []))
-        ours.append(self.seconds(self.program.command(words), sources[0], printed[0]))
+        ours.append(self.seconds([self.cmq.binary, *words], sources[0], printed[0]))
         if other:
             theirs.append(self.seconds(other, sources[1], printed[1]))
 
     def singles(self):
-        self.program.run("queue", "create", "one")
+        self.cmq("queue", "create", "one")
         # The socket serves only the endpoint that the broker printed.
-        https = self.program.environment["CMQ_ENDPOINT"].replace("127.0.0.1", "localhost")
+        https = self.cmq.environment["CMQ_ENDPOINT"].replace("127.0.0.1", "localhost")
         push = [*self.valkey, "rpush", "one", "hello"]
         for _ in range(SINGLES):
             self.row("one send", ["send", "one", "hello"], push)
@@ -88,18 +94,18 @@ class Bench:
 
     def streams(self):
         pipe = [*self.valkey, "--pipe"]
-        self.program.run("queue", "create", "many")
+        self.cmq("queue", "create", "many")
         self.row(f"{LINES:,} lines in", ["send", "many", "--lines"], pipe, self.sources("many", LINES), (LINES, None))
         self.row(f"{LINES:,} lines out", ["receive", "many", "--drain"], [*self.valkey, "lpop", "many", str(LINES)],
                  printed=(LINES, LINES))
-        self.program.run("queue", "create", "fifo", "--fifo")
+        self.cmq("queue", "create", "fifo", "--fifo")
         self.row(f"a FIFO stream of {FIFO_LINES:,} lines", ["send", "fifo", "--lines", "--group", "g"], pipe,
                  self.sources("fifo", FIFO_LINES), (FIFO_LINES, None))
-        self.program.run("send", "many", "--lines", stdin="\n".join(lines(JOBS)).encode())
+        self.cmq("send", "many", "--lines", stdin="\n".join(lines(JOBS)))
         self.row(f"{JOBS:,} jobs, two at a time", ["receive", "many", "--drain", "--parallel", "2", "--", "echo"],
                  ["xargs", "-P", "2", "-n", "1", "echo"], (None, self.file("lines", lines(JOBS))), (JOBS, JOBS))
         for queue in "many", "fifo":
-            self.program.run("queue", "delete", queue, "--yes")
+            self.cmq("queue", "delete", queue, "--yes")
 
     def starts(self):
         for _ in range(STARTS):
@@ -125,16 +131,16 @@ def main():
     server = (options.peers / "valkey-server").resolve()
     if not server.exists():
         return f"Valkey comes from conda-forge, which needs micromamba. Install that, and remove {options.peers}."
-    signal.signal(signal.SIGALRM, lambda *_: sys.exit(f"a command took longer than {PATIENCE} s"))
-    with tempfile.TemporaryDirectory() as home, Program(options.binary, home) as program:
-        Broker(program, "data", "--port", "0").use()
-        bench = Bench(program, start_valkey(program, server))
+    signal.signal(signal.SIGALRM, lambda *_: sys.exit(f"a command took longer than {TIMEOUT} s"))
+    with Command(options.binary) as cmq:
+        client_for(Broker(cmq))
+        bench = Bench(cmq, start_valkey(cmq, server))
         bench.singles()
         for _ in range(ROUNDS):
             bench.streams()
         bench.starts()
     print_table(bench.times)
-    version = re.search(r"v=(\S+)", subprocess.check_output([server, "--version"], text=True, timeout=PATIENCE))[1]
+    version = re.search(r"v=(\S+)", subprocess.check_output([server, "--version"], text=True, timeout=TIMEOUT))[1]
     processor = re.search(r"model name\s*: (.*)|$", Path("/proc/cpuinfo").read_text())[1] or "unknown processor"
     print(f"\nMeasured with Valkey {version} on {len(os.sched_getaffinity(0))} cores ({processor}).")
     return 0

@@ -1,28 +1,31 @@
 """Counts the messages for each commit of one node, in two streams of the commands.
 
-A stream is fast if its requests share commits, so these budgets are lower bounds. They hold for the optimized build.
+    commits.py BINARY [--check]
+
+`make bench-cost` runs it. Each stream has 100,000 short messages, and is fast if its requests share commits. So the
+budgets are lower bounds: `cmq send --lines` of one FIFO group must reach over 200, and `cmq receive --drain` into a
+file over 250. The counts depend on timing, so the budgets hold for the optimized build on an idle machine.
 """
 
 import argparse
 import re
 import subprocess
 import sys
-import tempfile
 
-from counts import PATIENCE, ProductionBroker, Program, wait_until
+from counts import TIMEOUT, Command, ProductionBroker, client_for, wait_until
 
 MESSAGES = 100_000
 LINES = "".join(f"{number}\n" for number in range(MESSAGES))
 
 
-def messages_per_commit(program, client, words, stdin=subprocess.DEVNULL):
+def messages_per_commit(cmq, client, words, stdin=subprocess.DEVNULL):
     """Runs a command that must print a line for each message into a file."""
     def commits():
         return float(re.search(r"(?m)^cmq_log_commits_total (\S+)", client.request("GET", "/metrics")[1])[1])
 
     before = commits()
-    with open(program.home / "output", "w+") as output:
-        status = program.start(*words.split(), stdin=stdin, stdout=output).wait(PATIENCE)
+    with open(cmq.home / "output", "w+") as output:
+        status = cmq.start(*words.split(), stdin=stdin, stdout=output).wait(TIMEOUT)
         count = MESSAGES / max(commits() - before, 1)
         output.seek(0)
         if status != 0 or len(set(output)) != MESSAGES:
@@ -32,18 +35,18 @@ def messages_per_commit(program, client, words, stdin=subprocess.DEVNULL):
 
 def counts(binary):
     """Yields the name, the count and the budget of each stream."""
-    with tempfile.TemporaryDirectory() as home, Program(binary, home) as program:
-        broker = ProductionBroker(program, "data")
-        client = broker.use()
-        program.run("queue", "create", "ordered", "--fifo")
-        program.run("queue", "create", "plain")
-        program.run("send", "plain", "--lines", stdin=LINES.encode())
+    with Command(binary) as cmq:
+        broker = ProductionBroker(cmq)
+        client = client_for(broker)
+        cmq("queue", "create", "ordered", "--fifo")
+        cmq("queue", "create", "plain")
+        cmq("send", "plain", "--lines", stdin=LINES)
         wait_until("the broker has written its spare log files", broker.has_spare_log_files)
-        (program.home / "input").write_text(LINES)
-        with open(program.home / "input") as lines:
-            count = messages_per_commit(program, client, "send ordered --lines --group g", lines)
+        (cmq.home / "input").write_text(LINES)
+        with open(cmq.home / "input") as lines:
+            count = messages_per_commit(cmq, client, "send ordered --lines --group g", lines)
         yield "send of one group", count, 200
-        yield "receive --drain", messages_per_commit(program, client, "receive plain --drain"), 250
+        yield "receive --drain", messages_per_commit(cmq, client, "receive plain --drain"), 250
 
 
 def main():

@@ -1,16 +1,21 @@
 """Counts the bytes that one node's compaction writes for a round trip of 1 KiB, while another queue retains a little.
 
+    compaction.py BINARY [--check]
+
+`make bench-cost` runs it. It fills two segments with round trips, and counts the bytes of all body files that are
+written. Its budget is BUDGET below.
+
 The busy queue has no rewind. For every 128 of its messages, one passes through a queue that has: 40 a second of 5,120.
 The load is fixed in messages, not in time, so the count repeats on a busy machine, too.
+tests/simulation/retention.cpp has the same load in virtual time.
 """
 
 import argparse
 import contextlib
 import sys
-import tempfile
 import threading
 
-from counts import BODY, TOLERANCE, ProductionBroker, Program, wait_until
+from counts import BODY, TOLERANCE, Command, ProductionBroker, client_for, wait_until
 from counts_clients import Tcp
 
 BUDGET = 10.0  # bytes for a round trip; files grow by whole pages, so the count varies a little
@@ -57,14 +62,14 @@ def body_file_sizes(log):
 
 
 def bytes_per_round_trip(binary):
-    with tempfile.TemporaryDirectory() as home, Program(binary, home) as program:
-        broker = ProductionBroker(program, "data")
-        broker.use()
-        program.run("queue", "create", "busy", "--rewind", "0s")
-        program.run("queue", "create", "retaining", "--rewind", "1h")
+    with Command(binary) as cmq:
+        broker = ProductionBroker(cmq)
+        client_for(broker)
+        cmq("queue", "create", "busy", "--rewind", "0s")
+        cmq("queue", "create", "retaining", "--rewind", "1h")
         wait_until("the broker has written its spare log files", broker.has_spare_log_files)
         log = next(broker.data.glob("**/pool")).parent
-        client, round_trips = Client(broker.ready()["tcp"], broker.use().key), 0
+        client, round_trips = Client(broker.ports["tcp"], broker.key), 0
         with body_file_sizes(log) as sizes:
             while len({file.stem for file in log.iterdir() if file.suffix in (".seg", ".body")}) <= SEGMENTS:
                 for _ in range(BURSTS_PER_RETAINED):

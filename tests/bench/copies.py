@@ -1,7 +1,14 @@
 """Counts how often the nodes of a cluster of three copy a large body in a round trip.
 
-A preloaded library sums the bytes that pass through memcpy and memmove, and those of memset. The counts are those bytes
-divided by the size of the body. Requests go to the leader in fixed bursts over one connection.
+    copies.py BINARY [--protocol tcp|http|sqs] [--size BYTES] [--burst REQUESTS] [--callers] [--check]
+
+`make bench-cost` runs it. A preloaded library sums the bytes that pass through memcpy and memmove (`copied`), and those
+of memset (`zeroed`). The counts are those bytes divided by the size of the body, for the leader and for a follower.
+They hardly depend on the build. Requests go to the leader over one connection, by default in bursts of 8 with bodies of
+64 KiB. --callers shows who copies.
+
+budgets.txt records the copies. With --check, as in `make test-long`, the run fails if one exceeds its budget by more
+than 5 %. Lower the budget when you lower a count.
 """
 
 import argparse
@@ -11,12 +18,11 @@ import re
 import struct
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
-from counts import BUDGETS, HERE, TOLERANCE, ProductionBroker, make_round_trips
+from counts import BUDGETS, HERE, TOLERANCE, Command, ProductionBroker, client_for, make_round_trips
 from counts_clients import CLIENTS, connect
-from brokers import PATIENCE, Program, wait_until
+from waiting import TIMEOUT, wait_until
 
 SOURCE = HERE.parent / "support/counted_copies_preload.c"
 SITE = struct.Struct("2Q12Q")  # the library's Site
@@ -26,16 +32,9 @@ WARM_UP_BYTES, COUNTED_BYTES = 8 << 20, 32 << 20
 
 
 class CountedBroker(ProductionBroker):
-    def __init__(self, program, name):
-        self.sites_file = program.home / f"{name}.sites"
-        super().__init__(program, name)
-
-    def make_directory(self):
-        if "CMQ_ENDPOINT" not in self.program.environment:
-            return super().make_directory()
-        self.program.run("cluster", "join", self.program.environment["CMQ_ENDPOINT"], "--port", "0",
-                         "--token", self.program.run("cluster", "token").strip(), "--data", self.data)
-        return "http|tcp"
+    def __init__(self, cmq, name, library, joins):
+        self.sites_file = cmq.home / f"{name}.sites"
+        super().__init__(cmq, name, joins, variables={"LD_PRELOAD": library, "COUNTED_COPIES": self.sites_file})
 
     def sites(self):
         """Returns the bytes so far, by kind and call stack."""
@@ -50,49 +49,34 @@ class CountedBroker(ProductionBroker):
             for start, end, path in mapped:
                 offset = address - 1 - starts.setdefault(path, int(start, 16))
                 if int(start, 16) <= address < int(end, 16):
-                    names.append(hex(offset) if path == os.path.realpath(self.program.binary) else Path(path).name)
+                    names.append(hex(offset) if path == os.path.realpath(self.cmq.binary) else Path(path).name)
         offsets = [name for name in names if name.startswith("0x")]
-        lines = subprocess.check_output(["addr2line", "-Cfipe", self.program.binary, *offsets], input="", text=True,
-                                        timeout=PATIENCE)
+        lines = subprocess.check_output(["addr2line", "-Cfipe", self.cmq.binary, *offsets], input="", text=True,
+                                        timeout=TIMEOUT)
         ours = re.findall(r"(?m)^(?: \(inlined by\) )?cmq::([\w:]+)", lines.replace("(anonymous namespace)::", ""))
         libraries = [name.split(".")[0] for name in names if re.match("lib(ssl|crypto|sqlite)", name)]
         return " < ".join(libraries[:1] + ours[:3])
 
 
-class CountedProgram(Program):
-    """Runs `cmq serve` with the library."""
-
-    def __init__(self, binary, home):
-        super().__init__(binary, home)
-        self.library = self.home / "counted_copies.so"
-        subprocess.run([*(os.environ.get("CC") or "cc").split(), "-shared", "-fPIC", "-O1", "-fno-builtin", "-o",
-                        self.library, SOURCE, "-ldl"], check=True, timeout=PATIENCE)
-
-    def command(self, words):
-        if words[0] != "serve":
-            return super().command(words)
-        sites = words[words.index("--port-file") + 1].with_suffix(".sites")
-        return ["env", f"LD_PRELOAD={self.library}", f"COUNTED_COPIES={sites}", *super().command(words)]
-
-
-def start_cluster(program):
+def start_cluster(cmq):
     """Returns the leader and a follower."""
-    nodes = [CountedBroker(program, "leader")]
-    nodes[0].use()
-    for name in "second", "third":
-        nodes.append(CountedBroker(program, name))
-        nodes[-1].ready()
-    wait_until("three replicas are in sync", lambda: program.json("cluster", "status")["copies_in_sync"] == 3)
+    library = cmq.home / "counted_copies.so"
+    subprocess.run([*(os.environ.get("CC") or "cc").split(), "-shared", "-fPIC", "-O1", "-fno-builtin", "-o", library,
+                    SOURCE, "-ldl"], check=True, timeout=TIMEOUT)
+    nodes = [CountedBroker(cmq, "leader", library, joins=False)]
+    client_for(nodes[0])
+    nodes += [CountedBroker(cmq, name, library, joins=True).ready() for name in ("second", "third")]
+    wait_until("three replicas are in sync", lambda: cmq.json("cluster", "status")["copies_in_sync"] == 3)
     wait_until("the nodes have written their spare log files", lambda: all(n.has_spare_log_files() for n in nodes))
-    program.run("queue", "create", "q", "--visibility-timeout", "10m", "--max-message-size", "1MiB")
+    cmq("queue", "create", "q", "--visibility-timeout", "10m", "--max-message-size", "1MiB")
     return nodes[:2]
 
 
 def measure(options, protocol):
     """Prints the counts, and returns the copies of the leader and of a follower."""
     body = ('{"text": "' + "0123456789abcdef" * options.size)[:options.size - 2] + '"}'
-    with tempfile.TemporaryDirectory() as home, CountedProgram(options.binary, home) as program:
-        nodes = start_cluster(program)
+    with Command(options.binary) as cmq:
+        nodes = start_cluster(cmq)
         client, burst_bytes = connect(protocol, nodes[0]), options.burst * len(body)
         make_round_trips(client, WARM_UP_BYTES // burst_bytes, options.burst, body)
         before, bursts = [node.sites() for node in nodes], max(1, COUNTED_BYTES // burst_bytes)

@@ -1,7 +1,16 @@
 """Counts one node's instructions and allocations for a round trip of a message of 1 KiB, with callgrind.
 
-Sends, receives and deletes go in fixed bursts over one connection, so the counts repeat on a busy machine, too.
-Hashing is counted apart, because OpenSSL chooses its code by the processor.
+    counts.py BINARY PROFILES [--protocol tcp|http|sqs] [--check]
+
+`make bench-cost` runs it. Timings vary too much to show a small gain, so judge a change to the request path by these
+counts. 2,048 messages are sent, received and deleted over one connection, in bursts of 32 pipelined requests. The
+counts repeat within about 2 %, also on a busy machine.
+
+Instructions in OpenSSL have their own column, `hashing`, because it chooses its code by the processor. The kernel's are
+not counted. To see where the others go, run `callgrind_annotate build/bench-cost/tcp.callgrind`.
+
+budgets.txt records the counts for each compiler. With --check, as in `make test-long`, the run fails if a count exceeds
+its budget by more than 5 %, or if the compiler has no budget. Lower the budget when you lower a count.
 """
 
 import argparse
@@ -11,14 +20,16 @@ import re
 import shutil
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path += [str(HERE.parent / "releases"), str(HERE.parent / "api")]
+sys.path += [str(HERE.parent / folder) for folder in ("releases", "api", "support")]  # also for importers of this file
 
-from brokers import PATIENCE, Broker, Program, wait_until  # noqa: E402
+from broker import Broker  # noqa: E402
+from brokers import client_for  # noqa: E402
 from counts_clients import CLIENTS, connect  # noqa: E402
+from process import Command  # noqa: E402
+from waiting import TIMEOUT, wait_until  # noqa: E402
 
 BUDGETS = HERE / "budgets.txt"
 TOLERANCE = 1.05
@@ -26,32 +37,25 @@ BURST, WARM_UP_BURSTS, COUNTED_BURSTS = 32, 8, 64
 BODY = "0123456789abcdef" * 64
 # These call each other, and only the outermost call counts.
 ALLOCATOR = re.compile(r"malloc|calloc|realloc|aligned_alloc|\w*memalign.*")
+CALLGRIND = ["valgrind", "-q", "--tool=callgrind", "--callgrind-out-file=profile"]
 
 
-class ProfiledProgram(Program):
-    """Runs `cmq serve` under callgrind."""
-
-    def command(self, words):
-        callgrind = ["valgrind", "-q", "--tool=callgrind", "--callgrind-out-file=profile"]
-        return (callgrind if words[0] == "serve" else []) + super().command(words)
-
-    def control(self, broker, option):
-        subprocess.run(["callgrind_control", option, str(broker.process.pid)], env=self.environment, check=True,
-                       capture_output=True, timeout=PATIENCE)
+def control_callgrind(broker, option):
+    broker.cmq.execute("callgrind_control", option, broker.process.pid)
 
 
 class ProductionBroker(Broker):
-    """Unlike a development broker, it verifies the signatures of SQS requests."""
+    """Unlike a development broker, it verifies the signatures of SQS requests. With `joins`, it is a further node."""
 
-    def make_directory(self):
-        """Returns a pattern of the listeners that may take any free port."""
-        self.program.run("init", self.data)
-        return "https|http|tcp|peer"
-
-    def set_up(self):
-        listeners, file = self.make_directory(), self.data / "cmq.yaml"
-        file.write_text(re.sub(rf"(?m)^( *)#?(({listeners})_port):.*", r"\1\2: 0", file.read_text()))
-        return "--config", file
+    def __init__(self, cmq, name="data", joins=False, **options):
+        if joins:
+            cmq("cluster", "join", cmq.environment["CMQ_ENDPOINT"], "--port", "0",
+                "--token", cmq("cluster", "token").strip(), "--data", cmq.home / name)
+        else:
+            cmq("init", cmq.home / name)
+        on_any_port, file = "http|tcp" if joins else "https|http|tcp|peer", cmq.home / name / "cmq.yaml"
+        file.write_text(re.sub(rf"(?m)^( *)#?(({on_any_port})_port):.*", r"\1\2: 0", file.read_text()))
+        super().__init__(cmq, "--config", file, name=name, dev=False, **options)
 
     def has_spare_log_files(self):
         return sum(file.name.isdigit() for file in self.data.glob("**/pool/*")) >= 2
@@ -67,17 +71,17 @@ def make_round_trips(client, bursts, burst=BURST, body=BODY):
 
 
 def write_profile(binary, protocol, target):
-    with tempfile.TemporaryDirectory() as home, ProfiledProgram(binary, home) as program:
-        broker = ProductionBroker(program, "data")
-        broker.use()
-        program.run("queue", "create", "q", "--visibility-timeout", "10m")
+    with Command(binary) as cmq:
+        broker = ProductionBroker(cmq, launcher=CALLGRIND)
+        client_for(broker)
+        cmq("queue", "create", "q", "--visibility-timeout", "10m")
         wait_until("the broker has written its spare log files", broker.has_spare_log_files)
         client = connect(protocol, broker)  # Only now, because the broker closes a silent connection.
         make_round_trips(client, WARM_UP_BURSTS)
-        program.control(broker, "--zero")
+        control_callgrind(broker, "--zero")
         make_round_trips(client, COUNTED_BURSTS)
-        program.control(broker, "--dump")
-        shutil.copy(Path(home, "profile.1"), target)
+        control_callgrind(broker, "--dump")
+        shutil.copy(cmq.home / "profile.1", target)
 
 
 def counts_in(profile):
@@ -100,7 +104,7 @@ def counts_in(profile):
 
 def compiler_of(binary):
     """Returns a name such as clang-16-x86_64. The C library's start-up code names GCC in every binary."""
-    comments = subprocess.check_output(["readelf", "-p", ".comment", binary], text=True, timeout=PATIENCE)
+    comments = subprocess.check_output(["readelf", "-p", ".comment", binary], text=True, timeout=TIMEOUT)
     found = re.search(r"(clang) version (\d+)", comments) or re.search(r"(GCC): \(.*\) (\d+)", comments)
     return f"{found[1].lower()}-{found[2]}-{platform.machine()}" if found else "unknown"
 

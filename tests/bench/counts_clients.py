@@ -11,7 +11,7 @@ import struct
 import sys
 import time
 
-from brokers import PATIENCE
+from waiting import TIMEOUT
 
 
 class Client:
@@ -19,7 +19,7 @@ class Client:
 
     def __init__(self, port, key):
         self.host, self.key = f"127.0.0.1:{port}", key
-        self.socket = socket.create_connection(("127.0.0.1", port), PATIENCE)
+        self.socket = socket.create_connection(("127.0.0.1", port), TIMEOUT)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb")
 
@@ -129,4 +129,4 @@ CLIENTS = {"tcp": Tcp, "http": Http, "sqs": Sqs}
 
 def connect(protocol, broker):
     kind = CLIENTS[protocol]
-    return kind(broker.ready()[kind.listener], broker.use().key)
+    return kind(broker.ports[kind.listener], broker.key)

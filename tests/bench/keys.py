@@ -2,18 +2,21 @@
 
 Usage: keys.py BINARY [KEYS ...]
 
-BINARY may be of any release that has keys. It runs as one development broker on loopback.
+KEYS are 100, 1,000 and 10,000 by default. BINARY may be of any release that has keys. It runs as one development broker
+on loopback.
 """
 
 import statistics
 import sys
-import tempfile
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "releases"))
+TESTS = Path(__file__).resolve().parents[1]
+sys.path += [str(TESTS / "releases"), str(TESTS / "support")]
 
-from brokers import Broker, Program  # noqa: E402
+from broker import Broker  # noqa: E402
+from brokers import client_for  # noqa: E402
+from process import Command  # noqa: E402
 
 ROUNDS = 100
 ACTIONS = "CreateKey", "SetKey", "DeleteKey"
@@ -37,8 +40,8 @@ def median_times(client, terms):
 
 
 def measure(binary, sizes, grants):
-    with tempfile.TemporaryDirectory() as home, Program(binary, home) as program:
-        client = Broker(program, "data", "--port", "0").use()
+    with Command(binary) as cmq:
+        client = client_for(Broker(cmq))
         client("CreateNamespace", namespaceName="team")
         terms = {"namespace": "team", "allow": [f"send:queue-{at}" for at in range(grants)]}
         for present, size in zip([1, *sizes], sizes):

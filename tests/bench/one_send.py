@@ -1,6 +1,12 @@
 """Counts the instructions of one `cmq send` to a development broker, from the start of the process to its end.
 
+    one_send.py PROFILES BINARY... [--check]
+
 The command finds the broker in two ways: through variables, as under `cmq with`, and through a context.
+
+The binary of `make` must stay below 20 million instructions, and that of the packages below 9 million.
+`make bench-cost` counts the former, and the latter with ARGS=--check or after `make package`. Its profiles are
+build/bench-cost/send-*.callgrind.
 """
 
 import argparse
@@ -8,39 +14,41 @@ import re
 import shutil
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "releases"))
+TESTS = Path(__file__).resolve().parents[1]
+sys.path += [str(TESTS / "releases"), str(TESTS / "support")]
 
-from brokers import PATIENCE, Broker, Program  # noqa: E402
+from broker import Broker  # noqa: E402
+from brokers import client_for  # noqa: E402
+from process import Command  # noqa: E402
+from waiting import TIMEOUT  # noqa: E402
 
 BUDGETS = {"make": 20_000_000, "package": 9_000_000}
 
 
 def build_of(binary):
     """Only the binary of the packages has OpenSSL inside."""
-    needed = subprocess.check_output(["readelf", "--dynamic", binary], text=True, timeout=PATIENCE)
+    needed = subprocess.check_output(["readelf", "--dynamic", binary], text=True, timeout=TIMEOUT)
     return "make" if "libcrypto" in needed else "package"
 
 
-def count(program, profile):
-    program.run("send", "q", "hello")  # The first command of a context also writes the list of nodes.
-    subprocess.run(["valgrind", "-q", "--tool=callgrind", f"--callgrind-out-file={profile}", program.binary,
-                    "send", "q", "hello"], env=program.environment, cwd=program.home, check=True,
-                   stdout=subprocess.DEVNULL, timeout=PATIENCE)
+def count(cmq, profile):
+    cmq("send", "q", "hello")  # The first command of a context also writes the list of nodes.
+    cmq.execute("valgrind", "-q", "--tool=callgrind", f"--callgrind-out-file={profile}",
+                cmq.binary, "send", "q", "hello", stdout=subprocess.DEVNULL)
     return int(re.search(r"(?m)^summary: (\d+)", profile.read_text())[1])
 
 
 def measure(binary, profile):
-    with tempfile.TemporaryDirectory() as home, Program(binary, home) as program:
-        without_variables = dict(program.environment)
-        Broker(program, "data", "--port", "0", "--queue", "q").use()
-        by_variables = count(program, profile)
-        program.run("context", "add", "bench")
-        program.run("context", "use", "bench")
-        program.environment = without_variables
-        return by_variables, count(program, profile)
+    with Command(binary) as cmq:
+        without_variables = dict(cmq.environment)
+        client_for(Broker(cmq, "--queue", "q"))
+        by_variables = count(cmq, profile)
+        cmq("context", "add", "bench")
+        cmq("context", "use", "bench")
+        cmq.environment = without_variables
+        return by_variables, count(cmq, profile)
 
 
 def main():

@@ -3,18 +3,28 @@
 #
 #     peers.sh BINARY PEER_LOAD SQS_LOAD BARE_LOG PEERS
 #
+# `make bench-peers` runs it, and needs no root. PEERS is build/peers, with RabbitMQ 4, NATS and Valkey 9 from
+# conda-forge. Without micromamba, Valkey is left out and Debian's packages are unpacked there, as for NATS if the
+# channel lacks it; the output names the versions. Valkey takes part only in sends. The bare replicated log is the limit.
+#
 #   ROUNDS (3)         the tables show their medians
 #   SECONDS_EACH (4)   of each run in a round
-#   LONG_SECONDS (60)  of the long run, which comes once, after the rounds; 0 leaves it out
-#   ROWS (all)         a regular expression for the names of the loads below; ROWS=shape selects six of them
+#   LONG_SECONDS (60)  of the long runs, one each of RabbitMQ and cmq, after the rounds; 0 leaves them out
+#   ROWS (all)         a regular expression for the names of the loads below, such as '64 x 1'; ROWS=shape selects the
+#                      six with different numbers of clients and body sizes
 #   SYSTEMS (all)      a regular expression for RabbitMQ, RabbitMQ-TLS, limit, Valkey, NATS, and cmq's TCP, HTTPS, HTTP and SQS
-#   CLIENT (BINARY)    the build whose `cmq bench` makes the load
-#   COPIES (in-sync)   or majority: on which disks a message of cmq, and of the bare log, is before it is acknowledged
-#   RESULTS (build/bench-peers)  the directory for results.jsonl, tables.md and throughput.svg
+#   CLIENT (BINARY)    the build whose `cmq bench` makes the load; to compare two builds, give both runs the same
+#   COPIES (in-sync)   with majority, cmq and the bare log acknowledge a send when two replicas have synced it, in all
+#                      rows instead of one
+#   RESULTS (build/bench-peers)  the directory for results.jsonl, tables.md and throughput.svg; each run replaces them
 #   TMPDIR             must be on the disk in question; the long run needs 300 MB there for each second
 #
 # Each system gets new nodes in each round, and no other nodes run meanwhile. Each run gets a new queue, and begins
-# when the nodes are idle. Exits with 1, after the tables, if a run had errors. Leaves nothing running.
+# when the nodes are idle. All listen on loopback. Compare only figures from the same run, on a quiet machine.
+# A failed run shows in the tables with its cause, and the script then exits with 1. Leaves nothing running.
+#
+# `peers_report.py build/bench-peers/results.jsonl` makes the tables and the chart again. To update man/performance.md,
+# copy the tables into it, and the chart to man/.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 [ $# = 5 ] || { echo 'usage: peers.sh BINARY PEER_LOAD SQS_LOAD BARE_LOG PEERS' >&2; exit 2; }

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # What seven nodes on this machine cost and carry, and how long a split and healing take: shards.sh BINARY
 #
+# `make bench-shards` runs it. It shows the cost of a forwarded request, and one shard beside two.
+#
 # SECONDS_EACH (3) for each run, ROUNDS (3) of which the median is shown, BACKLOG (300000) messages of 1 KiB that a split
 # and healing copy. LAUNCHER stands before the command of each node, and can limit its share of the CPU, as
 # `systemd-run --user --scope -p CPUQuota=10%` does. Leaves nothing running and no files.

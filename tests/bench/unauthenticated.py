@@ -8,13 +8,14 @@ twice as much, or half as much with an unknown key id, for which the body need n
 
 import runpy
 import sys
-import tempfile
 from pathlib import Path
 
 TESTS = Path(__file__).resolve().parents[1]
-sys.path += [str(TESTS / "releases"), str(TESTS / "api")]
+sys.path += [str(TESTS / folder) for folder in ("releases", "api", "support")]
 
-from brokers import Broker, Program  # noqa: E402
+from broker import Broker  # noqa: E402
+from brokers import client_for  # noqa: E402
+from process import Command  # noqa: E402
 
 ROUNDS, TIMES = 4, 8
 
@@ -25,7 +26,7 @@ def cpu_milliseconds(pid):
 
 def measure(broker):
     """Returns the mean milliseconds of each request."""
-    client = broker.use()
+    client = client_for(broker)
     client("CreateQueue", queueName="q")
     sys.argv[1:] = [client.host, *client.key]
     test = runpy.run_path(str(TESTS / "api/unauthenticated.py"))
@@ -42,8 +43,8 @@ def measure(broker):
 
 
 def main(binary):
-    with tempfile.TemporaryDirectory() as home, Program(binary, home) as program:
-        means = measure(Broker(program, "data", "--port", "0"))
+    with Command(binary) as cmq:
+        means = measure(Broker(cmq))
     for name, spent in means.items():
         print(f"{spent:8.2f} ms  {name}")
     costly = [name for name, spent in means.items() if spent >= means["signed"] * (0.5 if "unknown id" in name else 2)]

@@ -1,7 +1,16 @@
 """Counts the voluntary context switches of running nodes for wakeups.sh, while one client sends one message at a time.
 
-What timers cause is measured on the idle nodes, and subtracted. The log's writer has no budget, because the file system
-decides how often a sync sleeps.
+With few clients, a send spends much of its time in waking threads, so `make bench-cost` runs this for 1,000 sends on
+three nodes. What timers cause is measured on the idle nodes, and subtracted.
+
+    the leader, except its writer  budget 4: the request, two acknowledgements, and the answer if another thread
+                                   completed the send
+    a follower, except its writer  budget 1: the entry
+    each writer                    no budget: the entry, and two or three times inside the write and the sync, depending
+                                   on the file system
+
+The leader's count depends on which event comes last, and on which event loops the connections have, so its budget is an
+upper bound. With --check, as in `make test-long`, the run fails if a count exceeds its budget by more than 0.5.
 """
 
 import argparse
@@ -13,8 +22,6 @@ import time
 from pathlib import Path
 
 SENDS, IDLE_SECONDS, TIMEOUT_SECONDS = 1000, 2, 300
-# The leader wakes for the request, for each follower's acknowledgement, and to answer on the client's event loop.
-# A follower wakes for the entry.
 BUDGETS = {"leader": 4, "follower": 1}
 TOLERANCE = 0.5  # of a wake-up, so that one more for each send fails
 

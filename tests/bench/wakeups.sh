@@ -3,6 +3,7 @@
 #
 #     wakeups.sh BINARY [--check]
 #
+# wakeups.py has the method and the budgets.
 # With --check, exits with 1 if a count exceeds its budget. Leaves nothing running and no files.
 set -euo pipefail
 [[ $# = 1 || ($# = 2 && $2 = --check) ]] || { echo 'usage: wakeups.sh BINARY [--check]' >&2; exit 2; }

@@ -1,6 +1,10 @@
 """Counts the bytes on the wire for each byte of a large JSON body, in both directions over HTTPS.
 
+    wire_bytes.py BINARY [--check]
+
+`make bench-cost` runs it. The bodies have 1 MB, and the loads are one message, a stream, and `cmq bench`.
 The commands reach the broker through a relay that counts, so the handshakes and the records of TLS are included.
+With --check, as in `make test-long`, the run fails if a byte of a body takes 1.05 bytes or more in either direction.
 """
 
 import argparse
@@ -10,11 +14,10 @@ import select
 import socket
 import socketserver
 import sys
-import tempfile
 import threading
 from urllib.parse import urlsplit
 
-from counts import PATIENCE, ProductionBroker, Program
+from counts import TIMEOUT, Command, ProductionBroker, client_for
 
 BUDGET = 1.05  # of which nothing more is tolerated
 STREAM = 16  # messages
@@ -29,9 +32,9 @@ class Relay(socketserver.ThreadingTCPServer):
 
     class Handler(socketserver.BaseRequestHandler):
         def handle(self):
-            with contextlib.suppress(OSError), socket.create_connection(self.server.target, PATIENCE) as broker:
+            with contextlib.suppress(OSError), socket.create_connection(self.server.target, TIMEOUT) as broker:
                 ways = {self.request: (broker, "to the broker"), broker: (self.request, "from the broker")}
-                while ready := select.select(list(ways), [], [], PATIENCE)[0]:
+                while ready := select.select(list(ways), [], [], TIMEOUT)[0]:
                     if not (piece := ready[0].recv(1 << 16)):
                         return
                     sink, direction = ways[ready[0]]
@@ -49,27 +52,25 @@ class Relay(socketserver.ThreadingTCPServer):
                 for direction in ("to the broker", "from the broker")]
 
 
-def send_and_receive(program, count, send, receive):
+def send_and_receive(cmq, count, send, receive):
     lines = (BODY + b"\n") * count
-    program.run("send", "q", *send, stdin=lines)
-    if program.run("receive", "q", *receive).encode() != lines:
+    cmq("send", "q", *send, stdin=lines)
+    if cmq("receive", "q", *receive, stdin=b"") != lines:
         raise RuntimeError("the bodies came back changed")
 
 
 def counts_of(binary):
     """Yields the name of each load, and its counts to and from the broker."""
-    with tempfile.TemporaryDirectory() as home, Program(binary, home) as program:
-        broker = ProductionBroker(program, "data")
-        broker.use()
-        program.run("queue", "create", "q", "--max-message-size", "1MiB")
-        with Relay(urlsplit(program.environment["CMQ_ENDPOINT"]).port) as relay:
-            program.environment["CMQ_ENDPOINT"] = f"https://127.0.0.1:{relay.server_address[1]}"
-            send_and_receive(program, 1, [], [])
+    with Command(binary) as cmq:
+        client_for(ProductionBroker(cmq))
+        cmq("queue", "create", "q", "--max-message-size", "1MiB")
+        with Relay(urlsplit(cmq.environment["CMQ_ENDPOINT"]).port) as relay:
+            cmq.environment["CMQ_ENDPOINT"] = f"https://127.0.0.1:{relay.server_address[1]}"
+            send_and_receive(cmq, 1, [], [])
             yield "one message", relay.take_counts(len(BODY))
-            send_and_receive(program, STREAM, ["--lines"], ["--drain"])
+            send_and_receive(cmq, STREAM, ["--lines"], ["--drain"])
             yield "a stream", relay.take_counts(STREAM * len(BODY))
-            program.run("bench", "--queue", "q", "--senders", 1, "--receivers", 1, "--count", STREAM,
-                        "--size", len(BODY))
+            cmq("bench", "--queue", "q", "--senders", 1, "--receivers", 1, "--count", STREAM, "--size", len(BODY))
             yield "cmq bench", relay.take_counts(STREAM * len(BODY))
             relay.shutdown()
 

@@ -8,15 +8,16 @@ What the binary prints is taken from the binary. The APIs' errors and the limits
 
 import re
 import sys
-import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/releases"))
+sys.path += [str(ROOT / "tests/releases"), str(ROOT / "tests/support")]
 
-from brokers import Broker, Program  # noqa: E402
+from broker import Broker  # noqa: E402
+from brokers import client_for  # noqa: E402
 from constants import limits  # noqa: E402
 from interface import sections  # noqa: E402
+from process import Command  # noqa: E402
 
 STRINGS = r'((?:"[^"]*"\s*)+)'
 # The labels of the metrics that may have no sample on a new broker.
@@ -58,8 +59,8 @@ def tagged(section):
     return re.findall(r"^\.TP\n\.BI? (.*)\n((?:[^.].*\n?)*)", section, re.M)
 
 
-def exit_codes(program):
-    codes = program.json("help", "exit-codes")["exit_codes"]
+def exit_codes(cmq):
+    codes = cmq.json("help", "exit-codes")["exit_codes"]
     return table(["Status", "Meaning"], ([one["status"], escaped(one["meaning"])] for one in codes))
 
 
@@ -89,9 +90,9 @@ def labels_of(name, page):
     sys.exit(f"{__file__}: {name} has no sample; add its labels to UNSAMPLED")
 
 
-def metrics(program):
-    broker = Broker(program, "data", "--port", "0", "--queue", "orders")
-    page = broker.use().request("GET", "/metrics")[1]
+def metrics(cmq):
+    broker = Broker(cmq, "--queue", "orders")
+    page = client_for(broker).request("GET", "/metrics")[1]
     broker.stop()
     types = dict(re.findall(r"^# TYPE (\w+) (\w+)", page, re.M))
     for name, meaning in sorted(re.findall(r"^# HELP (\w+) (.*)", page, re.M)):
@@ -152,16 +153,16 @@ def amazon_errors():
         yield code(name), status or 400, code(query), code(sns)
 
 
-def tables(program, pages):
+def tables(cmq, pages):
     return {
-        "exit-codes": exit_codes(program),
+        "exit-codes": exit_codes(cmq),
         "cmq-errors": table(["Number", "Code", "Exit status", "Message", "What commands say instead"], cmq_errors()),
         "v3-errors": table(["Name", "Numbers"], v3_errors()),
         "amazon-errors": table(["Name", "HTTP status", "In the Query protocol", "In SNS"], amazon_errors()),
         "server-keys": table(["Key", "Value", "Default", "Meaning"], server_keys(pages)),
         "client-variables": table(["Variable", "Meaning"], client_variables(pages)),
         "serve-variables": table(["Variable", "Option"], serve_variables(pages)),
-        "metrics": table(["Metric", "Type", "Labels", "Meaning"], metrics(program)),
+        "metrics": table(["Metric", "Type", "Labels", "Meaning"], metrics(cmq)),
         "alerts": table(["Alert", "Summary"], alerts()),
         "limits": limits(),
     }
@@ -170,11 +171,11 @@ def tables(program, pages):
 def generated(binary):
     """Returns the right text of each file; None for one that should not exist."""
     files = {file: None for folder in ("man/man1", "completions") for file in (ROOT / folder).iterdir()}
-    with tempfile.TemporaryDirectory() as home, Program(binary, home) as program:
+    with Command(binary) as cmq:
         for command, pattern, folder in (("man", "*.1", "man/man1"), ("completions", "*", "completions")):
-            program.run("docs", command, command)
-            files.update({ROOT / folder / file.name: file.read_text() for file in Path(home, command).glob(pattern)})
-        texts = tables(program, Path(home, "man"))
+            cmq("docs", command, command)
+            files.update({ROOT / folder / file.name: file.read_text() for file in (cmq.home / command).glob(pattern)})
+        texts = tables(cmq, cmq.home / "man")
     files[ROOT / "src/daemon/console/data/error_sentences.js"] = console_sentences()
     unused = set(texts)
 

@@ -1,4 +1,4 @@
-"""Runs the brokers and commands of one binary, and calls the APIs. Works with every release."""
+"""Calls the APIs of a broker, and accepts its pushes. Works with every release."""
 
 import base64
 import copy
@@ -7,135 +7,25 @@ import hmac
 import http.client
 import http.server
 import json
-import os
-import subprocess
-import sys
 import threading
 import time
-from pathlib import Path
 from urllib.parse import urlencode
 
-CLOCK_SOURCE = Path(__file__).resolve().parents[1] / "support/faked_clock_preload.c"
-PATIENCE = 300  # seconds that any one wait may take; only a safety net
+from waiting import TIMEOUT, wait_until
 
 
-def faked_clock(directory, offset):
-    """Returns the variables that move the wall clock of a program by `offset` seconds."""
-    library, link = directory / "clock.so", directory / "clock"
-    if not library.exists():
-        compiler = (os.environ.get("CC") or "cc").split()
-        subprocess.run([*compiler, "-shared", "-fPIC", "-O1", "-o", library, CLOCK_SOURCE, "-ldl"], check=True,
-                       timeout=PATIENCE)
-    link.unlink(missing_ok=True)
-    link.symlink_to(str(offset))
-    return {"LD_PRELOAD": str(library), "FAKED_CLOCK": str(link), "ASAN_OPTIONS": "verify_asan_link_order=0"}
-
-
-def wait_until(what, holds):
-    """Returns the first true result of `holds`."""
-    deadline = time.monotonic() + PATIENCE
-    while not (result := holds()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"still not: {what}")
-        time.sleep(0.05)
-    return result
-
-
-def show_signs_of_life():
-    """Prints dots, because tests/support/process.h gives up on a silent program before a wait here does."""
-    def tick():
-        while True:
-            time.sleep(10)
-            os.write(sys.stderr.fileno(), b".")
-    threading.Thread(target=tick, daemon=True).start()
-
-
-class Program:
-    """A binary with a private home directory, and a clock that is `offset` seconds off."""
-
-    def __init__(self, binary, home, offset=0):
-        self.binary = os.path.abspath(binary)
-        self.home = Path(home)
-        self.offset = offset
-        self.environment = {"HOME": str(home), "PATH": os.environ["PATH"]}
-        self.environment.update({name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")})
-        if offset:
-            self.environment.update(faked_clock(self.home, offset))
-        self.started = []
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        for process in self.started:
-            process.kill()
-            process.wait(PATIENCE)
-
-    def now(self):
-        return int(time.time()) + self.offset
-
-    def command(self, words):
-        return [self.binary, *map(str, words)]
-
-    def start(self, *words, **options):
-        process = subprocess.Popen(self.command(words), env=self.environment, cwd=self.home, **options)
-        self.started.append(process)
-        return process
-
-    def run(self, *words, stdin=b"", statuses=(0,)):
-        """Returns the output, and with status 2 the error text, too."""
-        process = self.start(*words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        out, err = process.communicate(stdin, PATIENCE)
-        if process.returncode not in statuses:
-            raise RuntimeError(f"cmq {words}: exit status {process.returncode}: {out.decode()}{err.decode()}")
-        return (out + err if process.returncode == 2 else out).decode()
-
-    def json(self, *words, **options):
-        return json.loads(self.run(*words, "-o", "json", **options))
-
-
-class Broker:
-    """A `cmq serve --dev` on the directory `name` in the program's home."""
-
-    def __init__(self, program, name, *options):
-        self.program = program
-        self.data = program.home / name
-        self.port_file = program.home / f"{name}.json"
-        self.log = program.home / f"{name}.log"
-        self.port_file.unlink(missing_ok=True)
-        with open(self.log, "ab") as log:
-            self.process = program.start("serve", *self.set_up(), "--port-file", self.port_file, *options,
-                                         stdout=log, stderr=log)
-
-    def set_up(self):
-        """Returns the options that say which broker to run."""
-        return "--dev", "--data", self.data
-
-    def ready(self):
-        """Waits until it serves, and returns what it wrote to its port file."""
-        wait_until("the broker starts", lambda: self.port_file.exists() or self.process.poll() is not None)
-        if self.process.poll() is not None:
-            raise RuntimeError(f"{self.data.name} did not start: {self.log.read_text()}")
-        return json.loads(self.port_file.read_text())
-
-    def use(self, key=None):
-        """Points the program's commands at this broker, and returns a client."""
-        told = self.ready()
-        key = key or (told["secret_id"], Path(told["secret_key_file"]).read_text().strip())
-        self.program.environment.update(CMQ_ENDPOINT=told["endpoint"], CMQ_CA_FILE=told["ca_file"],
-                                        CMQ_SECRET_ID=key[0], CMQ_SECRET_KEY=key[1])
-        return Client(told["http"], key, self.program.now)
-
-    def stop(self):
-        self.process.terminate()
-        if self.process.wait(PATIENCE) != 0:
-            raise RuntimeError(f"{self.data.name} did not stop cleanly: {self.log.read_text()}")
+def client_for(broker, key=None):
+    """Waits until the broker serves, points the commands at it, and returns a client. Both use `key`, if given."""
+    told, key = broker.ready().ports, key or broker.key
+    broker.cmq.environment.update(CMQ_ENDPOINT=told["endpoint"], CMQ_CA_FILE=told["ca_file"],
+                                  CMQ_SECRET_ID=key[0], CMQ_SECRET_KEY=key[1])
+    return Client(told["http"], key)
 
 
 class Client:
     """Calls the HTTP listener of a development broker."""
 
-    def __init__(self, port, key, now):
+    def __init__(self, port, key, now=lambda: int(time.time())):
         self.host = f"127.0.0.1:{port}"
         self.key = key
         self.now = now
@@ -147,7 +37,7 @@ class Client:
 
     def request(self, method, path, body=None, headers=None):
         """Returns status and body."""
-        connection = http.client.HTTPConnection(self.host, timeout=PATIENCE)
+        connection = http.client.HTTPConnection(self.host, timeout=TIMEOUT)
         try:
             connection.request(method, path, body, headers or {})
             answer = connection.getresponse()

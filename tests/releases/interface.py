@@ -1,7 +1,9 @@
-"""Compares the interface of a binary with interface.txt, which may only grow.
+"""Adds a binary's new lines to interface.txt, and removes none. `make interface` runs it.
 
-    interface.py BINARY                 fails if either has a line that the other lacks
-    interface.py --add BINARY [SOURCE]  adds the binary's new lines to the list, and removes none
+    interface.py --add BINARY [SOURCE]
+
+The list has commands, options, defaults, variables, exit codes, JSON and template keys, metrics, configuration keys,
+routes and actions. test_interface.py compares it with the binary.
 
 Every line comes from the binary: from the manual that it generates, from what its commands print,
 and from what a broker answers. The source tree only suggests paths and actions to try.
@@ -12,10 +14,14 @@ import re
 import shutil
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
-from brokers import PATIENCE, Broker, Endpoint, Program, show_signs_of_life, wait_until
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+
+from broker import Broker  # noqa: E402
+from brokers import Endpoint, client_for  # noqa: E402
+from process import ROOT, Command  # noqa: E402
+from waiting import TIMEOUT, wait_until  # noqa: E402
 
 LIST = Path(__file__).resolve().with_name("interface.txt")
 
@@ -52,7 +58,7 @@ def option_lines(command, label, explanation):
     yield from (f"variable {command}: {name}" for name in re.findall(r"\[(CMQ_\w+)\]$", explanation))
 
 
-def command_lines(program, command, page):
+def command_lines(cmq, command, page):
     usage, *aliases = re.findall(r"^\.B cmq (.*)", page["SYNOPSIS"], re.M)
     yield from (f"command {name}" for name in [command, *aliases])
     for place, word in enumerate(re.findall(r"\[?(?:-- )?[A-Z]+\.*", usage.replace("[OPTIONS]", "")), 1):
@@ -66,17 +72,17 @@ def command_lines(program, command, page):
             yield from option_lines(command, label, " ".join(explanation.split()))
     keys = page.get("KEYS OF TEMPLATES", "")
     if ";" in keys:  # The manual names only some nested keys; the error for an unknown key names all.
-        keys = program.run(*command.split(), "-o", "template={?}", statuses=(2,)).partition("there are")[2]
+        keys = cmq.run(*command.split(), "-o", "template={?}", statuses=(2,)).stderr.partition("there are")[2]
     yield from (f"template {command}: {key}" for key in re.findall(r"\{([\w.]+)\}", keys))
 
 
-def manual_lines(program):
-    manual = program.home / "man"
-    program.run("docs", "man", manual)
+def manual_lines(cmq):
+    manual = cmq.home / "man"
+    cmq("docs", "man", manual)
     for file in manual.glob("cmq-*.1"):
         page = sections(file)
         command = re.match(r"\.B cmq ([a-z -]*[a-z])", page["SYNOPSIS"])[1]
-        yield from command_lines(program, command, page)
+        yield from command_lines(cmq, command, page)
     overview = sections(manual / "cmq.1")
     yield from (f"variable all: {name}" for name in re.findall(r"^\.B (\w+)$", overview["ENVIRONMENT"], re.M))
     project = re.search(r"directory or above: ([\w,\s]+)", overview["FILES"])[1]
@@ -101,8 +107,8 @@ def key_paths(value, path=""):
 class Tour:
     """Runs commands and notes the keys that they print. Skips those that the release lacks."""
 
-    def __init__(self, program, lines):
-        self.program = program
+    def __init__(self, cmq, lines):
+        self.cmq = cmq
         self.lines = lines
         self.commands = [line.removeprefix("command ") for line in lines if line.startswith("command ")]
         self.offered = {match.groups() for line in lines
@@ -121,15 +127,15 @@ class Tour:
     def __call__(self, line, forms=("json", "ndjson"), **options):
         """Runs `line` in each of the forms that it offers, and returns what the first printed."""
         command = max((one for one in self.commands if f"{line} ".startswith(one + " ")), key=len, default=None)
-        printed = [self.note(command, form, self.program.run(*line.split(), "-o", form, **options))
+        printed = [self.note(command, form, self.cmq(*line.split(), "-o", form, **options))
                    for form in forms if (command, form) in self.offered]
         return printed[0] if printed else None
 
     def follow(self, line, form, cause):
         """Repeats `cause` until a command that never ends has printed something."""
-        out = self.program.home / "followed"
+        out = self.cmq.home / "followed"
         with open(out, "wb") as file:
-            process = self.program.start(*line.split(), "-o", form, stdout=file, stderr=subprocess.DEVNULL)
+            process = self.cmq.start(*line.split(), "-o", form, stdout=file, stderr=subprocess.DEVNULL)
 
         def has_printed():
             if process.poll() is not None:
@@ -139,17 +145,17 @@ class Tour:
 
         wait_until(f"cmq {line} prints something", has_printed)
         process.terminate()
-        process.wait(PATIENCE)
+        process.wait(TIMEOUT)
         self.note(line.split()[0], form, out.read_text())
 
     def variables(self, command, out):
         settings = re.findall(r"\b((?:CMQ|AWS)_\w+)=(.*)", out)
         self.lines.update(f"variable {command} sets: {name}" for name, value in settings
-                          if self.program.environment.get(name) != value)
+                          if self.cmq.environment.get(name) != value)
 
     def without_broker(self):
         """These commands do not use the broker of the tour."""
-        cmq = self.program.run
+        cmq = self.cmq
         self.lines.update(f"exit {code['status']}" for code in self("help exit-codes")["exit_codes"])
         self("version")
         if self.has("with"):
@@ -160,12 +166,11 @@ class Tour:
 
     def settings(self):
         self.lines.update(f"setting {one['setting']}" for one in self("config explain")["settings"])
-        told = json.loads((self.program.home / "data.json").read_text())
+        told = json.loads((self.cmq.home / "data.json").read_text())
         self.lines.update(f"json serve --port-file: {path}" for path in key_paths(told))
-        self.program.run("context", "add", "here", "--use", "--endpoint", told["endpoint"],
-                         "--ca-file", told["ca_file"], "--secret-id", told["secret_id"],
-                         "--secret-key-file", told["secret_key_file"])
-        contexts = (self.program.home / ".config/cmq/contexts.yaml").read_text()
+        self.cmq("context", "add", "here", "--use", "--endpoint", told["endpoint"], "--ca-file", told["ca_file"],
+                 "--secret-id", told["secret_id"], "--secret-key-file", told["secret_key_file"])
+        contexts = (self.cmq.home / ".config/cmq/contexts.yaml").read_text()
         self.lines.update(f"config contexts.yaml: {key}" for key in re.findall(r"^(?:    )?(\w+):", contexts, re.M))
         for line in ("context list", "context show --reveal", "context check", "health", "cluster status"):
             self(line)
@@ -182,7 +187,7 @@ class Tour:
             self(f"edit plain {self('send plain four')['messages'][0]['id']} five")
         if self.has("queue consumers"):
             self("queue consumers plain")
-        self.variables("receive", self.program.run("receive", "plain", "--exec", "env"))
+        self.variables("receive", self.cmq("receive", "plain", "--exec", "env"))
         for line in ("rewind plain --to 10m --dry-run", "queue purge plain --yes", "queue pause plain",
                      "queue resume plain"):
             self(line)
@@ -192,7 +197,7 @@ class Tour:
             self(line)
 
     def dead_letters(self):
-        cmq = self.program.run
+        cmq = self.cmq
         self("queue create failed")
         self("queue create rich --max-receives 1 --max-age 1h --dead-letter failed --trace on --retry-delay 1s..1m "
              "--visibility-timeout 1h --polling-wait 1s --retention 1d --rewind 2h --max-message-size 2KiB "
@@ -207,7 +212,7 @@ class Tour:
         self("doctor --idle 0s", statuses=(0, 1))
         exported = cmq("export", "rich")
         self.note("export", "ndjson", exported)
-        self("import failed", stdin=exported.encode())
+        self("import failed", stdin=exported)
         for line in ("queue copy rich failed", "queue redrive failed --dry-run", "queue drain failed rich"):
             self(line)
 
@@ -217,13 +222,13 @@ class Tour:
         self("topic create routed --by-routing-key")
         self("topic create live")
         for form in ("json", "ndjson"):
-            self.follow("subscribe live", form, lambda: self.program.run("publish", "live", "x", statuses=range(13)))
+            self.follow("subscribe live", form, lambda: self.cmq("publish", "live", "x", statuses=range(13)))
         with Endpoint() as endpoint:
             url = f"http://127.0.0.1:{endpoint.server_port}/"
             for line in (f"news pushed --tag b --to {url} --retry backoff --content body --parallel 2",
                          "news own --tag a --max-messages 1000 --max-size 1MiB", "routed own --binding-key a.*",
                          'live own --filter-policy {"a":["b"]} --filter-scope body'):
-                self.program.run("subscribe", *line.split())
+                self.cmq("subscribe", *line.split())
             self("subscription test news pushed")
             endpoint.shutdown()
         for line in ("publish news --tag a hello", "topic list", "topic show news", "subscription list news",
@@ -231,9 +236,9 @@ class Tour:
                      "subscription pause news own", "subscription resume news own"):
             self(line)
         seed = "queues:\n  seeded:\n    messages: [hello]\n"  # An export has no messages.
-        (self.program.home / "seed.yaml").write_text(seed)
-        self.program.run("apply", "seed.yaml")
-        seed += self.program.run("apply", "--export")
+        (self.cmq.home / "seed.yaml").write_text(seed)
+        self.cmq("apply", "seed.yaml")
+        seed += self.cmq("apply", "--export")
         # The keys at every second level are names that users choose.
         self.lines.update(f"config seed: {key}" for key in re.findall(r"^(?:    )*([\w-]+):", seed, re.M))
         self("subscription delete routed own --yes")
@@ -243,17 +248,17 @@ class Tour:
         if not self.has("results"):
             return
         self("queue create convert --results on")
-        worker = self.program.start("receive", "convert", "--follow", "--", "cat", stderr=subprocess.DEVNULL)
+        worker = self.cmq.start("receive", "convert", "--follow", "--", "cat", stderr=subprocess.DEVNULL)
         self("send convert --results job")
         for form in ("json", "ndjson"):
             with open("/dev/full", "wb") as full:  # A result that cannot be printed stays with the broker.
-                sender = self.program.start("send", "convert", "--results", "job", stdout=full, stderr=subprocess.PIPE)
-            self(re.search(r"results convert \w+", sender.communicate(timeout=PATIENCE)[1].decode())[0], forms=[form])
+                sender = self.cmq.start("send", "convert", "--results", "job", stdout=full, stderr=subprocess.PIPE)
+            self(re.search(r"results convert \w+", sender.communicate(timeout=TIMEOUT)[1].decode())[0], forms=[form])
         if any(line.startswith("option send: --ticket") for line in self.lines):
             for line in ("send convert --results --ticket named job", "results convert", "results convert named"):
                 self(line)
         worker.terminate()
-        worker.wait(PATIENCE)
+        worker.wait(TIMEOUT)
 
     def transactions_and_time(self):
         for command in ("commit", "rollback"):
@@ -273,8 +278,8 @@ class Tour:
     def joins(self):
         """These nodes never start."""
         def join(command, data):
-            token = self.program.run("cluster", "token").strip()
-            address = self.program.environment["CMQ_ENDPOINT"]
+            token = self.cmq("cluster", "token").strip()
+            address = self.cmq.environment["CMQ_ENDPOINT"]
             return self(f"cluster {command} {address} --port 0 --data {data} --token {token}")
         joined = join("join", "second")
         join(f"replace {joined.get('id') or joined['node']}", "third")
@@ -288,7 +293,7 @@ class Tour:
                      "console"):
             self(line)
         key = self("key create web --allow send:* --expires 1h")["secret_id"]
-        self("key import AKIDknown --from - --role admin", stdin=b"its secret")
+        self("key import AKIDknown --from - --role admin", stdin="its secret")
         for line in ("key set {} --description site", "key show {}", "key rotate {}", "key disable {}",
                      "key enable {}", "key list", "key delete {} --yes", "audit", "audit retention"):
             self(line.format(key))
@@ -299,14 +304,12 @@ class Tour:
 
     def shards(self):
         """Needs a cluster of its own: three replicas and three spares."""
-        brokers = [Broker(self.program, "shard1", "--port", "0", "--queue", "orders", "--queue", "invoices")]
-        api = brokers[0].use()
+        brokers = [Broker(self.cmq, "--queue", "orders", "--queue", "invoices", name="shard1")]
+        api = client_for(brokers[0])
         self("cluster set --replicas 3 --split-at-disk 0")
         for number in range(2, 7):
-            brokers.append(Broker(self.program, f"shard{number}", "--port", "0", "--join",
-                                  self.program.environment["CMQ_ENDPOINT"],
-                                  "--token", self.program.run("cluster", "token").strip()))
-            brokers[-1].ready()
+            joining = "--join", self.cmq.environment["CMQ_ENDPOINT"], "--token", self.cmq("cluster", "token").strip()
+            brokers.append(Broker(self.cmq, *joining, name=f"shard{number}").ready())
         wait_until("there are three spares", lambda: api.signed("PlanShard", dryRun="true")["code"] == 0)
         for line in ("cluster add-shard --dry-run", "cluster split --queue orders", "cluster status",
                      "namespace create elsewhere --shard 2", "top --shards --count 1 --interval 100ms"):
@@ -314,7 +317,7 @@ class Tour:
         if self.has("cluster outboxes"):
             for line in ("send orders full", "queue set orders --max-messages 1", "topic create news",
                          "subscribe news all --to queue:orders", "publish news waits"):
-                self.program.run(*line.split())
+                self.cmq(*line.split())
             self("cluster outboxes")
         if self.has("cluster remove-shard"):
             self("cluster remove-shard 2 --dry-run")
@@ -324,8 +327,8 @@ class Tour:
     def damage(self):
         """Damages the body of a message, so that the lists of verify and repair have items."""
         body = "a body that is damaged on disk"
-        broker = Broker(self.program, "damaged", "--port", "0")
-        api = broker.use()
+        broker = Broker(self.cmq, name="damaged")
+        api = client_for(broker)
         api("CreateQueue", queueName="orders")
         for one in (body, "sound"):
             api("SendMessage", queueName="orders", msgBody=one)
@@ -398,11 +401,11 @@ def action_lines(api, source, listed):
 
 
 def interface_of(binary, source, listed):
-    with tempfile.TemporaryDirectory() as home, Program(binary, home) as program:
-        broker = Broker(program, "data", "--port", "0")
-        api = broker.use()
-        lines = set(manual_lines(program))
-        tour = Tour(program, lines)
+    with Command(binary) as cmq:
+        broker = Broker(cmq, name="data")
+        api = client_for(broker)
+        lines = set(manual_lines(cmq))
+        tour = Tour(cmq, lines)
         tour.without_broker()
         lines.update(route_lines(api, source, listed))  # early, as one of them resets the broker
         tour.settings()
@@ -427,35 +430,12 @@ def interface_of(binary, source, listed):
     return lines - WITHDRAWN
 
 
-def ever_listed():
-    """Returns the lines of all committed versions of the list; none without git or its history."""
-    if not shutil.which("git"):
-        return set()
-    log = subprocess.run(["git", "log", "--format=", "--patch", "--no-color", "--", LIST.name],
-                         cwd=LIST.parent, capture_output=True, text=True)
-    return set(re.findall(r"^\+([a-z].*)", log.stdout, re.M))
-
-
-def main(arguments):
+def add(binary, source=ROOT):
     listed = set(LIST.read_text().splitlines())
-    adds = arguments[0] == "--add"
-    binary, *source = arguments[adds:]
-    found = interface_of(binary, Path(source[0]) if source else LIST.parents[2], listed)
-    if adds:
-        LIST.write_text("".join(line + "\n" for line in sorted(listed | found)))
-        print("".join(f"added: {line}\n" for line in sorted(found - listed)), end="")
-        return 0
-    problems = {
-        "Programs may rely on these lines, and the product has lost them": listed - found,
-        "These lines were removed from the list, which may only grow": ever_listed() - listed,
-        "The list lacks these lines; run `make interface` to add them for good": found - listed,
-    }
-    for title, lines in problems.items():
-        if lines:
-            print(f"{title}:", *sorted(lines), sep="\n    ")
-    return 1 if any(problems.values()) else 0
+    found = interface_of(binary, Path(source), listed)
+    LIST.write_text("".join(line + "\n" for line in sorted(listed | found)))
+    print("".join(f"added: {line}\n" for line in sorted(found - listed)), end="")
 
 
 if __name__ == "__main__":
-    show_signs_of_life()
-    sys.exit(main(sys.argv[1:]) if len(sys.argv) > 1 else __doc__)
+    sys.exit(add(*sys.argv[2:]) if len(sys.argv) in (3, 4) and sys.argv[1] == "--add" else __doc__)

@@ -12,7 +12,8 @@ import re
 import socket
 import struct
 
-from brokers import PATIENCE, Endpoint, wait_until
+from brokers import Endpoint
+from waiting import TIMEOUT, wait_until
 
 TCP_PORT, HOOK_PORT, UNUSED_PORT, PUSH_PORT = 7802, 7898, 7899, 8000
 HOUR = 3600
@@ -58,7 +59,7 @@ def send_bytes(api, queue, body, undecided_until=None):
     signature = base64.b64encode(hmac.digest(key, b"test" + key_id, "sha1"))
     introduction = message((1, key_id), (2, signature), (3, b"test"), (4, b"HmacSHA1"))
     send = message((1, queue.encode()), (2, body), *([(4, 1)] if undecided_until else []))
-    connection = socket.create_connection(("127.0.0.1", TCP_PORT), PATIENCE)
+    connection = socket.create_connection(("127.0.0.1", TCP_PORT), TIMEOUT)
     with connection, connection.makefile("rb") as answers:
         for command, field, content in ((1020, 199, introduction), (1021, 200, send)):
             packet = message((1, command), (2, command), (field, content))
@@ -712,7 +713,7 @@ def show_outcomes(api, name, its):
     return answers
 
 
-def show(api, other, program, kept, version):
+def show(api, other, cmq, kept, version):
     """Changes nothing."""
     answers = Answers()
     for title, client in (("", api), ("other ", other)):
@@ -721,8 +722,8 @@ def show(api, other, program, kept, version):
             answers.ask(client, "GetQueueAttributes", title + "GetQueueAttributes", queueName=queue)
             answers.ask(client, "PeekMessage", title + "PeekMessage", queueName=queue, numOfMsg=100)
     for name in kept:
-        answers[f"queue show {name}"] = program.json("queue", "show", f"{name}-orders")
-        answers[f"queue peek {name}"] = program.json("queue", "peek", f"{name}-orders", "--phase", "delayed")
+        answers[f"queue show {name}"] = cmq.json("queue", "show", f"{name}-orders")
+        answers[f"queue peek {name}"] = cmq.json("queue", "peek", f"{name}-orders", "--phase", "delayed")
     if version >= TOPIC_FORMAT:
         for topic, subscription in subscriptions_of(api):
             answers.ask(api, "GetTopicAttributes", topicName=topic)
@@ -882,7 +883,7 @@ def resume(api, kept, version):
     return answers
 
 
-def use(api, program, kept, version):
+def use(api, cmq, kept, version):
     """Goes on where the clients stopped."""
     answers, new_ids = Answers(), []
     for name, its in kept.items():
@@ -898,7 +899,7 @@ def use(api, program, kept, version):
             api("MoveMessages", queueName=f"{name}-failed")
             for queue in (f"{name}-news.pulled", f"{name}-news.leased", f"{name}-routed.bound"):
                 answers[f"received {queue}"] = drain(api, queue)
-            answers[f"bytes {name}"] = program.json("queue", "peek", f"{name}-streamed")
+            answers[f"bytes {name}"] = cmq.json("queue", "peek", f"{name}-streamed")
         if version >= TRANSACTION_FORMAT:
             api("ConfirmTransaction", queueName=f"{name}-payments", msgId=its["transaction"], state=1)
         if version >= SQS_FORMAT:

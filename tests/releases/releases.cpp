@@ -1,4 +1,4 @@
-// What programs and data directories of earlier releases can rely on (tests/README.md).
+// What programs and data directories of earlier releases can rely on.
 #include <doctest/doctest.h>
 
 #include <array>
@@ -9,21 +9,12 @@
 #include <vector>
 
 #include "tests/support/broker.h"
-#include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
 
 using namespace cmq::support;
 
 namespace {
-
-void check_script(const std::string& name, const std::vector<std::string>& arguments,
-                  const ProcessOptions& options = {}) {
-    std::vector<std::string> words{python(), "-B", "tests/releases/" + name};
-    words.insert(words.end(), arguments.begin(), arguments.end());
-    const auto outcome = run(words, options);
-    CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
-}
 
 /// Starts and stops a development broker, and returns its port file.
 nlohmann::json ports_of_a_start(const std::filesystem::path& home) {
@@ -47,36 +38,6 @@ std::string port_line(const nlohmann::json& ports, const std::vector<std::string
 }  // namespace
 
 TEST_SUITE("releases") {
-    SCENARIO("the interface is what its list says, and the list only grows") {
-        check_script("interface.py", {cmq_binary()});
-        // Without the history, the script cannot have seen which lines the list once had.
-        need(run({tool("git"), "rev-parse", "--is-shallow-repository"}).out == "false\n",
-             "the git history");
-    }
-
-    SCENARIO("the last release's tests may differ only as the list of exceptions says") {
-        check_script("test_programs.py", {});
-    }
-
-    SCENARIO("what each release stored opens whole") {
-        need_tools({"tar", "xz"});
-        need_time_zones();
-        std::ifstream releases("tests/releases/releases.txt");
-        int count = 0;
-        for (std::string release; releases >> release; ++count) {
-            CAPTURE(release);
-            check_script("stored.py", {cmq_binary(), release},
-                         {.environment = {{"CC", c_compiler()}}});
-        }
-        CHECK(count >= 6);
-    }
-
-    SCENARIO("every message that 63365e8a would deliver arrives after an upgrade or a restore") {
-        need_tools({"tar", "xz"});
-        check_script("stored.py", {cmq_binary(), "63365e8a-waiting"},
-                     {.environment = {{"CC", c_compiler()}}});
-    }
-
     SCENARIO("the first release's keys have the values of their successors") {
         const Broker broker;
         const auto cmq = [&](const std::vector<std::string>& words, const std::string& input = {}) {

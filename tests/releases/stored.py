@@ -1,7 +1,8 @@
-"""Opens the data directories that a release really wrote, and compares with what that release showed.
+"""Writes RELEASE.tar.xz, the data directories of a release, which test_stored.py opens with today's binary.
 
-    stored.py BINARY RELEASE          checks BINARY against RELEASE.tar.xz
-    stored.py --write BINARY RELEASE  writes that archive; BINARY is the release (build.sh)
+    stored.py --write BINARY RELEASE
+
+BINARY is the release (build.sh). Never rewrite the archive of an older release.
 
 An archive holds the directories of a cluster that was killed, a backup if the release could make
 one, and the release's own answers. Every kind of object (objects.py) exists three times:
@@ -16,56 +17,65 @@ has seven: two shards and a spare. The later generations also leave messages in 
 With RELEASE-waiting in place of RELEASE, the archive has two shards whose messages wait for their
 targets (waiting_messages.py). All that the release delivers must also arrive after an upgrade.
 
-The nodes keep their ports, so all of this runs in a private network namespace if the machine allows
-one. Messages and certificates expire, so the wall clock is set to when the archive was written.
+The nodes keep their ports, so this runs in a private network namespace if the machine allows one.
 """
 
 import json
 import os
-import re
 import shutil
 import socket
 import subprocess
 import sys
-import tempfile
 import time
-from datetime import datetime
 from pathlib import Path
 
-import objects
-import waiting_messages
-from brokers import PATIENCE, Broker, PatientClient, Program, show_signs_of_life, wait_until
+HERE = Path(__file__).resolve().parent
+sys.path.append(str(HERE.parent / "support"))
 
-OWN_NETWORK = Path(__file__).resolve().parents[1] / "support/own_network.sh"
+import objects  # noqa: E402
+import waiting_messages  # noqa: E402
+from broker import Broker  # noqa: E402
+from brokers import PatientClient, client_for  # noqa: E402
+from process import Command  # noqa: E402
+from waiting import TIMEOUT, wait_until  # noqa: E402
+
+OWN_NETWORK = HERE.parent / "support/own_network.sh"
 NODES = tuple(f"node{number}" for number in range(1, 8))
 KEYS = [("AKIDfirst", "key-of-the-first-namespace"), ("AKIDsecond", "key-of-the-second-namespace")]
-DEFAULT_MAX_QUERIES = 15
-LOSSY_FORMAT = 10  # that of e75e2e40, see `repaired`
-BEGUN = time.monotonic()
 RECORDING = 60  # seconds between the release's answers and the time of the archive, at most
-
-# These keys differ between two runs of one release.
-VOLATILE = {"requestId", "delay", "failure", "failedAttempts", "nextAttemptTime", "lastUseTimeMs", "unchangedSeconds"}
 
 
 def nodes_of(version):
     return NODES if version >= objects.SHARD_FORMAT else NODES[:3]
 
 
+def check_that_ports_are_free():
+    for port in (*range(7800, 7900), objects.PUSH_PORT):
+        socket.create_server(("127.0.0.1", port)).close()  # fails if another program listens there
+
+
 class Cluster:
-    def __init__(self, program):
-        self.program = program
+    """The nodes in the home directory of `cmq`, on their fixed ports."""
+
+    def __init__(self, cmq):
+        self.cmq = cmq
         self.nodes = {}
-        self.api, self.other = (PatientClient(7801, key, program.now) for key in KEYS)
-        program.environment.update(CMQ_ELECTION_TIMEOUT="1s", CMQ_TIMEOUT=f"{PATIENCE}s")
+        self.api, self.other = (PatientClient(7801, key, self.now) for key in KEYS)
+        cmq.environment.update(CMQ_ELECTION_TIMEOUT="1s", CMQ_TIMEOUT=f"{TIMEOUT}s")
+
+    def now(self):
+        """Returns the time on the nodes' wall clock, which may be faked."""
+        offset = self.cmq.environment.get("FAKED_CLOCK")
+        return int(time.time()) + (int(os.readlink(offset)) if offset else 0)
 
     def start(self, *names, options=()):
         for name in names:
             port = 7800 + 10 * NODES.index(name)
-            self.nodes[name] = Broker(self.program, name, "--port", port, "--zone", f"zone-{name}", *options)
+            self.nodes[name] = Broker(self.cmq, "--dev", "--data", self.cmq.home / name, "--port", port,
+                                      "--zone", f"zone-{name}", *options, name=name, dev=False)
         for name in names:
             self.nodes[name].ready()
-        self.nodes["node1"].use(KEYS[0])
+        client_for(self.nodes["node1"], KEYS[0])
         wait_until("all nodes are in sync", self.is_in_sync)
 
     def is_in_sync(self):
@@ -80,8 +90,7 @@ class Cluster:
 
     def kill(self):
         for node in self.nodes.values():
-            node.process.kill()
-            node.process.wait(PATIENCE)
+            node.kill()
 
     def status(self):
         return self.api.signed("DescribeCluster")
@@ -93,18 +102,11 @@ class Cluster:
             return known == {status.get("format_version")} and known.pop()
         return wait_until("the newest format is in force", risen)
 
-    def await_repair(self):
-        """The leader repairs what `repaired` describes soon after the format has risen."""
-        def limits():
-            queues = [self.api("GetQueueAttributes", queueName=name) for name in objects.queue_names(self.api)]
-            return [queue["transactionPolicy"]["maxQueryCount"] for queue in queues if "transactionPolicy" in queue]
-        wait_until("no queue has a maxQueryCount of 0", lambda: 0 not in limits())
-
     def join_options(self):
-        return ["https://127.0.0.1:7800", "--token", self.program.run("cluster", "token").strip()]
+        return ["https://127.0.0.1:7800", "--token", self.cmq("cluster", "token").strip()]
 
     def show(self, kept, version):
-        return objects.show(self.api, self.other, self.program, kept, version)
+        return objects.show(self.api, self.other, self.cmq, kept, version)
 
     def members(self):
         keys = ("id", "zone", "address", "endpoint", "shard", "duty", "backup_key_id", "backup_key_origin")
@@ -113,7 +115,7 @@ class Cluster:
 
 def archive_first_segment(cluster):
     """Fills the segment with bodies that nobody needs, and waits until it is replaced by a body file."""
-    log = cluster.program.home / "node1/log"
+    log = cluster.cmq.home / "node1/log"
     cluster.api("CreateQueue", queueName="filler", maxMsgSize=1 << 20)
     for _ in range(64):  # A body stays if a live one is in the same stripe of 64 entries.
         cluster.api("SendMessage", queueName="filler", msgBody="x")
@@ -129,48 +131,48 @@ def archive_first_segment(cluster):
 
 def split(cluster, version):
     """Gives a new shard the second namespace, a queue with messages, and names that are used later."""
-    run = cluster.program.run
-    run("cluster", "set", "--replicas", "3", "--heal-after", "7m", "--split-at-disk", "0")
+    cmq = cluster.cmq
+    cmq("cluster", "set", "--replicas", "3", "--heal-after", "7m", "--split-at-disk", "0")
     for name in NODES[3:]:
         cluster.start(name, options=["--join", *cluster.join_options()])
     departing = ["--namespace=2", *(f"--queue={name}" for name in (
         "archived-orders", "logged-orders", *objects.far_queues("checkpointed"), *objects.far_queues("logged")))]
 
     def await_spares():
-        wait_until("the spares report", lambda: run("cluster", "split", *departing, "--dry-run", statuses=(0, 7)))
+        wait_until("the spares report", lambda: cmq("cluster", "split", *departing, "--dry-run", statuses=(0, 7)))
 
     await_spares()
     if version >= objects.LEDGER_FORMAT:  # The directory remembers a removed shard.
-        run("cluster", "add-shard")
-        run("cluster", "remove-shard", "2", "--yes")
+        cmq("cluster", "add-shard")
+        cmq("cluster", "remove-shard", "2", "--yes")
         await_spares()
-    run("cluster", "split", *departing)
+    cmq("cluster", "split", *departing)
 
 
 def abandon_following_backup(cluster):
     """Leaves the nodes of a continuous backup in the directory, with the key that they joined with."""
-    output = cluster.program.home / "following.log"
+    output = cluster.cmq.home / "following.log"
     with output.open("wb") as log:
-        backup = cluster.program.start("backup", "--follow", "following", "--port", "7890", stdout=log, stderr=log)
+        backup = cluster.cmq.start("backup", "--follow", "following", "--port", "7890", stdout=log, stderr=log)
     wait_until("the backup is current", lambda: "current as of" in output.read_text())
     backup.kill()
-    backup.wait(PATIENCE)
+    backup.wait(TIMEOUT)
 
 
-def start_first_node(program):
-    keys = program.home / "node1/identity/keys.yaml"
+def start_first_node(cmq):
+    keys = cmq.home / "node1/identity/keys.yaml"
     keys.parent.mkdir(parents=True)
     keys.write_text("keys:\n" + "".join(f"  - id: {name}\n    secret_key: {key}\n    namespace: {space}\n"
                                         for space, (name, key) in enumerate(KEYS, 1)))
     keys.chmod(0o600)
-    cluster = Cluster(program)
+    cluster = Cluster(cmq)
     cluster.start("node1")
     return cluster
 
 
-def write_nodes(program):
+def write_nodes(cmq):
     """Returns the release's format, and what clients keep of each generation."""
-    cluster = start_first_node(program)
+    cluster = start_first_node(cmq)
     version = cluster.await_newest_format()
     nodes, kept = nodes_of(version), {}
 
@@ -184,7 +186,7 @@ def write_nodes(program):
                 objects.fill_orphans(cluster.api, name)
 
     def checkpoints():
-        return {file: file.read_bytes() for file in program.home.glob("node*/state/*.db")}
+        return {file: file.read_bytes() for file in cmq.home.glob("node*/state/*.db")}
 
     if version >= objects.LEDGER_FORMAT:
         objects.fill_expired(cluster.api)
@@ -199,9 +201,9 @@ def write_nodes(program):
         split(cluster, version)
     if version >= objects.TENANT_FORMAT:
         for step in ("start", "finish"):
-            program.run("cluster", "rotate", step)
+            cmq("cluster", "rotate", step)
     if version >= objects.LEDGER_FORMAT:
-        program.run("backup", "audited")  # only for its records in the audit log
+        cmq("backup", "audited")  # only for its records in the audit log
     if version >= objects.OUTCOME_FORMAT:
         abandon_following_backup(cluster)
     fill("checkpointed")
@@ -209,275 +211,87 @@ def write_nodes(program):
     cluster.start(*nodes)
     checkpointed = checkpoints()
     fill("logged")
-    joined = program.json("cluster", "join", *cluster.join_options(), "--data", "removed", "--port", "7880")
-    program.run("cluster", "remove", joined["node"], "--yes")
+    joined = cmq.json("cluster", "join", *cluster.join_options(), "--data", "removed", "--port", "7880")
+    cmq("cluster", "remove", joined["node"], "--yes")
     cluster.kill()
     if checkpoints() != checkpointed:
         sys.exit("A checkpoint took the last generation out of the log's tail; try again on a quieter machine.")
     return version, kept
 
 
-def write_waiting(program):
-    cluster = start_first_node(program)
+def write_waiting(cmq):
+    cluster = start_first_node(cmq)
     version = cluster.await_newest_format()
-    program.run("cluster", "set", "--replicas", "3", "--split-at-disk", "0")
+    cmq("cluster", "set", "--replicas", "3", "--split-at-disk", "0")
     for name in NODES[1:]:
         cluster.start(name, options=["--join", *cluster.join_options()])
     words = ("cluster", "split", *(f"--queue={name}" for name in waiting_messages.FAR_QUEUES))
-    wait_until("the spares report", lambda: program.run(*words, "--dry-run", statuses=(0, 7)))
-    program.run(*words)
+    wait_until("the spares report", lambda: cmq(*words, "--dry-run", statuses=(0, 7)))
+    cmq(*words)
     waiting_messages.fill(cluster.api)
     cluster.kill()
     return version, {}
 
 
 def tar(*words):
-    subprocess.run(["tar", *map(str, words)], check=True, timeout=PATIENCE)
+    subprocess.run(["tar", *map(str, words)], check=True, timeout=TIMEOUT)
 
 
-def record(program, version, kept):
+def record(cmq, version, kept):
     """Returns the release's answers about a copy of the nodes, and makes a backup of that copy."""
-    cluster = Cluster(program)
+    cluster = Cluster(cmq)
     cluster.start(*nodes_of(version))
     answers = {"repeated": objects.repeat(cluster.api, kept, version), "shown": cluster.show(kept, version),
                "members": cluster.members()}
     if version >= objects.SQS_FORMAT:
-        program.run("backup", "backups")
+        cmq("backup", "backups")
     if version >= objects.LEDGER_FORMAT:
         answers["resumed"] = objects.resume(cluster.api, kept, version)
-    answers["used"] = objects.use(cluster.api, program, kept, version)
+    answers["used"] = objects.use(cluster.api, cmq, kept, version)
     cluster.stop()
     return answers
 
 
-def record_waiting(program):
-    cluster = Cluster(program)
+def record_waiting(cmq):
+    cluster = Cluster(cmq)
     cluster.start(*NODES)
-    program.run("backup", "backups")
-    return {"delivered": waiting_messages.collect(cluster.api)}
+    cmq("backup", "backups")
+    delivered = waiting_messages.collect(cluster.api)
+    cluster.kill()
+    return {"delivered": delivered}
 
 
 def write(binary, archive):
     is_waiting = "-waiting" in archive.name
-    with tempfile.TemporaryDirectory() as home, tempfile.TemporaryDirectory() as copy:
-        with Program(binary, home) as program:
-            version, kept = write_waiting(program) if is_waiting else write_nodes(program)
-        for pool in list(Path(home).glob("node*/log/pool")):
+    with Command(binary) as cmq, Command(binary) as copy:
+        home = cmq.home
+        version, kept = write_waiting(cmq) if is_waiting else write_nodes(cmq)
+        for pool in list(home.glob("node*/log/pool")):
             shutil.rmtree(pool)  # spare files, see cmq-durability(7)
         for name in nodes_of(version):
-            shutil.copytree(Path(home, name), Path(copy, name))
+            shutil.copytree(home / name, copy.home / name)
         begun = time.time()
-        with Program(binary, copy) as program:
-            answers = record_waiting(program) if is_waiting else record(program, version, kept)
+        answers = record_waiting(copy) if is_waiting else record(copy, version, kept)
         written = int(time.time()) + 1  # after the backup, so that no clock goes back
         if written - begun > RECORDING:
             sys.exit("Recording the answers took too long; try again on a quieter machine.")
-        if Path(copy, "backups").exists():
-            shutil.move(Path(copy, "backups"), home)
+        if (copy.home / "backups").exists():
+            shutil.move(copy.home / "backups", home)
         expected = {"time": written, "format": version, "kept": kept, **answers}
-        Path(home, "expected.json").write_text(json.dumps(expected, indent=1))
-        names = [name for name in (*NODES, "backups", "expected.json") if Path(home, name).exists()]
+        (home / "expected.json").write_text(json.dumps(expected, indent=1))
+        names = [name for name in (*NODES, "backups", "expected.json") if (home / name).exists()]
         tar("--create", "--xz", "--sparse", "--hole-detection=raw", "--sort=name", "--owner=0", "--group=0",
             "--file", archive, "--directory", home, *names)
 
 
-def seconds_of(value):
-    """Returns Unix time if the value is a time, in any of the forms that answers have."""
-    if re.fullmatch(r"\d{10}(\d{3})?", str(value)):
-        return int(str(value)[:10])
-    return datetime.fromisoformat(value).timestamp() if re.fullmatch(r"\d{4}-[\d-]+T[\d:.]+Z", str(value)) else None
-
-
-def is_within_run(seconds):
-    return abs(seconds) <= time.monotonic() - BEGUN + RECORDING
-
-
-def is_same_time(old, new):
-    """The age of a message leaves out downtime, so times may shift by as much as this run has taken."""
-    then, now = seconds_of(old), seconds_of(new)
-    return then and now and type(old) is type(new) and is_within_run(then - now)
-
-
-def is_same_countdown(old, new, path):
-    return path.endswith("pauseSeconds") and old and type(old) is type(new) and is_within_run(old - new)
-
-
-def has_failed_again(old, new, path):
-    """The webhooks named "failing" go on failing while the check runs."""
-    return path.endswith(" failing: failureSummary: failedAttemptNum") and isinstance(new, int) and new > old
-
-
-def differences(old, new, path):
-    """Yields what `new` lacks or has otherwise. It may have more keys."""
-    if isinstance(old, dict) and isinstance(new, dict):
-        for key in old.keys() - VOLATILE:
-            yield from differences(old[key], new.get(key, "<missing>"), f"{path}: {key}")
-    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
-        for at, (one, other) in enumerate(zip(old, new)):
-            yield from differences(one, other, f"{path}[{at}]")
-    elif old != new and not (is_same_time(old, new) or is_same_countdown(old, new, path) or
-                             has_failed_again(old, new, path)):
-        yield f"{path}: was {str(old)[:300]}, is {str(new)[:300]}"
-
-
-def repaired(shown, lost="0"):
-    """e75e2e40 lost maxQueryCount in checkpoints. A later format puts the default in its place."""
-    return json.loads(re.sub(f'"maxQueryCount": {lost}', f'"maxQueryCount": {DEFAULT_MAX_QUERIES}', json.dumps(shown)))
-
-
-def with_outboxes(shown, kept, version):
-    """Since format 16, the messages that objects.fill_outboxes leaves in outboxes count with their queue."""
-    if version >= objects.LEDGER_FORMAT:
-        return shown
-    shown = dict(shown)
-    for name in (name for name, its in kept.items() if "in outboxes" in its):
-        shown[f"PeekMessage {name}-near 100"] = {"msgInfoList": [{"msgBody": "dead"}, {"msgBody": "moved"}]}
-        shown[f"GetQueueAttributes {name}-near"] = shown[f"GetQueueAttributes {name}-near"] | {"activeMsgNum": 2}
-    return shown
-
-
-def verify_nodes(program, version):
-    for name in nodes_of(version):
-        program.run("verify", name)
-
-
-def compare_nodes(program, expected):
-    version, kept, shown = expected["format"], expected["kept"], repaired(expected["shown"])
-    nodes = nodes_of(version)
-    cluster = Cluster(program)
-    cluster.start(*nodes[:2], *nodes[3:])  # The missing node keeps the old format in force.
-    yield from differences(version, cluster.status()["format_version"], "the format")
-    yield from differences(expected["repeated"], objects.repeat(cluster.api, kept, version), "repeated")
-    yield from differences(shown, repaired(cluster.show(kept, version)), "in the old format")
-    cluster.start(nodes[2])
-    cluster.await_newest_format()
-    cluster.await_repair()
-    cluster.stop()
-    cluster.start(*nodes)
-    yield from differences(expected["members"], cluster.members(), "members")
-    yield from differences(with_outboxes(shown, kept, version), cluster.show(kept, version), "in the new format")
-    if "resumed" in expected:
-        yield from differences(expected["resumed"], objects.resume(cluster.api, kept, version), "resumed")
-    yield from differences(expected["used"], objects.use(cluster.api, program, kept, version), "used")
-    cluster.stop()
-    verify_nodes(program, version)
-
-
-def restore(program):
-    restored = program.home / "restored"
-    program.run("restore", "backups", "--data", restored)
-    shards = sorted(restored.glob("shard-*")) or [restored]
-    for name, shard in zip(NODES, shards):
-        shutil.rmtree(program.home / name)
-        shard.rename(program.home / name)
-    cluster = Cluster(program)
-    cluster.start(*NODES[:len(shards)])
-    cluster.await_newest_format()
-    return cluster
-
-
-def compare_after_old_file(program, name, keys):
-    """A file from before the release's rotations and deletions revives no key, and prunes no successor."""
-    secret = program.home / "retired.key"
-    secret.write_text(keys["named deleted"][1])
-    entries = {keys["leaked"][0]: {"allow": "inspect:*"},
-               "retired": {"allow": "inspect:*", "id": keys["named deleted"][0], "secret_file": str(secret)}}
-    file = json.dumps({"namespaces": {name: {"keys": entries}}})
-    program.run("apply", "-", "--defaults", "--prune", "--yes", stdin=file.encode())
-    listed = program.run("key", "list", "--namespace", name, "-o", "template={secret_id} {state}")
-    states = dict(line.split() for line in listed.splitlines())
-    for kind, state in ("leaked", "expired"), ("successor of leaked", "enabled"), ("named deleted", None):
-        yield from differences(state, states.get(keys[kind][0]), f"after an old file, the key {kind}")
-
-
-def compare_backup(program, expected):
-    cluster = restore(program)
-    cluster.await_repair()
-    # A backup has no traces. All of it is in a checkpoint, so e75e2e40 lost every maxQueryCount.
-    shown = {asked: answer for asked, answer in expected["shown"].items() if not asked.startswith("QueryMessageTrace")}
-    shown = repaired(shown, lost=r"\d+") if expected["format"] == LOSSY_FORMAT else shown
-    shown = with_outboxes(shown, expected["kept"], expected["format"])
-    yield from differences(shown, cluster.show(expected["kept"], expected["format"]), "restored")
-    if "resumed" in expected:
-        resumed = objects.resume(cluster.api, expected["kept"], expected["format"])
-        yield from differences(expected["resumed"], resumed, "restored, resumed")
-    for name, its in expected["kept"].items():
-        if "leaked" in its.get("keys", {}):
-            yield from compare_after_old_file(program, name, its["keys"])
-    cluster.stop()
-
-
-def compare_waiting(program, expected):
-    cluster = Cluster(program)
-    cluster.start(*NODES)
-    cluster.await_newest_format()
-    waiting_messages.check_new_rules(cluster.api)
-    cluster.stop()
-    verify_nodes(program, expected["format"])
-    cluster.start(*NODES)
-    yield from differences(expected["delivered"], waiting_messages.collect(cluster.api), "delivered")
-
-
-def compare_waiting_in_backup(program, expected):
-    cluster = restore(program)
-    waiting_messages.check_new_rules(cluster.api)
-    yield from differences(expected["delivered"], waiting_messages.collect(cluster.api), "restored, delivered")
-
-
-def compare_weights(program, _):
-    """Messages that have no recorded size still count in the choice of a split."""
-    cluster = Cluster(program)
-    cluster.start(*NODES[:3])
-    cluster.await_newest_format()
-    program.run("cluster", "set", "--replicas", "3", "--split-at-disk", "0")
-    for name in NODES[3:6]:
-        cluster.start(name, options=["--join", *cluster.join_options()])
-    words = ("cluster", "split", "--queue=archived-orders", "--dry-run", "-o", "json")
-    plan = json.loads(wait_until("the spares have reported", lambda: program.run(*words, statuses=(0, 7))))
-    messages = len(program.run("export", "archived-orders").splitlines())
-    yield from differences(1024 * max(messages, 1), plan["departing"][0]["bytes"], "the weight of an old backlog")
-
-
-def extract(archive, home):
-    tar("--extract", "--no-same-owner", "--touch", "--recursive-unlink", "--file", archive, "--directory", home)
-
-
-def check(binary, archive):
-    problems = []
-    with tempfile.TemporaryDirectory() as home:
-        extract(archive, home)
-        expected = json.loads(Path(home, "expected.json").read_text())
-
-        def program_as_then():
-            """Each step begins at the time of the archive, so a slow one lets nothing expire for the next."""
-            return Program(binary, home, offset=expected["time"] - int(time.time()))
-
-        with program_as_then() as program:
-            verify_nodes(program, expected["format"])
-        steps = [compare_nodes, compare_backup] if Path(home, "backups").exists() else [compare_nodes]
-        if "delivered" in expected:
-            steps = [compare_waiting, compare_waiting_in_backup]
-        for compare in steps + [compare_weights] * (expected["format"] == LOSSY_FORMAT):
-            if compare is compare_weights:
-                extract(archive, home)  # The other steps have consumed the messages.
-            with program_as_then() as program:
-                for problem in compare(program, expected):
-                    problems.append(problem)
-                    print(problem, flush=True)
-    return 1 if problems else 0
-
-
-def main(arguments):
+def main(binary, release):
     if "CMQ_PRIVATE_NETWORK" not in os.environ:
         os.environ["CMQ_PRIVATE_NETWORK"] = "1"
-        os.execv(OWN_NETWORK, [OWN_NETWORK, sys.executable, "-B", __file__, *arguments])
-    for port in (*range(7800, 7900), objects.PUSH_PORT):
-        socket.create_server(("127.0.0.1", port)).close()  # fails if another program listens there
-    show_signs_of_life()
-    binary, release = arguments[-2:]
-    archive = Path(__file__).resolve().with_name(f"{release}.tar.xz")
-    return write(binary, archive) if arguments[0] == "--write" else check(binary, archive)
+        os.execv(OWN_NETWORK, [OWN_NETWORK, sys.executable, "-B", *sys.argv])
+    check_that_ports_are_free()
+    os.umask(0o022)  # The broker refuses directories that a group may write.
+    write(binary, HERE / f"{release}.tar.xz")
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]) if len(sys.argv) > 2 else __doc__)
+    sys.exit(main(*sys.argv[2:]) if len(sys.argv) == 4 and sys.argv[1] == "--write" else __doc__)

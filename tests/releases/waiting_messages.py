@@ -3,8 +3,8 @@
 The queue far-CASE is in another shard than the queue, topic or schedule CASE that feeds it.
 """
 
-from brokers import wait_until
 from objects import HOUR, count_ready, drain, fail_next, queue_names
+from waiting import wait_until
 
 TOPICS = ("published", "drained", "relinked", "unsubscribed", "mixed", "missing")
 QUEUES = ("unlinked", "unlinked-later", "deleted", "moved")

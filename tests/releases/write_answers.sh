@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # write_answers.sh BUILD: prints 676c683c-answers.txt. BUILD is the folder of that release's binary
 # and objects, "$(dirname "$(tests/releases/build.sh 676c683c)")". CXX must be its compiler.
+#
+# The file holds random answers of every kind as that release sent them between nodes, with digests of its bytes in each
+# version of answers and in JSON. answer_bytes.cpp checks that today's code produces the same bytes.
 set -euo pipefail
 build=${1:?give the build folder of the release}
 program=$(mktemp)

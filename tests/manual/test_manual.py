@@ -1,18 +1,15 @@
-"""Checks the manual, and prints what is wrong with it.
-
-    check.py links    every link in a Markdown file has a target, the indexes list every page, and backticks pair up
-    check.py pages    the installed pages render without warnings, and every name that is used or was released exists
-"""
+"""The manual is complete and current."""
 
 import os
 import re
 import subprocess
-import sys
-import tempfile
 from pathlib import Path
 from urllib.parse import unquote
 
-ROOT = Path(__file__).resolve().parents[2]
+from needs import need_tools
+from process import ROOT
+from waiting import TIMEOUT
+
 PAGES = sorted((ROOT / "man").glob("*.md"))
 
 
@@ -63,19 +60,18 @@ def link_problems():
             yield f"man/{page.name} does not begin with a title and a summary of one line, without links"
 
 
-def page_problems():
-    with tempfile.TemporaryDirectory() as folder:
-        subprocess.run([ROOT / "src/make/man_pages.sh", folder], check=True)
-        installed = {page.name for page in Path(folder).glob("man?/*")}
-        for page in sorted(Path(folder).glob("man[57]/*")):
-            shown = subprocess.run(["groff", "-k", "-t", "-man", "-ww", "-Tutf8", "-P-cbou", "-rLL=78n", page],
-                                   cwd=folder, capture_output=True, encoding="utf-8")
-            if shown.returncode or shown.stderr:
-                yield f"{page.name}: {shown.stderr}"
-            if not re.search(r"\nNAME\n +cmq\S+ \S \w", shown.stdout):
-                yield f"{page.name} has no NAME line"
-            for rest in re.findall(r".*(?:\]\(|```|<!--|\|---|\.md\b\)|[\1-\3]).*", shown.stdout):
-                yield f"{page.name} shows Markdown: {rest}"
+def page_problems(folder):
+    subprocess.run([ROOT / "src/make/man_pages.sh", folder], check=True, timeout=600)
+    installed = {page.name for page in folder.glob("man?/*")}
+    for page in sorted(folder.glob("man[57]/*")):
+        shown = subprocess.run(["groff", "-k", "-t", "-man", "-ww", "-Tutf8", "-P-cbou", "-rLL=78n", page],
+                               cwd=folder, capture_output=True, encoding="utf-8", timeout=TIMEOUT)
+        if shown.returncode or shown.stderr:
+            yield f"{page.name}: {shown.stderr}"
+        if not re.search(r"\nNAME\n +cmq\S+ \S \w", shown.stdout):
+            yield f"{page.name} has no NAME line"
+        for rest in re.findall(r".*(?:\]\(|```|<!--|\|---|\.md\b\)|[\1-\3]).*", shown.stdout):
+            yield f"{page.name} shows Markdown: {rest}"
     released = Path(__file__).with_name("released_pages.txt").read_text().split()
     yield from (f"{name} was released, and is not installed" for name in released if name not in installed)
     names = {name.rpartition(".")[0] for name in installed}
@@ -86,8 +82,16 @@ def page_problems():
         yield from (f"{file.relative_to(ROOT)} names {name}, which is no page" for name in sorted(missing - installed))
 
 
-if __name__ == "__main__":
-    checks = {"links": link_problems, "pages": page_problems}
-    if len(sys.argv) != 2 or sys.argv[1] not in checks:
-        sys.exit(__doc__)
-    sys.exit("\n".join(checks[sys.argv[1]]()) or 0)
+def test_the_pages_of_commands_the_completions_and_the_tables_are_up_to_date(cmq):
+    cmq.python("tests/manual/generate.py", "--check", cmq.binary)
+
+
+def test_no_link_is_dead_the_indexes_list_every_page_and_backticks_pair_up():
+    problems = "\n".join(link_problems())
+    assert not problems, problems
+
+
+def test_every_man_page_that_was_released_or_is_named_anywhere_is_installed_and_renders(tmp_path):
+    need_tools("go-md2man", "groff")
+    problems = "\n".join(page_problems(tmp_path))
+    assert not problems, problems

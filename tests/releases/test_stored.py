@@ -1,0 +1,250 @@
+"""Opens the data directories that each release really wrote, and compares with what that release showed.
+
+releases.txt lists the commit of every release, oldest first; stored.py says what their archives hold. The answers are
+compared before and after the format upgrade, and in the restored backup. Later formats add steps:
+
+    from 16  lifts pauses, finishes jobs and makes room for waiting messages, in the cluster and in the backup
+    from 17  retries named tickets, and uses up bursts
+    from 18  retries halted tickets, and upgrades while a continuous backup is away
+
+Messages and certificates expire, so the wall clock is set to when the archive was written. The nodes keep their ports,
+7800 to 7899, and push to port 8000. run.py gives this file a network of its own; so does support/own_network.sh.
+
+Each function compare_* is a step. It yields what the release had, what this binary has, and a name for that.
+"""
+
+import json
+import re
+import shutil
+import time
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+
+import objects
+import waiting_messages
+from needs import need, need_tools, preloading
+from stored import HERE, NODES, RECORDING, Cluster, check_that_ports_are_free, nodes_of, tar
+from waiting import wait_until
+
+RELEASES = (HERE / "releases.txt").read_text().split()
+DEFAULT_MAX_QUERIES = 15
+LOSSY_FORMAT = 10  # that of e75e2e40, see `repaired`
+
+# These keys differ between two runs of one release.
+VOLATILE = {"requestId", "delay", "failure", "failedAttempts", "nextAttemptTime", "lastUseTimeMs", "unchangedSeconds"}
+
+
+def seconds_of(value):
+    """Returns Unix time if the value is a time, in any of the forms that answers have."""
+    if re.fullmatch(r"\d{10}(\d{3})?", str(value)):
+        return int(str(value)[:10])
+    return datetime.fromisoformat(value).timestamp() if re.fullmatch(r"\d{4}-[\d-]+T[\d:.]+Z", str(value)) else None
+
+
+def is_same_time(old, new, slack):
+    """The age of a message leaves out downtime, so times may shift by `slack`, the seconds that the case has taken."""
+    then, now = seconds_of(old), seconds_of(new)
+    return then and now and type(old) is type(new) and abs(then - now) <= slack
+
+
+def is_same_countdown(old, new, path, slack):
+    return path.endswith("pauseSeconds") and old and type(old) is type(new) and abs(old - new) <= slack
+
+
+def has_failed_again(old, new, path):
+    """The webhooks named "failing" go on failing while the check runs."""
+    return path.endswith(" failing: failureSummary: failedAttemptNum") and isinstance(new, int) and new > old
+
+
+def differences(old, new, path, slack):
+    """Yields what `new` lacks or has otherwise. It may have more keys."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        for key in old.keys() - VOLATILE:
+            yield from differences(old[key], new.get(key, "<missing>"), f"{path}: {key}", slack)
+    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        for at, (one, other) in enumerate(zip(old, new)):
+            yield from differences(one, other, f"{path}[{at}]", slack)
+    elif old != new and not (is_same_time(old, new, slack) or is_same_countdown(old, new, path, slack) or
+                             has_failed_again(old, new, path)):
+        yield f"{path}: was {str(old)[:300]}, is {str(new)[:300]}"
+
+
+def repaired(shown, lost="0"):
+    """e75e2e40 lost maxQueryCount in checkpoints. A later format puts the default in its place."""
+    return json.loads(re.sub(f'"maxQueryCount": {lost}', f'"maxQueryCount": {DEFAULT_MAX_QUERIES}', json.dumps(shown)))
+
+
+def await_repair(api):
+    """The leader repairs what `repaired` describes soon after the format has risen."""
+    def limits():
+        queues = [api("GetQueueAttributes", queueName=name) for name in objects.queue_names(api)]
+        return [queue["transactionPolicy"]["maxQueryCount"] for queue in queues if "transactionPolicy" in queue]
+    wait_until("no queue has a maxQueryCount of 0", lambda: 0 not in limits())
+
+
+def with_outboxes(shown, kept, version):
+    """Since format 16, the messages that objects.fill_outboxes leaves in outboxes count with their queue."""
+    if version >= objects.LEDGER_FORMAT:
+        return shown
+    shown = dict(shown)
+    for name in (name for name, its in kept.items() if "in outboxes" in its):
+        shown[f"PeekMessage {name}-near 100"] = {"msgInfoList": [{"msgBody": "dead"}, {"msgBody": "moved"}]}
+        shown[f"GetQueueAttributes {name}-near"] = shown[f"GetQueueAttributes {name}-near"] | {"activeMsgNum": 2}
+    return shown
+
+
+def verify_nodes(cmq, version):
+    for name in nodes_of(version):
+        cmq("verify", name)
+
+
+def compare_nodes(cmq, expected):
+    version, kept, shown = expected["format"], expected["kept"], repaired(expected["shown"])
+    nodes = nodes_of(version)
+    cluster = Cluster(cmq)
+    cluster.start(*nodes[:2], *nodes[3:])  # The missing node keeps the old format in force.
+    yield version, cluster.status()["format_version"], "the format"
+    yield expected["repeated"], objects.repeat(cluster.api, kept, version), "repeated"
+    yield shown, repaired(cluster.show(kept, version)), "in the old format"
+    cluster.start(nodes[2])
+    cluster.await_newest_format()
+    await_repair(cluster.api)
+    cluster.stop()
+    cluster.start(*nodes)
+    yield expected["members"], cluster.members(), "members"
+    yield with_outboxes(shown, kept, version), cluster.show(kept, version), "in the new format"
+    if "resumed" in expected:
+        yield expected["resumed"], objects.resume(cluster.api, kept, version), "resumed"
+    yield expected["used"], objects.use(cluster.api, cmq, kept, version), "used"
+    cluster.stop()
+    verify_nodes(cmq, version)
+
+
+def restore(cmq):
+    restored = cmq.home / "restored"
+    cmq("restore", "backups", "--data", restored)
+    shards = sorted(restored.glob("shard-*")) or [restored]
+    for name, shard in zip(NODES, shards):
+        shutil.rmtree(cmq.home / name)
+        shard.rename(cmq.home / name)
+    cluster = Cluster(cmq)
+    cluster.start(*NODES[:len(shards)])
+    cluster.await_newest_format()
+    return cluster
+
+
+def compare_after_old_file(cmq, name, keys):
+    """A file from before the release's rotations and deletions revives no key, and prunes no successor."""
+    secret = cmq.home / "retired.key"
+    secret.write_text(keys["named deleted"][1])
+    entries = {keys["leaked"][0]: {"allow": "inspect:*"},
+               "retired": {"allow": "inspect:*", "id": keys["named deleted"][0], "secret_file": str(secret)}}
+    file = json.dumps({"namespaces": {name: {"keys": entries}}})
+    cmq("apply", "-", "--defaults", "--prune", "--yes", stdin=file)
+    listed = cmq("key", "list", "--namespace", name, "-o", "template={secret_id} {state}")
+    states = dict(line.split() for line in listed.splitlines())
+    for kind, state in ("leaked", "expired"), ("successor of leaked", "enabled"), ("named deleted", None):
+        yield state, states.get(keys[kind][0]), f"after an old file, the key {kind}"
+
+
+def compare_backup(cmq, expected):
+    cluster = restore(cmq)
+    await_repair(cluster.api)
+    # A backup has no traces. All of it is in a checkpoint, so e75e2e40 lost every maxQueryCount.
+    shown = {asked: answer for asked, answer in expected["shown"].items() if not asked.startswith("QueryMessageTrace")}
+    shown = repaired(shown, lost=r"\d+") if expected["format"] == LOSSY_FORMAT else shown
+    shown = with_outboxes(shown, expected["kept"], expected["format"])
+    yield shown, cluster.show(expected["kept"], expected["format"]), "restored"
+    if "resumed" in expected:
+        resumed = objects.resume(cluster.api, expected["kept"], expected["format"])
+        yield expected["resumed"], resumed, "restored, resumed"
+    for name, its in expected["kept"].items():
+        if "leaked" in its.get("keys", {}):
+            yield from compare_after_old_file(cmq, name, its["keys"])
+    cluster.stop()
+
+
+def compare_waiting(cmq, expected):
+    cluster = Cluster(cmq)
+    cluster.start(*NODES)
+    cluster.await_newest_format()
+    waiting_messages.check_new_rules(cluster.api)
+    cluster.stop()
+    verify_nodes(cmq, expected["format"])
+    cluster.start(*NODES)
+    yield expected["delivered"], waiting_messages.collect(cluster.api), "delivered"
+    cluster.kill()
+
+
+def compare_waiting_in_backup(cmq, expected):
+    cluster = restore(cmq)
+    waiting_messages.check_new_rules(cluster.api)
+    yield expected["delivered"], waiting_messages.collect(cluster.api), "restored, delivered"
+    cluster.kill()
+
+
+def compare_weights(cmq, _):
+    """Messages that have no recorded size still count in the choice of a split."""
+    cluster = Cluster(cmq)
+    cluster.start(*NODES[:3])
+    cluster.await_newest_format()
+    cmq("cluster", "set", "--replicas", "3", "--split-at-disk", "0")
+    for name in NODES[3:6]:
+        cluster.start(name, options=["--join", *cluster.join_options()])
+    words = ("cluster", "split", "--queue=archived-orders", "--dry-run", "-o", "json")
+    plan = json.loads(wait_until("the spares have reported", lambda: cmq(*words, statuses=(0, 7))))
+    messages = len(cmq("export", "archived-orders").splitlines())
+    yield 1024 * max(messages, 1), plan["departing"][0]["bytes"], "the weight of an old backlog"
+    cluster.kill()
+
+
+def extract(cmq, archive):
+    """Returns what the release recorded."""
+    need_tools("tar", "xz")
+    tar("--extract", "--no-same-owner", "--touch", "--recursive-unlink", "--file", HERE / f"{archive}.tar.xz",
+        "--directory", cmq.home)
+    return json.loads((cmq.home / "expected.json").read_text())
+
+
+def set_clock(cmq, seconds):
+    offset = cmq.home / "clock"
+    offset.unlink(missing_ok=True)
+    offset.symlink_to(str(seconds - int(time.time())))
+    cmq.environment.update(FAKED_CLOCK=str(offset))
+
+
+def check(cmq, archive, steps):
+    """Fails at the end, so that all differences are named."""
+    check_that_ports_are_free()
+    begun, problems = time.monotonic(), []
+    expected = extract(cmq, archive)
+    cmq.environment.update(preloading("faked_clock", cmq.home))
+    environment = dict(cmq.environment)
+    set_clock(cmq, expected["time"])
+    verify_nodes(cmq, expected["format"])
+    for compare in steps + [compare_weights] * (expected["format"] == LOSSY_FORMAT):
+        if compare is compare_backup and not (cmq.home / "backups").exists():
+            continue
+        if compare is compare_weights:
+            extract(cmq, archive)  # The other steps have consumed the messages.
+        cmq.environment = dict(environment)
+        set_clock(cmq, expected["time"])  # A slow step thus lets nothing expire for the next.
+        for old, new, name in compare(cmq, expected):
+            for problem in differences(old, new, name, time.monotonic() - begun + RECORDING):
+                problems.append(problem)
+                print(problem)  # It also shows if a later step raises an error.
+    assert not problems, "\n".join(problems)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_what_a_release_stored_opens_whole(cmq, release):
+    assert len(RELEASES) >= 6
+    need(Path("/usr/share/zoneinfo/Europe").exists(), "tzdata")
+    check(cmq, release, [compare_nodes, compare_backup])
+
+
+def test_every_message_that_63365e8a_would_deliver_arrives_after_an_upgrade_or_a_restore(cmq):
+    """Messages of every kind wait for a full or missing queue. All obstacles are removed, and all queues consumed."""
+    check(cmq, "63365e8a-waiting", [compare_waiting, compare_waiting_in_backup])
