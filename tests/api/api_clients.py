@@ -1,6 +1,6 @@
-"""One key, through each API, with the standard library only; for rights.py.
+"""What the tests of this folder share: a key that calls each API, and the start of brokers and scripts.
 
-Each call returns an Answer, whose `error` is what that API calls it, or None.
+Each call of a key returns an Answer, whose `error` is what that API calls it, or None.
 """
 
 import base64
@@ -13,12 +13,49 @@ import re
 import socket
 import struct
 import time
+from unittest import mock
 from urllib.parse import urlencode
+from urllib.request import urlopen
 
-from tcp import fields, message, packet
+from broker import Broker
+from waiting import TIMEOUT, wait_until
+
+# tcp.py is a program, which takes its broker from the arguments. Its encoders need none.
+with mock.patch("sys.argv", ["tcp.py", "127.0.0.1:1", "", "", "0"]):
+    from tcp import fields, message, packet
 
 Answer = collections.namedtuple("Answer", "error text content")
 VERSIONS = {"cmq": "2019-03-04", "tdmq": "2020-02-17"}
+OWN_KEY = "AKIDown", "secret"
+
+
+def configured_broker(cmq, settings, *more_keys):
+    """Starts a broker with plain HTTP, these lines of cmq.yaml, and a key file with OWN_KEY and `more_keys`."""
+    cmq("init", "broker")
+    keys = [{"id": OWN_KEY[0], "secret_key": OWN_KEY[1]}, *more_keys]
+    (cmq.home / "broker/keys.yaml").write_text(f"keys: {json.dumps(keys)}\n")
+    (cmq.home / "broker/cmq.yaml").write_text("http_port: 0\nkeys: keys.yaml\n" + settings)
+    broker = Broker(cmq, "--config", "broker/cmq.yaml", "--print-env", dev=False).ready()
+    wait_until("the endpoint of --print-env", lambda: broker.url() in broker.log.read_text().partition("ENDPOINT=")[2])
+    return broker
+
+
+def operator_of(cmq):
+    """Starts a development broker with a verbose log, and returns its key."""
+    broker = Broker(cmq, "--verbose").ready()
+    return Key(broker.address(), *broker.key)
+
+
+def run_script(name, broker, *more, key=None, **options):
+    """Returns the output of a script of this folder. It gets the address, the id and the secret, and then `more`."""
+    return broker.cmq.python(f"tests/api/{name}", broker.ready().address(), *(key or broker.key), *more, **options)
+
+
+def metric(host, pattern):
+    """Returns the sum of the series that match, or None if there are none."""
+    with urlopen(f"http://{host}/metrics", timeout=TIMEOUT) as page:
+        values = re.findall(rf"^{pattern} (\S+)$", page.read().decode(), re.M)
+    return sum(map(float, values)) if values else None
 
 
 def sha256(text):
@@ -40,7 +77,7 @@ def dotted(given):
 class Key:
     def __init__(self, host, identity, secret):
         self.host, self.id, self.secret = host, identity, secret
-        self.http = http.client.HTTPConnection(host)
+        self.http = http.client.HTTPConnection(host, timeout=TIMEOUT)
         self.socket = self.packets = None
         self.opened = time.monotonic()
         self.keeps_connections = False
@@ -63,11 +100,13 @@ class Key:
     def sha1(self, text):
         return base64.b64encode(hmac.new(self.secret.encode(), text.encode(), hashlib.sha1).digest()).decode()
 
-    def cmq(self, action, **given):
+    def form(self, method, path, action, **given):
         form = {"Action": action, "Nonce": 1, "SecretId": self.id, "Timestamp": int(time.time()), **dotted(given)}
         pairs = "&".join(f"{name}={form[name]}" for name in sorted(form))
-        form["Signature"] = self.sha1(f"POST{self.host}/v2/index.php?{pairs}")
-        return self.cmq_answer(self.post("/v2/index.php", urlencode(form), {})[1])
+        return urlencode({**form, "Signature": self.sha1(f"{method}{self.host}{path}?{pairs}")})
+
+    def cmq(self, action, **given):
+        return self.cmq_answer(self.post("/v2/index.php", self.form("POST", "/v2/index.php", action, **given), {})[1])
 
     @staticmethod
     def cmq_answer(text):
@@ -79,6 +118,15 @@ class Key:
         answer = self.cmq(action, **given)
         assert answer.error is None, (action, given, answer.text)
         return answer.content
+
+    def new_key(self, *grants, **given):
+        made = self.must("CreateKey", **given, **{f"allow__{at}": grant for at, grant in enumerate(grants)})
+        return Key(self.host, made["key"]["keyId"], made["secretKey"])
+
+    def new_team(self, name, **quotas):
+        """Creates a namespace, and returns an admin of it."""
+        self.must("CreateNamespace", namespaceName=name, **quotas)
+        return self.new_key(namespace=name, role="admin")
 
     def v3(self, product, action, **given):
         now, body = int(time.time()), json.dumps(given)
@@ -124,11 +172,16 @@ class Key:
         code, explanation = re.search("<Code>(.*)</Code>.*<Message>(.*)</Message>", text, re.S).groups()
         return Answer(f"{status} {code}", explanation, text)
 
-    def connect(self):
-        host, port = self.must("QueryQueueRoute", queueName="any")["addr"][0].rsplit(":", 1)
-        self.socket = socket.create_connection((host, int(port)))
+    def introduce(self, address):
+        """Opens a TCP connection, and returns the answer to the key."""
+        self.opened = time.monotonic()  # A renewal would authenticate once more.
+        self.http.close()
+        self.socket = socket.create_connection(address.rsplit(":", 1), TIMEOUT)
         self.packets = self.socket.makefile("rb")
-        assert self.tcp(1020, 199, (1, self.id), (2, self.sha1("test" + self.id)), (3, "test")).error is None
+        return self.tcp(1020, 199, (1, self.id), (2, self.sha1("test" + self.id)), (3, "test"))
+
+    def connect(self):
+        assert self.introduce(self.must("QueryQueueRoute", queueName="any")["addr"][0]).error is None
 
     def read_packet(self):
         return fields(self.packets.read(struct.unpack("<I", self.packets.read(6)[2:])[0] - 6))

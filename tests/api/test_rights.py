@@ -1,6 +1,6 @@
 """Every action of every API against every set of verbs and each role, on granted, other and foreign names.
 
-Usage: rights.py HOST:PORT SECRET_ID SECRET_KEY 0, with the key of an operator of a broker in development.
+The cases share a broker, and run in the order of this file: the refused calls, their totals, then the allowed ones.
 """
 
 import base64
@@ -8,23 +8,22 @@ import collections
 import itertools
 import json
 import re
-import sys
 import time
-import urllib.request
+from types import SimpleNamespace
 
-from rights_clients import Key
-from tcp import message
-from waiting import attempts
+import pytest
 
-host = sys.argv[1]
-operator = Key(*sys.argv[1:4])
+from api_clients import Key, message, metric, operator_of
+from process import ROOT, Command
+from waiting import wait_until
+
 numbers = itertools.count(1)
-failures = []
 receipts = collections.defaultdict(str)  # of SQS, by queue
 
 SEND, RECEIVE, MANAGE = {"send"}, {"receive"}, {"manage"}
 INSPECT, PEEK, ANY_KEY = {"inspect"}, {"peek"}, set()
 ADMIN, OPERATOR = {"admin"}, {"operator"}
+HOOK, RECENTLY = "<a URL of the broker>", "<ten seconds ago>"  # filled in for each call
 REFUSALS = {"CMQ": 10461, "CMQ over TCP": 10461, "TCP": 10461, "cmq-3.0": "UnauthorizedOperation",
             "tdmq-3.0": "UnauthorizedOperation", "SQS": "403 AccessDeniedException", "SNS": "403 AuthorizationError"}
 
@@ -34,14 +33,15 @@ Row = collections.namedtuple("Row", "api action needs ask errors on")
 rows = []
 
 
-def filled(value, name):
+def filled(value, key, name):
     """@ stands for the name, # for a new number, and $ for a receipt handle of SQS."""
     text = json.dumps(value).replace("@", name).replace("$", receipts[name])
+    text = text.replace(HOOK, f"http://{key.host}/healthz").replace(f'"{RECENTLY}"', str(int(time.time()) - 10))
     return json.loads(text.replace("#", str(next(numbers))))
 
 
 def add(api, call, action, needs, errors=(None,), on="shared", **given):
-    rows.append(Row(api, action, needs, lambda key, name: call(key, action, **filled(given, name)), errors, on))
+    rows.append(Row(api, action, needs, lambda key, name: call(key, action, **filled(given, key, name)), errors, on))
 
 
 def cmq(*words, **given):
@@ -70,7 +70,7 @@ def tcp(command, field, needs, *members, errors=(None,)):
 
 
 def add_cmq_queues():
-    queue, now = {"queueName": "@"}, int(time.time())
+    queue = {"queueName": "@"}
     cmq("CreateQueue", MANAGE, on="free", **queue)
     cmq("CreateQueue", MANAGE | RECEIVE | SEND, on="own", queueName="@-new", deadLetterQueueName="@-to",
         maxReceiveCount=3)
@@ -80,10 +80,10 @@ def add_cmq_queues():
     cmq("DeleteQueue", MANAGE, on="own", **queue)
     cmq("ClearQueue", MANAGE, **queue)
     cmq("ClearQueue", MANAGE, queueName="@.sub")
-    cmq("RewindQueue", MANAGE, startConsumeTime=now - 10, **queue)
+    cmq("RewindQueue", MANAGE, startConsumeTime=RECENTLY, **queue)
     cmq("PeekChange", INSPECT, change="SetQueueAttributes", msgRetentionSeconds=60, **queue)
     cmq("PeekLoss", INSPECT, msgRetentionSeconds=60, **queue)
-    cmq("PeekRewind", INSPECT, startConsumeTime=now - 10, **queue)
+    cmq("PeekRewind", INSPECT, startConsumeTime=RECENTLY, **queue)
     cmq("GetQueueAttributes", INSPECT, **queue)
     cmq("ListConsumers", INSPECT, **queue)
     cmq("namespace:GetQueueAttributes", OPERATOR, queueName="foreign", namespace="rival")
@@ -149,7 +149,7 @@ def add_cmq_topics():
     cmq("Subscribe", RECEIVE, protocol="pull", **new)
     cmq("Subscribe", RECEIVE | SEND, protocol="pull", deadLetterQueueName="@-to", maxReceiveCount=3, **new)
     cmq("Subscribe", RECEIVE | SEND, protocol="queue", endpoint="@-to", **new)
-    cmq("Subscribe", RECEIVE | MANAGE, on="own", protocol="http", endpoint=f"http://{host}/healthz", **new)
+    cmq("Subscribe", RECEIVE | MANAGE, on="own", protocol="http", endpoint=HOOK, **new)
     cmq("SetSubscriptionAttributes", RECEIVE | SEND, on="own", protocol="queue", endpoint="@-to", **subscription)
     cmq("SetSubscriptionAttributes", RECEIVE, on="own", filterTag__0="t", **subscription)
     cmq("ClearSubscriptionFilterTags", RECEIVE, **subscription)
@@ -217,7 +217,7 @@ def add_v3():
     v3("CreateQueue", "CreateCmqQueue", MANAGE, on="free", **queue)
     v3("DeleteQueue", "DeleteCmqQueue", MANAGE, on="own", **queue)
     v3("ClearQueue", "ClearCmqQueue", MANAGE, **queue)
-    v3("RewindQueue", "RewindCmqQueue", MANAGE, StartConsumeTime=int(time.time()) - 10, **queue)
+    v3("RewindQueue", "RewindCmqQueue", MANAGE, StartConsumeTime=RECENTLY, **queue)
     v3("ModifyQueueAttribute", "ModifyCmqQueueAttribute", MANAGE, VisibilityTimeout=32, **queue)
     v3("UnbindDeadLetter", "UnbindCmqDeadLetter", MANAGE, on="own", SourceQueueName="@")
     v3("DescribeQueueDetail", "DescribeCmqQueues", ANY_KEY, **queue)
@@ -296,7 +296,7 @@ def add_sns():
     sns("UntagResource", MANAGE, ResourceArn=arn, TagKeys__member__1="a")
     sns("ListTagsForResource", INSPECT, ResourceArn=arn)
     sns("Subscribe", RECEIVE | SEND, Protocol="sqs", Endpoint="arn:aws:sqs:eu-west-1:000000000000:@-dead", **topic)
-    sns("Subscribe", RECEIVE | MANAGE, on="own", Protocol="http", Endpoint=f"http://{host}/healthz", **topic)
+    sns("Subscribe", RECEIVE | MANAGE, on="own", Protocol="http", Endpoint=HOOK, **topic)
     sns("ConfirmSubscription", [RECEIVE, MANAGE], errors=["400 InvalidParameter"],
         Token="0" * 64 + b"sub/nonce/key".hex(), **topic)
     sns("GetSubscriptionAttributes", INSPECT, **subscription)
@@ -305,9 +305,12 @@ def add_sns():
     sns("Unsubscribe", [RECEIVE, MANAGE], on="own", **subscription)
 
 
-def new_key(namespace, **given):
-    made = operator.must("CreateKey", namespace=namespace, **given)
-    return Key(host, made["key"]["keyId"], made["secretKey"])
+for add_rows in add_cmq_queues, add_cmq_messages, add_cmq_topics, add_cmq_control, add_tcp, add_v3, add_sqs, add_sns:
+    add_rows()
+
+
+def for_each(chosen):
+    return pytest.mark.parametrize("row", chosen, ids=lambda row: f"{row.api}-{row.action}".replace(" ", "_"))
 
 
 def make_objects(admin, name):
@@ -323,18 +326,6 @@ def note_receipt(admin, name):
     admin.must("SendMessage", queueName=name, msgBody="m")
     receipts[name] = admin.sqs("ReceiveMessage", QueueUrl=name).content["Messages"][0]["ReceiptHandle"]
     assert admin.sqs("DeleteMessage", QueueUrl=name, ReceiptHandle=receipts[name]).error is None
-
-
-def metric(name):
-    with urllib.request.urlopen(f"http://{host}/metrics") as page:
-        return float(re.search(rf"^{name} (\S+)", page.read().decode(), re.M)[1])
-
-
-def metric_reaches(name, least):
-    """The page may be a moment old."""
-    for _ in attempts(f"{name} to reach {least}"):
-        if (value := metric(name)) >= least:
-            return value
 
 
 def objects_of(admin):
@@ -353,20 +344,6 @@ def is_about_name(row):
     return row.needs not in (ANY_KEY, ADMIN, OPERATOR)
 
 
-def expect(row, rights, name, answer, errors):
-    if answer.error not in errors:
-        failures.append(f"{row.api} {row.action} on {name} with {sorted(rights)}: {answer.error} {answer.text}")
-
-
-def check_all_actions_have_rows():
-    with open("tests/releases/interface.txt") as interface:
-        listed = set(re.findall(r"^action (\S+): (\S+)$", interface.read(), re.M))
-    assert len(listed) >= 130, listed
-    # DeleteSchedule names no queue; rights_links.py has it.
-    missing = listed - {(row.api, row.action) for row in rows} - {("CMQ", "DeleteSchedule")}
-    assert not missing, missing
-
-
 def forbidden_names(row, rights):
     """Each verb is tried on each kind of name; sets of verbs, on the granted name."""
     verbs = len(rights & (SEND | RECEIVE | MANAGE))
@@ -380,93 +357,93 @@ def forbidden_names(row, rights):
     return names + ["other", "foreign"] + (["absent"] if verbs == 3 else [])
 
 
-def check_refusals(keys):
-    """Returns how many calls were refused."""
-    count = 0
-    for row, (rights, key) in itertools.product(rows, keys):
-        if rights == INSPECT:
-            print(row.api, row.action, flush=True)
-        names = forbidden_names(row, rights)
-        texts = collections.defaultdict(set)
-        for name in names:
-            answer = row.ask(key, name)
-            expect(row, rights, name, answer, [REFUSALS[row.api]])
-            texts[name.startswith("own")].add(re.sub(rf"\b{name}\b", "@", answer.text or ""))
-        if any(len(same) > 1 for same in texts.values()):
-            failures.append(f"{row.api} {row.action} with {sorted(rights)} tells names apart: {texts}")
-        count += len(names)
-    return count
-
-
-def count_diagnosed():
+def count_diagnosed(operator):
     found = [one for one in operator.must("Diagnose")["findingList"] if one["finding"] == "requests-refused"]
     return sum(int(re.search(r"refused (\d+) ", one["what"])[1]) for one in found)
 
 
-def check_allowed(keys, admin):
-    for row in rows:
-        print(row.api, row.action, flush=True)
-        # Those with the fewest rights that suffice, and the roles.
-        least = [rights for rights, _ in keys if has(rights, row.needs)]
-        for rights, key in keys:
-            if rights not in least or (not ADMIN <= rights and any(other < rights for other in least)):
-                continue
-            if OPERATOR <= rights and row.needs != OPERATOR:
-                continue
-            name = "own" if row.on == "shared" else f"own-{next(numbers)}"
-            if row.on == "own":
-                make_objects(admin, name)
-            expect(row, rights, name, row.ask(key, name), row.errors)
+@pytest.fixture(scope="module")
+def operator():
+    with Command() as cmq:
+        yield operator_of(cmq)
 
 
-def check_foreign(keys):
-    """A granted name that only another namespace has stands for nothing."""
-    for row, (rights, key) in itertools.product(rows, keys):
-        if is_about_name(row) and row.on != "free" and {"send", "receive", "manage"} <= rights:
-            answer = row.ask(key, "own-foreign")
-            if answer.error is None and row.action not in ("QueryMessageTrace", "UnwatchMessages") and \
-                    (row.api, row.action) not in (("SNS", "DeleteTopic"), ("SNS", "Unsubscribe")):
-                failures.append(f"{row.api} {row.action} found a name of another namespace: {answer.content}")
-
-
-def main():
-    for add_rows in (add_cmq_queues, add_cmq_messages, add_cmq_topics, add_cmq_control, add_tcp, add_v3, add_sqs,
-                     add_sns):
-        add_rows()
-    check_all_actions_have_rows()
-    for namespace in "team", "rival":
-        operator.must("CreateNamespace", namespaceName=namespace)
-    admin, rival = new_key("team", role="admin"), new_key("rival", role="admin")
-    keys = [(INSPECT | PEEK, new_key("team", allow__0="peek:own*"))]
+@pytest.fixture(scope="module")
+def site(operator):
+    """Two namespaces, the keys of the first with their rights, and the state before the first call of a row."""
+    admin, rival = operator.new_team("team"), operator.new_team("rival")
+    keys = [(INSPECT | PEEK, operator.new_key("peek:own*", namespace="team"))]
     for size in range(4):
         for verbs in itertools.combinations(["send", "receive", "manage"], size):
-            grants = {f"allow__{at}": f"{verb}:own*" for at, verb in enumerate(verbs or ["inspect"])}
-            keys.append((INSPECT | set(verbs), new_key("team", **grants)))
+            grants = [f"{verb}:own*" for verb in verbs or ["inspect"]]
+            keys.append((INSPECT | set(verbs), operator.new_key(*grants, namespace="team")))
     keys.append((keys[-1][0] | ADMIN, admin))
-    keys.append((keys[-1][0] | OPERATOR, new_key("team", role="operator")))
+    keys.append((keys[-1][0] | OPERATOR, operator.new_key(namespace="team", role="operator")))
     for owner, name in (admin, "own"), (admin, "other"), (rival, "foreign"), (rival, "own-foreign"):
         note_receipt(owner, make_objects(owner, name))
     for name in "absent", "own-absent":
         admin.must("CreateQueue", queueName=name)
         note_receipt(admin, name)
         admin.must("DeleteQueue", queueName=name)
-
     ours, theirs = objects_of(admin), objects_of(rival)
     time.sleep(0.15)  # until /metrics is made anew
-    commands = metric("cmq_commands_total")
-    diagnosed = count_diagnosed()
-    refused = check_refusals(keys)
-    assert not failures, "\n".join(failures)
-    assert count_diagnosed() - diagnosed == refused, ("each refusal counts once", count_diagnosed(), refused)
-    assert objects_of(admin) == ours, ("a refused call changed something", ours, objects_of(admin))
-    assert metric_reaches("cmq_requests_forbidden_total", refused) == refused
+    return SimpleNamespace(operator=operator, admin=admin, rival=rival, keys=keys, ours=ours, theirs=theirs, refused=0,
+                           commands=metric(operator.host, "cmq_commands_total"), diagnosed=count_diagnosed(operator))
+
+
+def test_all_actions_have_rows():
+    listed = set(re.findall(r"^action (\S+): (\S+)$", (ROOT / "tests/releases/interface.txt").read_text(), re.M))
+    assert len(listed) >= 130
+    # DeleteSchedule names no queue; test_rights_links.py has it.
+    assert not listed - {(row.api, row.action) for row in rows} - {("CMQ", "DeleteSchedule")}
+
+
+@for_each(rows)
+def test_refused_without_the_rights(site, row):
+    for rights, key in site.keys:
+        texts = collections.defaultdict(set)
+        for name in forbidden_names(row, rights):
+            answer = row.ask(key, name)
+            site.refused += 1
+            assert answer.error == REFUSALS[row.api], f"on {name} with {sorted(rights)}: {answer.text}"
+            texts[name.startswith("own")].add(re.sub(rf"\b{name}\b", "@", answer.text or ""))
+        assert all(len(same) == 1 for same in texts.values()), f"with {sorted(rights)} it tells names apart: {texts}"
+
+
+def test_each_refusal_has_counted_once_and_changed_nothing(site):
+    host = site.operator.host
+    assert count_diagnosed(site.operator) - site.diagnosed == site.refused
+    assert objects_of(site.admin) == site.ours
+    wait_until("a new metrics page", lambda: metric(host, "cmq_requests_forbidden_total") >= site.refused)
+    assert metric(host, "cmq_requests_forbidden_total") == site.refused
     # Only the broker's own timers may have written to the log.
-    assert metric("cmq_commands_total") - commands < 8, "refused calls entered the log"
-    check_foreign(keys)
-    check_allowed(keys, admin)
-    assert objects_of(rival) == theirs, "a call changed another namespace"
-    assert not failures, "\n".join(failures)
-    print(f"ok    all {len(rows)} kinds of call, {refused} refusals")
+    assert metric(host, "cmq_commands_total") - site.commands < 8, "refused calls entered the log"
 
 
-main()
+@for_each([row for row in rows if is_about_name(row) and row.on != "free"])
+def test_a_granted_name_that_only_another_namespace_has_stands_for_nothing(site, row):
+    takes_absent_names = (row.action in ("QueryMessageTrace", "UnwatchMessages")
+                          or (row.api, row.action) in (("SNS", "DeleteTopic"), ("SNS", "Unsubscribe")))
+    for rights, key in site.keys:
+        if SEND | RECEIVE | MANAGE <= rights:
+            answer = row.ask(key, "own-foreign")
+            assert answer.error is not None or takes_absent_names, f"with {sorted(rights)}: {answer.content}"
+
+
+@for_each(rows)
+def test_allowed_with_the_fewest_rights_that_suffice_and_to_the_roles(site, row):
+    least = [rights for rights, _ in site.keys if has(rights, row.needs)]
+    for rights, key in site.keys:
+        if rights not in least or (not ADMIN <= rights and any(other < rights for other in least)):
+            continue
+        if OPERATOR <= rights and row.needs != OPERATOR:
+            continue
+        name = "own" if row.on == "shared" else f"own-{next(numbers)}"
+        if row.on == "own":
+            make_objects(site.admin, name)
+        answer = row.ask(key, name)
+        assert answer.error in row.errors, f"on {name} with {sorted(rights)}: {answer.text}"
+
+
+def test_no_call_has_changed_another_namespace(site):
+    assert objects_of(site.rival) == site.theirs

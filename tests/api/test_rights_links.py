@@ -1,52 +1,55 @@
 """The rights that depend on the state: links, lists, secrets, temporary keys and check-backs.
 
-Usage: rights_links.py, under `cmq with --nodes 3`. All calls go to a node that does not lead.
+All calls go to a node of a cluster that does not lead.
 """
 
-import os
-import re
-import sys
 import time
-import urllib.request
 
-sys.argv[1:] = [os.environ["CMQ_HTTP_ENDPOINT"].split(",")[0].removeprefix("http://"),
-                os.environ["CMQ_SECRET_ID"], os.environ["CMQ_SECRET_KEY"], "0"]  # for calls.py
+import pytest
 
-from rights_clients import Key  # noqa: E402
-from waiting import wait_until  # noqa: E402
+from api_clients import Key
+from broker import Cluster
+from process import Command
+from waiting import wait_until
 
 FORBIDDEN = 10461
 ARN = "arn:aws:{}:eu-west-1:000000000000:{}"
-host = sys.argv[1]
-operator = Key(*sys.argv[1:4])
 
 
-def leads():
-    with urllib.request.urlopen(f"http://{host}/metrics") as page:
-        return re.search(r"^cmq_leader 1", page.read().decode(), re.M)
+@pytest.fixture(scope="module")
+def operator():
+    with Command() as cmq:
+        cluster = Cluster(cmq)
+        yield Key(cluster.where(role="voter")[0].address(), *cluster.nodes[0].key)
 
 
-def key_from(maker, *grants, **given):
-    made = maker.must("CreateKey", **given, **{f"allow__{at}": grant for at, grant in enumerate(grants)})
-    return Key(host, made["key"]["keyId"], made["secretKey"])
+@pytest.fixture(scope="module")
+def hooks(operator):
+    """The topic `hooks`, with two subscriptions whose URLs hold a token."""
+    create(operator, topics="hooks")
+    for name, protocol, path in ("a", "http", "/T0KEN"), ("b", "function", "?key=T0KEN"):
+        operator.must("Subscribe", topicName="hooks", subscriptionName=name, protocol=protocol,
+                      endpoint=f"http://{operator.host}{path}")
 
 
-def key_with(*grants):
-    return key_from(operator, *grants)
+@pytest.fixture(scope="module")
+def batch(operator):
+    """The queue `batch`, which keeps results."""
+    operator.must("CreateQueue", results="true", queueName="batch")
 
 
 def refused(answer, missing):
     assert answer.error == FORBIDDEN and answer.text.endswith(missing), answer
 
 
-def create(queues="", topics=""):
+def create(operator, queues="", topics=""):
     for queue in queues.split():
         operator.must("CreateQueue", queueName=queue, trace=1)
     for topic in topics.split():
         operator.must("CreateTopic", topicName=topic, trace=1)
 
 
-def ready_in(queue):
+def ready_in(operator, queue):
     return operator.must("GetQueueAttributes", queueName=queue)["activeMsgNum"]
 
 
@@ -54,13 +57,13 @@ def names(items, member):
     return [item[member] for item in items]
 
 
-def subscriptions_need_both_ends():
-    create("mine theirs", "news")
+def test_subscriptions_need_both_ends(operator):
+    create(operator, "mine theirs", "news")
     mine, theirs = ({"topicName": "news", "subscriptionName": name} for name in ("mine", "theirs"))
     hook = {"topicName": "news", "subscriptionName": "hook"}
     operator.must("Subscribe", protocol="queue", endpoint="theirs", **theirs)
-    operator.must("Subscribe", protocol="http", endpoint=f"http://{host}/healthz", secret="hush", **hook)
-    key = key_with("receive:news", "send:mine")
+    operator.must("Subscribe", protocol="http", endpoint=f"http://{operator.host}/healthz", secret="hush", **hook)
+    key = operator.new_key("receive:news", "send:mine")
     refused(key.cmq("Subscribe", protocol="queue", endpoint="theirs", **mine), "send:theirs")
     key.must("Subscribe", protocol="queue", endpoint="mine", **mine)
     key.must("SetSubscriptionAttributes", filterTag__0="a", **mine)
@@ -73,7 +76,7 @@ def subscriptions_need_both_ends():
     assert operator.must("GetSubscriptionAttributes", **theirs)["endpoint"] == "theirs"
 
     assert "secret" not in key.must("GetSubscriptionAttributes", **hook)
-    manager = key_with("manage:news", "receive:news")
+    manager = operator.new_key("manage:news", "receive:news")
     assert manager.must("GetSubscriptionAttributes", **hook)["secret"] == "hush"
     refused(manager.cmq("SetSubscriptionAttributes", filterTag__0="a", **theirs), "send:theirs")
     manager.must("Unsubscribe", **theirs)
@@ -81,40 +84,40 @@ def subscriptions_need_both_ends():
     key.must("Unsubscribe", **mine)
 
 
-def redrive_leaves_other_origins_alone():
-    create("failed")
+def test_redrive_leaves_other_origins_alone(operator):
+    create(operator, "failed")
     for source in "left", "right":
         operator.must("CreateQueue", queueName=source, deadLetterQueueName="failed", maxReceiveCount=1)
         for _ in range(2):
             operator.must("SendMessage", queueName=source, msgBody="m")
             handle = operator.must("ReceiveMessage", queueName=source)["receiptHandle"]
             operator.must("ChangeMessageVisibility", queueName=source, receiptHandle=handle, visibilityTimeout=0)
-    key = key_with("receive:failed", "send:left")
+    key = operator.new_key("receive:failed", "send:left")
     assert key.sqs("ListDeadLetterSourceQueues", QueueUrl="failed").content["queueUrls"][0].endswith("/left")
     assert names(key.must("GetQueueAttributes", queueName="failed")["deadLetterSource"], "queueName") == ["left"]
-    blocked = key_with("manage:failed").cmq("DeleteQueue", queueName="failed")
+    blocked = operator.new_key("manage:failed").cmq("DeleteQueue", queueName="failed")
     assert blocked.error and "left" not in blocked.text, blocked
 
     letters = key.must("PeekMessage", queueName="failed", numOfMsg=4)["msgInfoList"]
     key.must("RedriveMessagesById", queueName="failed", msgId__0=letters[0]["msgId"],
              sequence__0=letters[0]["sequence"], msgId__1=letters[3]["msgId"], sequence__1=letters[3]["sequence"])
-    assert [ready_in(queue) for queue in ("left", "right", "failed")] == [1, 0, 3]
+    assert [ready_in(operator, queue) for queue in ("left", "right", "failed")] == [1, 0, 3]
     assert key.sqs("StartMessageMoveTask", SourceArn=ARN.format("sqs", "failed")).error is None
     wait_until("the move to end", lambda: key.sqs(
         "ListMessageMoveTasks", SourceArn=ARN.format("sqs", "failed")).content["Results"][0]["Status"] != "RUNNING")
-    assert [ready_in(queue) for queue in ("left", "right", "failed")] == [2, 0, 2]
+    assert [ready_in(operator, queue) for queue in ("left", "right", "failed")] == [2, 0, 2]
 
     # SQS takes a dead-letter queue from its sources before it deletes it.
-    assert key_with("manage:left", "inspect:failed").sqs("DeleteQueue", QueueUrl="failed").error
+    assert operator.new_key("manage:left", "inspect:failed").sqs("DeleteQueue", QueueUrl="failed").error
     assert len(operator.must("GetQueueAttributes", queueName="failed")["deadLetterSource"]) == 2
 
 
-def lists_show_what_may_be_inspected():
-    create("b-1 a-1 b-2 a-2 a-3", "b-t a-t")
+def test_lists_show_what_may_be_inspected(operator):
+    create(operator, "b-1 a-1 b-2 a-2 a-3", "b-t a-t")
     for topic, queue in ("a-t", "b-1"), ("b-t", "a-1"):
         operator.must("Subscribe", topicName=topic, subscriptionName="s", protocol="queue", endpoint=queue)
         operator.must("CreateSchedule", scheduleName="for-" + queue, queueName=queue, msgBody="m", intervalSeconds=3600)
-    key, other = key_with("inspect:A-*"), key_with("send:b-2")
+    key, other = operator.new_key("inspect:A-*"), operator.new_key("send:b-2")
     for _ in range(2):  # the broker keeps the last list
         page = key.must("ListQueue", offset=1, limit=1)
         assert (page["totalCount"], names(page["queueList"], "queueName")) == (3, ["a-2"]), page
@@ -140,15 +143,16 @@ def lists_show_what_may_be_inspected():
 
     assert other.cmq("DeleteSchedule", scheduleName="for-a-1")[:2] == other.cmq("DeleteSchedule", scheduleName="no")[:2]
     refused(key.cmq("DeleteSchedule", scheduleName="for-a-1"), "send")
-    refused(key_with("inspect:a-1", "send:b-1").cmq("DeleteSchedule", scheduleName="for-a-1"), "send:a-1")
-    key_with("send:a-1").must("DeleteSchedule", scheduleName="for-a-1")
-    key_with("manage:b-1").must("DeleteSchedule", scheduleName="for-b-1")
+    half = operator.new_key("inspect:a-1", "send:b-1")
+    refused(half.cmq("DeleteSchedule", scheduleName="for-a-1"), "send:a-1")
+    operator.new_key("send:a-1").must("DeleteSchedule", scheduleName="for-a-1")
+    operator.new_key("manage:b-1").must("DeleteSchedule", scheduleName="for-b-1")
 
 
-def temporary_keys_make_nothing_that_lasts():
-    create("t-1 t-2", "t-t")
-    parent = key_from(operator, role="admin")
-    temporary, console = key_from(parent, ttlSeconds=600), key_from(parent, ttlSeconds=600, console="true")
+def test_temporary_keys_make_nothing_that_lasts(operator):
+    create(operator, "t-1 t-2", "t-t")
+    parent = operator.new_key(role="admin")
+    temporary, console = parent.new_key(ttlSeconds=600), parent.new_key(ttlSeconds=600, console="true")
     subscription = {"topicName": "t-t", "subscriptionName": "s"}
     for action, given in (
             ("Subscribe", {"protocol": "queue", "endpoint": "t-1", **subscription}),
@@ -157,8 +161,8 @@ def temporary_keys_make_nothing_that_lasts():
             ("SetQueueAttributes", {"queueName": "t-1", "deadLetterQueueName": "t-2", "maxReceiveCount": 2}),
             ("CreateSchedule", {"scheduleName": "t", "queueName": "t-1", "msgBody": "m", "intervalSeconds": 3600}),
             ("MoveMessages", {"queueName": "t-1", "targetQueueName": "t-2"}),
-            ("SetKey", {"keyId": key_with("send:t-1").id, "enabled": "false"}),
-            ("DeleteKey", {"keyId": key_with("send:t-1").id})):
+            ("SetKey", {"keyId": operator.new_key("send:t-1").id, "enabled": "false"}),
+            ("DeleteKey", {"keyId": operator.new_key("send:t-1").id})):
         refused(temporary.cmq(action, **given), "makes no links or schedules")
         console.must(action, **given)
     temporary.must("Subscribe", protocol="pull", lifetimeSeconds=300, topicName="t-t", subscriptionName="brief")
@@ -169,10 +173,10 @@ def temporary_keys_make_nothing_that_lasts():
     assert names(temporary.must("ListQueue")["queueList"], "queueName") == ["t-1"]
 
 
-def temporary_keys_obtain_no_access():
-    other = key_with("send:a")
+def test_temporary_keys_obtain_no_access(operator):
+    other = operator.new_key("send:a")
     for console in "false", "true":
-        key = key_from(operator, ttlSeconds=600, console=console)
+        key = operator.new_key(ttlSeconds=600, console=console)
         for action, given in (
                 ("CreateJoinToken", {}), ("CreateKey", {"role": "admin"}), ("CreateKey", {"ttlSeconds": 3600}),
                 ("ImportKey", {"keyId": "AKIDkept", "keySecret": "known", "role": "admin"}),
@@ -184,9 +188,9 @@ def temporary_keys_obtain_no_access():
         key.must("DescribeCluster")
 
 
-def keys_revoke_their_temporary_keys():
-    parent, other = key_with("send:a", "send:b"), key_with("send:*")
-    first, second = (key_from(parent, ttlSeconds=600) for _ in range(2))
+def test_keys_revoke_their_temporary_keys(operator):
+    parent, other = operator.new_key("send:a", "send:b"), operator.new_key("send:*")
+    first, second = (parent.new_key(ttlSeconds=600) for _ in range(2))
     operator.must("SetKey", keyId=parent.id, allow__0="send:a")
     for caller, key in (other, first), (second, first), (parent, other), (first, parent):
         refused(caller.cmq("DeleteKey", keyId=key.id), "role admin")
@@ -198,9 +202,8 @@ def keys_revoke_their_temporary_keys():
     assert first.cmq("ListQueue").error and second.cmq("ListQueue").error
 
 
-def keys_are_rotated_at_their_quota():
-    operator.must("CreateNamespace", namespaceName="full", maxKeys=1)
-    old = key_from(operator, namespace="full", role="admin")
+def test_keys_are_rotated_at_their_quota(operator):
+    old = operator.new_team("full", maxKeys=1)
     too_many = old.cmq("CreateKey", role="admin").error
     new = old.must("RotateKey", keyId=old.id)["key"]["keyId"]
     assert too_many and old.cmq("RotateKey", keyId=new).error == too_many
@@ -208,22 +211,22 @@ def keys_are_rotated_at_their_quota():
     operator.must("RotateKey", keyId=new)
 
 
-def the_audit_log_leaves_nothing_out():
-    parent = key_from(operator, role="admin")
+def test_the_audit_log_leaves_nothing_out(operator):
+    parent = operator.new_key(role="admin")
     grants = [f"receive:{at:0256}" for at in range(100)]
-    key_from(parent, *grants)
-    console = key_from(parent, ttlSeconds=600, console="true")
+    parent.new_key(*grants)
+    console = parent.new_key(ttlSeconds=600, console="true")
     hook = {"topicName": "audited", "subscriptionName": "s"}
     console.must("CreateTopic", topicName="audited", filterType=2)
-    console.must("Subscribe", protocol="http", endpoint=f"http://{host}/", bindingKey__0="a", **hook)
+    console.must("Subscribe", protocol="http", endpoint=f"http://{operator.host}/", bindingKey__0="a", **hook)
     console.must("SetSubscriptionAttributes", notifyStrategy="BACKOFF_RETRY", notifyContentFormat="SIMPLIFIED", **hook)
     records = str(operator.must("ListAudit", keyId=parent.id))
     for text in ",".join(grants), "filterType=2", "notifyStrategy=BACKOFF_RETRY notifyContentFormat=SIMPLIFIED":
         assert text in records, (text, records)
 
 
-def operators_are_protected():
-    admin, second = key_from(operator, role="admin"), key_from(operator, role="operator")
+def test_operators_are_protected(operator):
+    admin, second = operator.new_key(role="admin"), operator.new_key(role="operator")
     endings = (("DeleteKey", {}), ("SetKey", {"enabled": "false"}), ("SetKey", {"role": "admin"}),
                ("SetKey", {"expireTime": int(time.time()) + 86_400}))
     for action, given in (*endings, ("RotateKey", {})):
@@ -235,16 +238,13 @@ def operators_are_protected():
     operator.must("SetKey", keyId=operator.id, expireTime=0)
 
 
-def urls_are_shown_only_to_managers():
-    create(topics="hooks")
-    topic, arn = {"topicName": "hooks"}, ARN.format("sns", "hooks")
-    for name, protocol, path in ("a", "http", "/T0KEN"), ("b", "function", "?key=T0KEN"):
-        operator.must("Subscribe", subscriptionName=name, protocol=protocol, endpoint=f"http://{host}{path}", **topic)
+def test_urls_are_shown_only_to_managers(operator, hooks):
+    host, topic, arn = operator.host, {"topicName": "hooks"}, ARN.format("sns", "hooks")
     sent = operator.must("PublishMessage", msgBody="m", **topic)["msgId"]
     wait_until("the pushes in the trace",
                lambda: str(operator.must("QueryMessageTrace", msgId=sent)).count("T0KEN") >= 2)
     for verb in "inspect", "receive", "manage":
-        key = key_with(f"{verb}:hooks", "manage:other")
+        key = operator.new_key(f"{verb}:hooks", "manage:other")
         for answer in (key.cmq("GetSubscriptionAttributes", subscriptionName="b", **topic),
                        key.cmq("ListSubscriptionByTopic", **topic), key.cmq("MatchSubscriptions", **topic),
                        key.cmq("ListSubscriptionByTopic", allTopics="true"), key.cmq("QueryMessageTrace", msgId=sent),
@@ -255,12 +255,13 @@ def urls_are_shown_only_to_managers():
             assert ("T0KEN" in text, f"http://{host}/***" in text) == (verb == "manage", verb != "manage"), answer
 
 
-def a_hidden_url_is_never_stored():
+def test_a_hidden_url_is_never_stored(operator, hooks):
+    host = operator.host
     hidden, topic = f"http://{host}/***", {"topicName": "hooks"}
     web = {"subscriptionName": "a", **topic}
     operator.must("SetSubscriptionAttributes", endpoint=hidden, **web)
     operator.must("SetSubscriptionAttributes", protocol="http", endpoint=hidden, filterTag__0="new", **web)
-    assert key_with("receive:hooks").cmq("SetSubscriptionAttributes", endpoint=hidden, **web).error == FORBIDDEN
+    assert operator.new_key("receive:hooks").cmq("SetSubscriptionAttributes", endpoint=hidden, **web).error == FORBIDDEN
     for answer in (operator.cmq("SetSubscriptionAttributes", endpoint=f"https://{host}/***", filterTag__0="x", **web),
                    operator.cmq("SetSubscriptionAttributes", endpoint=f"http://{host}/in/***", **web),
                    operator.cmq("SetSubscriptionAttributes", protocol="function", endpoint=hidden, **web),
@@ -273,9 +274,9 @@ def a_hidden_url_is_never_stored():
     assert (shown["endpoint"], shown["filterTag"]) == (f"http://{host}/T0KEN", ["new"]), shown
 
 
-def only_senders_are_asked_about_transactions():
-    create("tx")
-    former, present = key_with("send:tx"), key_with("send:tx")
+def test_only_senders_are_asked_about_transactions(operator):
+    create(operator, "tx")
+    former, present = operator.new_key("send:tx"), operator.new_key("send:tx")
     former.keeps_connections = present.keeps_connections = True
     assert former.tcp(1022, 201, (1, "tx"), (2, "m"), (4, 1), (5, 600)).error is None
     assert present.tcp(1022, 201, (1, "tx"), (2, "m"), (4, 1), (5, 3000)).error is None
@@ -286,8 +287,8 @@ def only_senders_are_asked_about_transactions():
     assert not former.questions
 
 
-def consumers_of_every_protocol_are_listed():
-    key, queue = key_with("receive:work"), {"queueName": "work"}
+def test_consumers_of_every_protocol_are_listed(operator):
+    key, queue = operator.new_key("receive:work"), {"queueName": "work"}
     operator.must("CreateQueue", visibilityTimeout=3600, **queue)
     operator.must("BatchSendMessage", **queue, **{f"msgBody__{at}": "m" for at in range(5)})
     label = {"consumerName": "web", "RequestClient": "SDK_Go"}
@@ -312,11 +313,10 @@ def send_jobs(key, bodies, first=1, **ticket):
                    **{f"msgBody__{at}": body for at, body in enumerate(bodies)})
 
 
-def tickets_belong_to_their_keys():
-    own, other, manager = key_with("send:batch"), key_with("send:batch"), key_with("manage:batch")
+def test_tickets_belong_to_their_keys(operator, batch):
+    own, other, manager = (operator.new_key(f"{verb}:batch") for verb in ("send", "send", "manage"))
     queue = {"queueName": "batch"}
     ticket = {"ticket": "friday", **queue}
-    operator.must("CreateQueue", results="true", **queue)
 
     def listed(key):
         return [(one["ticket"], one["jobNum"]) for one in key.must("ListTickets", **queue)["ticketList"]]
@@ -328,7 +328,7 @@ def tickets_belong_to_their_keys():
     own.must("SendMessage", msgBody="m", ticket="a" * 32, **queue)
     made = operator.must("RotateKey", keyId=own.id)
     operator.must("DeleteKey", keyId=own.id)
-    own = Key(host, made["key"]["keyId"], made["secretKey"])
+    own = Key(operator.host, made["key"]["keyId"], made["secretKey"])
     assert listed(own) == listed(manager) == [("friday", 3), ("a" * 32, 1)] and not listed(other)
     refused(send_jobs(other, "abcd", **ticket), "manage:batch")
     refused(other.cmq("ReadTicket", **ticket), "manage:batch")
@@ -339,9 +339,9 @@ def tickets_belong_to_their_keys():
     assert page["inputEnded"] and [(one["line"], one["inputBase64"]) for one in page["resultList"]] == [(2, "Yg==")]
 
 
-def a_parent_key_reaches_the_tickets_of_its_temporary_keys():
-    parent, ticket = key_with("send:batch"), {"ticket": "ci", "queueName": "batch"}
-    child, sibling = (key_from(parent, ttlSeconds=3600) for _ in range(2))
+def test_a_parent_key_reaches_the_tickets_of_its_temporary_keys(operator, batch):
+    parent, ticket = operator.new_key("send:batch"), {"ticket": "ci", "queueName": "batch"}
+    child, sibling = (parent.new_key(ttlSeconds=3600) for _ in range(2))
     assert send_jobs(child, "a", **ticket).error is None
     for operation in ("markPrinted", "restart", "markRead", "restartIfRead"):
         refused(sibling.cmq("ChangeTicket", operation=operation, **ticket), "manage:batch")
@@ -351,16 +351,16 @@ def a_parent_key_reaches_the_tickets_of_its_temporary_keys():
     refused(child.cmq("ReadTicket", ticket="own", queueName="batch"), "manage:batch")
     operator.must("DeleteKey", keyId=child.id)
     made = operator.must("RotateKey", keyId=parent.id)
-    page = Key(host, made["key"]["keyId"], made["secretKey"]).must("ReadTicket", **ticket)
+    page = Key(operator.host, made["key"]["keyId"], made["secretKey"]).must("ReadTicket", **ticket)
     assert page["jobNum"] == 2 and "haltAfter" not in page, page
 
 
-def a_retry_removes_a_dead_letter_only_with_the_right_to_receive_it():
-    create("unfit")
+def test_a_retry_removes_a_dead_letter_only_with_the_right_to_receive_it(operator):
+    create(operator, "unfit")
     queue = {"queueName": "fitting"}
     operator.must("CreateQueue", results="true", deadLetterQueueName="unfit", maxReceiveCount=1, **queue)
     for name, grants, reasons in ("weak", [], ["forbidden"]), ("strong", ["receive:unfit"], []):
-        key, ticket = key_with("send:fitting", *grants), {"ticket": name, **queue}
+        key, ticket = operator.new_key("send:fitting", *grants), {"ticket": name, **queue}
         send_jobs(key, "a", haltAfter=1, **ticket)
         lease = {"receiptHandle": operator.must("ReceiveMessage", workerId=7, **queue)["receiptHandle"], **queue}
         released = operator.must("ChangeMessageVisibility", visibilityTimeout=0, **lease)
@@ -372,13 +372,12 @@ def a_retry_removes_a_dead_letter_only_with_the_right_to_receive_it():
         if retried.get("nextSequence") == 0:  # That step has only completed the halt.
             retried = key.must("ChangeTicket", operation="retry", **ticket)
         assert names(retried.get("remainingDeadLetterList", []), "reason") == reasons, retried
-        assert retried["movedMsgNum"] == ready_in("unfit") == 1
+        assert retried["movedMsgNum"] == ready_in(operator, "unfit") == 1
         key.must("ChangeTicket", operation="delete", **ticket)
 
 
-def results_are_bounded_by_the_quota():
-    operator.must("CreateNamespace", namespaceName="small", maxBytes=10_000)
-    key, queue = key_from(operator, namespace="small", role="admin"), {"queueName": "jobs"}
+def test_results_are_bounded_by_the_quota(operator):
+    key, queue = operator.new_team("small", maxBytes=10_000), {"queueName": "jobs"}
     key.must("CreateQueue", results="true", **queue)
     send_jobs(key, "abcd", ticket="one", **queue)
     send_jobs(key, "xyz", ticket="two", **queue)
@@ -405,7 +404,7 @@ def results_are_bounded_by_the_quota():
     receive("yz")
 
 
-def operators_name_a_namespace():
+def test_operators_name_a_namespace(operator):
     operator.must("CreateNamespace", namespaceName="shop", messagesPerSecond=1)
     there = {"queueName": "till", "namespace": "shop"}
     operator.must("namespace:CreateQueue", **there)
@@ -416,26 +415,10 @@ def operators_name_a_namespace():
     assert operator.cmq("namespace:ListQueue", namespace="").error is not None
     assert operator.cmq("namespace:ListQueue").error == 10430
 
-    former = key_with("inspect:*")
+    former = operator.new_key("inspect:*")
     former.keeps_connections = True
     operator.must("SetKey", keyId=former.id, role="operator")
     assert former.cmq_over_tcp("DescribeNode").content["nodeList"]
     operator.must("SetKey", keyId=former.id, role="admin")
     assert "nodeList" not in former.cmq_over_tcp("DescribeNode").content
     assert former.cmq_over_tcp("namespace:ReceiveMessage", **there).error == 10461
-
-
-if leads():
-    operator.must("TransferLead")
-for case in (subscriptions_need_both_ends, redrive_leaves_other_origins_alone, lists_show_what_may_be_inspected,
-             temporary_keys_obtain_no_access, operators_are_protected, urls_are_shown_only_to_managers,
-             a_hidden_url_is_never_stored,
-             temporary_keys_make_nothing_that_lasts, only_senders_are_asked_about_transactions,
-             keys_revoke_their_temporary_keys, keys_are_rotated_at_their_quota, the_audit_log_leaves_nothing_out,
-             tickets_belong_to_their_keys, results_are_bounded_by_the_quota,
-             a_parent_key_reaches_the_tickets_of_its_temporary_keys,
-             a_retry_removes_a_dead_letter_only_with_the_right_to_receive_it,
-             consumers_of_every_protocol_are_listed, operators_name_a_namespace):
-    print(case.__name__, flush=True)
-    case()
-print("ok    all")

@@ -4,9 +4,10 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
-#include "tests/api/run_python.h"
 #include "tests/support/await.h"
+#include "tests/support/broker.h"
 #include "tests/support/good.h"
+#include "tests/support/needs.h"
 #include "tests/support/text.h"
 
 using namespace cmq::support;
@@ -38,13 +39,6 @@ struct ConfiguredOpenssl {
         own.stop();
         configure("providers = list\n[list]\ndefault = on\nnull = on\n");
         own.restart();
-    }
-    Outcome cmq_with(Broker::Environment more, Words words) const {
-        auto options = own.options();
-        more.merge(options.environment);
-        options.environment = more;
-        words.insert(words.begin(), cmq_binary());
-        return run(words, options);
     }
     void await_failure(const std::string& subscription, const std::string& text) const {
         const auto shown = [&] { return own.cmq({"subscription", "show", subscription}).out; };
@@ -98,12 +92,14 @@ TEST_SUITE("cli") {
         ConfiguredOpenssl site;
         const auto& own = site.own;
         const auto by_sdk = [&](const std::string& call) {
-            const auto script =
-                "import hashlib, sys; sys.path.append('tests/api'); sys.dont_write_bytecode = "
-                "True\n"
-                "from wire import Style\nprint(" +
-                call + ")\n";
-            return good(run_python(own, site.files.write("call.py", script))).out;
+            const auto script = "import hashlib; from wire import Style; print(" + call + ")";
+            const auto secret = read_file(own.environment().at("CMQ_SECRET_KEY_FILE"));
+            return good(run({python(), "-B", "-c", script,
+                             own.http().substr(own.http().find("//") + 2),
+                             own.environment().at("CMQ_SECRET_ID"),
+                             secret.substr(0, secret.find('\n'))},
+                            {.environment = {{"PYTHONPATH", "tests/api"}}}))
+                .out;
         };
         const auto import_key = [&](const std::string& id) {
             return by_sdk("Style(digest=hashlib.sha256).call('ImportKey', keyId='" + id +
@@ -117,16 +113,16 @@ TEST_SUITE("cli") {
 
         const Broker::Environment weak{{"CMQ_SECRET_ID", "AKIDweak"},
                                        {"CMQ_SECRET_KEY_FILE", site.weak}};
-        check_fails_with(site.cmq_with(weak, {"send", "q", "x"}), short_secret_refused);
+        check_fails_with(own.with(weak).cmq({"send", "q", "x"}), short_secret_refused);
         auto lenient = weak;
         lenient["OPENSSL_CONF"] = "/dev/null";
-        check_fails_with(site.cmq_with(lenient, {"send", "q", "x"}), "(10030)");
+        check_fails_with(own.with(lenient).cmq({"send", "q", "x"}), "(10030)");
         await("the cause in the log", [&] { return has(own.log(), "OpenSSL refuses the secret"); });
         std::string tcp_port;
         std::istringstream ports(read_file(own.data() / "ports"));
         for (int at = 0; at < 4; ++at) ports >> tcp_port;
         lenient["CMQ_ENDPOINT"] = "tcp://127.0.0.1:" + tcp_port;
-        check_fails_with(site.cmq_with(lenient, {"send", "q", "x"}), "(10030)");
+        check_fails_with(own.with(lenient).cmq({"send", "q", "x"}), "(10030)");
         CHECK(has(by_sdk("Style().call('ListQueue')"), "'code': 4100"));  // HMAC-SHA1
         // A development broker checks the signature only if a foreign web page may have sent it.
         const auto sqs = run({tool("curl"), "-s", "--noproxy", "*", "--aws-sigv4",
@@ -141,7 +137,8 @@ TEST_SUITE("cli") {
         ConfiguredOpenssl site;
         site.own.stop();
         const Words serve{"serve", "--dev", "--port", "0", "--data", site.own.data()};
-        check_fails_with(site.cmq_with({{"REFUSE_CIPHERS", "1"}}, serve), "refuses AES-256-GCM");
+        check_fails_with(site.own.with({{"REFUSE_CIPHERS", "1"}}).cmq(serve),
+                         "refuses AES-256-GCM");
         for (const auto* settings :
              {"providers = list\n[list]\nnull = on\n",
               "alg_section = some\n[some]\ndefault_properties = provider=none\n"}) {
@@ -154,9 +151,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("library refusals: a command reports that it may open too few files") {
         const Broker own;
-        check_fails_with(
-            run({"/bin/sh", "-c", R"(ulimit -n 5; exec "$0" receive missing)", cmq_binary()},
-                own.options()),
-            "Too many open files");
+        check_fails_with(own.shell(R"(ulimit -n 5; exec "$0" receive missing)"),
+                         "Too many open files");
     }
 }

@@ -1,16 +1,14 @@
-// Keys with grants and roles, through the commands and through every API.
+// Keys with grants and roles, through the commands. tests/api has them through every API.
 #include <doctest/doctest.h>
 
-#include <filesystem>
+#include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
 #include "tests/support/await.h"
 #include "tests/support/file_broker.h"
 #include "tests/support/good.h"
-#include "tests/support/needs.h"
-#include "tests/support/process.h"
-#include "tests/support/timers.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 
@@ -19,68 +17,21 @@ namespace {
 using Words = std::vector<std::string>;
 
 /// The commands, with a new key that has these grants.
-class WithGrants {
-public:
-    explicit WithGrants(const Words& grants, const Words& more = {})
-        : options_(broker().options()) {
-        Words words{"key", "create", "-o", "template={secret_id} {secret_key}"};
-        words.insert(words.end(), more.begin(), more.end());
+struct WithGrants : Command {
+    explicit WithGrants(const Words& grants, Words words = {}) {
+        words.insert(words.begin(), {"key", "create"});
         for (const auto& grant : grants) words.insert(words.end(), {"--allow", grant});
-        const auto made = good(words).out;
-        const auto blank = made.find(' ');
-        id = made.substr(0, blank);
-        options_.environment["CMQ_SECRET_ID"] = id;
-        options_.environment["CMQ_SECRET_KEY"] =
-            made.substr(blank + 1, made.find('\n') - blank - 1);
-        options_.environment.erase("CMQ_SECRET_KEY_FILE");
-    }
-
-    Outcome cmq(Words words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, options_);
-    }
-    Process start(Words words, const std::filesystem::path& error_file) const {
-        words.insert(words.begin(), cmq_binary());
-        auto options = options_;
-        options.error_file = error_file;
-        return {words, options};
+        const auto key = broker().json(words);
+        options() = broker().with_key(key).options();
+        id = key.at("secret_id").get<std::string>();
     }
 
     std::string id;
-
-private:
-    ProcessOptions options_;
 };
-
-bool mentions(const std::string& text, const std::string& part) {
-    return text.find(part) != std::string::npos;
-}
 
 }  // namespace
 
 TEST_SUITE("cli") {
-    SCENARIO("every action of every API is allowed to exactly the keys that have its rights") {
-        const Broker own;
-        const auto& environment = own.environment();
-        const auto secret = read_file(environment.at("CMQ_SECRET_KEY_FILE"));
-        const auto outcome =
-            run({python(), "tests/api/rights.py", own.http().substr(own.http().find("//") + 2),
-                 environment.at("CMQ_SECRET_ID"), secret.substr(0, secret.find('\n')), "0"});
-        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
-        CHECK(mentions(outcome.out, "ok    all"));
-    }
-
-    SCENARIO("links, lists and temporary keys follow the rights, also through a follower") {
-        const TemporaryDirectory home;
-        auto environment = steady_timers();
-        environment["HOME"] = home.path();
-        const auto outcome =
-            run({cmq_binary(), "with", "--nodes", "3", "--", python(), "tests/api/rights_links.py"},
-                {.environment = environment});
-        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
-        CHECK(mentions(outcome.out, "ok    all"));
-    }
-
     SCENARIO("a key that only sends cancels only delayed messages, and the audit log has it") {
         good({"queue", "create", "orders"});
         const WithGrants one({"send:orders"}), other({"send:orders"});
@@ -97,7 +48,7 @@ TEST_SUITE("cli") {
         const auto own = send({"--transaction"}), foreign = send({"--transaction"});
         const auto refused = other.cmq({"cancel", "orders", ready});
         CHECK(refused.status == 6);
-        CHECK_MESSAGE(mentions(refused.err, "lacks the right receive:orders"), refused.err);
+        CHECK_MESSAGE(has(refused.err, "lacks the right receive:orders"), refused.err);
         good(worker.cmq({"cancel", "orders", ready}));
         good(other.cmq({"cancel", "orders", delayed, "--delay", "2h"}));
         good(other.cmq({"cancel", "orders", delayed}));
@@ -114,12 +65,12 @@ TEST_SUITE("cli") {
         good({"queue", "create", "letters"});
         good({"send", "letters", "dear"});
         const WithGrants reader({"inspect:letters"});
-        CHECK(mentions(reader.cmq({"queue", "peek", "letters"}).err, "right peek:letters"));
+        CHECK(has(reader.cmq({"queue", "peek", "letters"}).err, "right peek:letters"));
         good({"key", "set", reader.id, "--allow", "peek:letters"});
         CHECK(reader.cmq({"receive", "letters"}).status == 6);
         CHECK(good(reader.cmq({"queue", "peek", "letters"})).out == "dear\n");
         CHECK(good(reader.cmq({"tail", "letters", "--count", "1"})).out == "dear\n");
-        CHECK(mentions(good(reader.cmq({"export", "letters"})).out, "dear"));
+        CHECK(has(good(reader.cmq({"export", "letters"})).out, "dear"));
         CHECK(reader.cmq({"key", "create", "--ttl", "1h", "--allow", "receive:letters"}).status ==
               6);
         good(WithGrants({"receive:letters"})
@@ -136,7 +87,7 @@ TEST_SUITE("cli") {
         };
         good({"queue", "create", "till"});
         good({"send", "till", "ours"});
-        CHECK(mentions(in_shop({"send", "till", "x"}).err, "--namespace shop"));
+        CHECK(has(in_shop({"send", "till", "x"}).err, "--namespace shop"));
         good(in_shop({"queue", "create", "till"}));
         good(in_shop({"topic", "create", "bell"}));
         good(in_shop({"subscribe", "bell", "all", "--to", "queue:till"}));
@@ -145,7 +96,7 @@ TEST_SUITE("cli") {
         CHECK(good(in_shop({"receive", "till"})).out == "theirs\n");
         good(in_shop({"queue", "purge", "till", "--yes"}));
         good(in_shop({"queue", "create", "shelf"}));
-        CHECK(mentions(good(in_shop({"top", "--count", "1", "--interval", "100ms"})).out, "shelf"));
+        CHECK(has(good(in_shop({"top", "--count", "1", "--interval", "100ms"})).out, "shelf"));
         for (const auto* space : {"default", "absent"})
             CHECK(team.cmq({"queue", "purge", "till", "--yes", "--namespace", space}).status == 6);
         CHECK(boss.cmq({"queue", "purge", "till", "--yes", "--namespace", "absent"}).status == 3);
@@ -153,7 +104,7 @@ TEST_SUITE("cli") {
         CHECK(
             good(team.cmq({"audit", "--action", "ClearQueue", "-o", "template={namespace} {key}"}))
                 .out == "shop " + boss.id + '\n');
-        CHECK(mentions(good({"key", "disable", boss.id, "-o", "json"}).out, "shop/bell.all"));
+        CHECK(has(good({"key", "disable", boss.id, "-o", "json"}).out, "shop/bell.all"));
     }
 
     SCENARIO("a drain to a context ends in the namespace of that context") {
@@ -179,11 +130,7 @@ TEST_SUITE("cli") {
         good(page.cmq({"key", "delete", page.id, "--yes"}));
         CHECK(good({"audit", "--key", page.id, "-o", "template={action} {parent_key}"}).out ==
               "CreateQueue " + parent + "\nDeleteKey " + parent + '\n');
-        CHECK(mentions(good({"audit", "--key", parent}).out, "by-page"));
-    }
-
-    SCENARIO("the secret of a client that swaps it with its id is not logged") {
-        good(run({python(), "tests/api/swapped_key.py", cmq_binary()}));
+        CHECK(has(good({"audit", "--key", parent}).out, "by-page"));
     }
 
     SCENARIO("a producer and a consumer need only their own verb") {
@@ -197,8 +144,8 @@ TEST_SUITE("cli") {
         good(consumer.cmq({"expect", "jobs", "--count", "1"}));
         CHECK(good(producer.cmq({"queue", "list", "-o", "plain"})).out == "jobs\n");
         const auto top = good(producer.cmq({"top", "--count", "1", "--interval", "100ms"})).out;
-        CHECK(mentions(top, "jobs"));
-        CHECK_FALSE(mentions(top, "secrets"));
+        CHECK(has(top, "jobs"));
+        CHECK_FALSE(has(top, "secrets"));
         good(producer.cmq({"doctor"}));
     }
 
@@ -221,23 +168,23 @@ TEST_SUITE("cli") {
         }
         CHECK(key.cmq({"send", "absent", "m"}).err ==
               "cmq: could not send to \"absent\": this key lacks the right send:absent (10461)\n");
-        CHECK(mentions(broker().log(), "key=" + key.id + " action=CreateJoinToken"));
+        CHECK(has(broker().log(), "key=" + key.id + " action=CreateJoinToken"));
     }
 
     SCENARIO("events and a live subscription work with a limited key") {
         good({"topic", "create", "feed"});
-        const WithGrants key({"receive:feed*"});
-        const TemporaryDirectory logs;
-        auto events = key.start({"events", "--interval", "100ms", "--count", "1", "-o", "plain"},
-                                logs.path() / "events");
-        auto expect =
-            key.start({"expect", "--topic", "feed", "--timeout", "10m"}, logs.path() / "expect");
+        WithGrants key({"receive:feed*"});
+        key.options().error_file = key.directory() / "expect";
+        const auto expect = key.start_cmq({"expect", "--topic", "feed", "--timeout", "10m"});
+        key.options().error_file = key.directory() / "events";
+        const auto events =
+            key.start_cmq({"events", "--interval", "100ms", "--count", "1", "-o", "plain"});
         await("a subscriber", [] {
             return broker().cmq({"publish", "feed", "hello"}).status == 0;
         });
-        good(expect.finish());
-        await("events", [&] { return mentions(read_file(logs.path() / "events"), "watching"); });
+        good(expect->finish());
+        await("events", [&] { return has(read_file(key.directory() / "events"), "watching"); });
         for (const auto* queue : {"hidden", "feed-queue"}) good({"queue", "create", queue});
-        CHECK(mentions(good(events.finish()).out, "feed-queue"));
+        CHECK(has(good(events->finish()).out, "feed-queue"));
     }
 }

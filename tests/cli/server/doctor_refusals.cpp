@@ -9,8 +9,8 @@
 #include "cluster/route/refusal_log.h"
 #include "diagnosis/diagnosis.h"
 #include "server/key_refusals.h"
-#include "tests/api/run_python.h"
 #include "tests/chaos/nodes.h"
+#include "tests/support/broker.h"
 #include "tests/support/remedy.h"
 #include "tests/support/text.h"
 
@@ -78,11 +78,6 @@ TEST_SUITE("cli") {
         REQUIRE(kept.size() == broker::recent_refusals_max);
         CHECK(kept[0].count == 50);
         CHECK(kept[0].total == 201);
-    }
-
-    SCENARIO("refusals: every API counts, and each tenant sees only its own") {
-        const support::Broker own;
-        good(support::run_python(own, "tests/api/refusals.py", {"0"}));
     }
 
     SCENARIO("refusals: each error counts by key, unless it tells what exists or soon passes") {
