@@ -1,11 +1,11 @@
-"""local_faults.py CMQ FOLDER CASE: deletes a node's files, or adds a backup, on the hosts of hosts.py."""
+"""A node's files are deleted, or a backup follows its cluster."""
 
 import json
 import re
 import shutil
 
-import hosts
-from hosts import check_has
+from hosts import Network, check_has
+from needs import need_tools
 from waiting import wait_until
 
 
@@ -26,7 +26,8 @@ def delete_storage(host):
     wait_until("the deletion", lambda: host.spawn("rm -rf broker/data/log broker/data/state").wait(120) == 0)
 
 
-def hand_over(first, second, third):
+def test_a_leader_whose_files_were_deleted_hands_over_before_it_stops(cmq):
+    first, second, third = Network(cmq).hosts(3)
     grow(first, second, third)
     first.run("cmq queue create orders; cmq send orders before")
     delete_storage(first)
@@ -36,9 +37,13 @@ def hand_over(first, second, third):
     assert first.run("cmq receive orders --count 2 --wait 100s") == "before\nafter\n"
 
 
-def export(lone):
+def test_a_lone_broker_exports_the_messages_of_all_its_deleted_body_files(cmq):
+    need_tools("prlimit")
+    network = Network(cmq)
+    (lone,) = network.hosts(1)
     # On a disk of this size a segment has 1 MiB, so each round leaves a body file with one order.
-    hosts.shell(f"mkdir {lone.name}/broker; mount -t tmpfs -o size=60m none {lone.name}/broker")
+    network.shell(f"mkdir {lone.name}/broker; mount -t tmpfs -o size=60m none {lone.name}/broker")
+    disk = network.mounted(lone.home / "broker")
     lone.set_up("cmq init broker")
     lone.start_line = f"prlimit --nofile=1024 {lone.start_line}"
     lone.start()
@@ -47,9 +52,9 @@ def export(lone):
     (lone.home / "filler").write_text(("x" * 50_000 + "\n") * 24)
     orders = [f"order-{number}" for number in range(24)]
     for order in orders:
-        wait_until("free space", lambda: shutil.disk_usage(lone.home / "broker").free > 25_000_000)
+        wait_until("free space", lambda: shutil.disk_usage(disk).free > 25_000_000)
         lone.run(f"cmq send orders {order}; cmq send filler --lines < filler; cmq queue purge filler --yes")
-    wait_until("20 body files", lambda: len(list(lone.home.glob("broker/data/log/*.body"))) >= 20)
+    wait_until("20 body files", lambda: len(list(disk.glob("data/log/*.body"))) >= 20)
 
     delete_storage(lone)
     wait_until("the check of the files", lambda: "files_missing" in (lone.home / "log").read_text())
@@ -58,7 +63,8 @@ def export(lone):
     assert [json.loads(line)["body"] for line in lone.run("cmq export orders").splitlines()] == orders
 
 
-def backup(first, second, third, follower):
+def test_a_following_backup_is_no_replica_in_the_status_and_for_cluster_replicas(cmq):
+    first, second, third, follower = Network(cmq).hosts(4)
     grow(first, second, third)
     follower.environment["CMQ_INVITE"] = first.run("cmq key create follower --role operator --invite").strip()
     follower.follow("cmq backup --follow copy")
@@ -76,6 +82,3 @@ def backup(first, second, third, follower):
     assert not any("replicas_not_set" in (host.home / "log").read_text() for host in (first, second, third))
     first.await_voters(3)
     follower.await_current_copy()
-
-
-hosts.main(hand_over, export, backup)

@@ -1,7 +1,6 @@
-"""empty_start.py CMQ FOLDER CASE: starts a node on an emptied data directory, on the hosts of hosts.py."""
+"""A node starts on an emptied data directory."""
 
-import hosts
-from hosts import check_has
+from hosts import Network, check_has
 from waiting import wait_until
 
 RECORD = "broker/cmq.yaml.cluster"
@@ -29,7 +28,8 @@ def check_founds(host):
     host.await_voters(1)
 
 
-def lost_disk(first, second, third):
+def test_an_emptied_first_node_founds_no_second_cluster_even_if_it_starts_first(cmq):
+    first, second, third = Network(cmq).hosts(3)
     found(first)
     for host in second, third:
         host.set_up(host.join_line(first))
@@ -65,7 +65,9 @@ def lost_disk(first, second, third):
     assert "cluster_changed" not in first.run("cat log")
 
 
-def records(first, second, follower):
+def test_only_a_cluster_that_had_a_second_node_keeps_an_emptied_node_from_starting(cmq):
+    first, second, follower = Network(cmq).hosts(3)
+
     def empty():
         first.kill()
         first.run("rm -r broker/data; mkdir broker/data")
@@ -113,6 +115,3 @@ def records(first, second, follower):
     first.await_voters(1)
     empty()
     check_founds(first)
-
-
-hosts.main(lost_disk, records)

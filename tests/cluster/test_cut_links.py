@@ -1,8 +1,9 @@
-"""cut_links.py CMQ FOLDER CASE: what `cmq doctor` says while links are cut, on the hosts of hosts.py."""
+"""What `cmq doctor` says while links between hosts are cut."""
 
 import json
 
-import hosts
+from hosts import Network, check_has
+from needs import need_tools
 from waiting import attempts, wait_until
 
 NO_LEADER = ["not-ready", "no-answer", "not-checked", "not-checked"]  # neither nodes nor queues are checked
@@ -54,7 +55,10 @@ def await_findings(host, wanted, *texts, options="", before=lambda: None):
             return int(status)
 
 
-def followers(first, second, third):
+def test_doctor_names_a_broken_link_between_two_followers_and_fails_only_with_strict(cmq):
+    need_tools("curl")
+    first, second, third = Network(cmq).hosts(3)
+
     def lead():  # On a busy machine the leadership may move by itself.
         first.run("cmq cluster transfer 1", None)
 
@@ -66,7 +70,7 @@ def followers(first, second, third):
         for path in "/readyz", "/servingz":
             wait_until(path, lambda: lead() or json.loads(page(host, path))["ready"])
     assert await_findings(second, broken, options="--strict", before=lead) == 1
-    hosts.check_has(page(second, "/metrics"), 'cmq_link_seconds{from="2",to="3",state="down"}')
+    check_has(page(second, "/metrics"), 'cmq_link_seconds{from="2",to="3",state="down"}')
     counted = 'cmq_findings{finding="link-broken",severity="suggestion"} 1'
     wait_until("the metric", lambda: lead() or counted in page(first, "/metrics"))
 
@@ -79,7 +83,10 @@ def followers(first, second, third):
     assert await_findings(second, [], options="--strict") == 0
 
 
-def own_node(first, second, third):
+def test_doctor_says_that_its_own_node_is_cut_off_and_advises_no_repair(cmq):
+    need_tools("curl")
+    network = Network(cmq)
+    first, second, third = network.hosts(3)
     form(first, second, third)
     sender = first.run("cmq key create --allow send:orders --invite").strip()
     for peer in first, second:
@@ -96,9 +103,6 @@ def own_node(first, second, third):
     third.environment["CMQ_INVITE"] = operator
 
     # Once the whole host is cut off, doctor cannot know what the others do, and says so.
-    hosts.shell(f"ip link set {third.name} nomaster")
+    network.shell(f"ip link set {third.name} nomaster")
     await_findings(third, NO_LEADER + 2 * ["node-unreachable"], first.url, second.url,
                    "serves beyond the reach of this machine")
-
-
-hosts.main(followers, own_node)
