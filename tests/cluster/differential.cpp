@@ -1,15 +1,13 @@
-// A cluster of two shards behaves, and answers, as one broker does.
+// The commands of a cluster of two shards answer as those of one broker do.
 
 #include <doctest/doctest.h>
 
-#include <cstdlib>
 #include <iterator>
 #include <nlohmann/json.hpp>
 #include <sstream>
 #include <string>
 #include <vector>
 
-#include "tests/support/needs.h"
 #include "tests/support/remedy.h"
 #include "tests/support/shards.h"
 
@@ -92,24 +90,6 @@ void check_waiting(const SplitCluster& cluster) {
 }  // namespace
 
 TEST_SUITE("cluster") {
-    SCENARIO("random operations give the same results on one broker and across shards") {
-        Words script{support::python(), "tests/cluster/differential.py"};
-        const chaos::Nodes alone(chaos::steady_places(1));
-        const support::Shards shards(6);
-        shards.split(words_in("1 " + good(support::run(script)).out));
-        for (const auto* nodes : {&alone, &shards.nodes()}) {
-            const auto url = nodes->url(0, "http");
-            const auto signer = nodes->broker().signer;
-            script.insert(script.end(),
-                          {url.substr(url.rfind('/') + 1), signer.secret_id, signer.secret_key});
-        }
-        support::ProcessOptions options;
-        for (const auto* name : {"SEED", "SEEDS"})
-            if (const auto* value = std::getenv(name)) options.environment[name] = value;
-        const auto outcome = support::run(script, options);
-        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
-    }
-
     SCENARIO("commands report on all shards, or name the one that they lack") {
         SplitCluster cluster;
         for (const auto* line :

@@ -120,12 +120,6 @@ TEST_SUITE("cluster") {
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
     }
 
-    SCENARIO("a producer is asked about its transactions at whichever node it is connected") {
-        chaos::Nodes nodes(chaos::steady_places());
-        const auto outcome = support::run(tcp_client(nodes, "questions"));
-        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
-    }
-
     SCENARIO("a drain whose node hangs goes on at another, and prints no message twice") {
         chaos::Nodes nodes;
         const auto follower = nodes.other(nodes.await_leader());

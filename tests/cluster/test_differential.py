@@ -1,8 +1,5 @@
 """Runs the same random operations on one broker, and on a cluster in which every link crosses shards.
 
-    differential.py                  prints the options of the split that the cluster needs
-    differential.py BROKER CLUSTER   each is HOST:PORT SECRET_ID SECRET_KEY
-
 Every answer must be equal, and so must all messages and counts once the outboxes have settled. Both clocks stand
 still, so a slow machine changes no result. SEEDS=n runs more seeds, and SEED=n replays one.
 
@@ -18,12 +15,14 @@ import json
 import os
 import random
 import re
-import sys
 import time
 from collections import Counter
 from urllib.parse import urlencode
 
-from waiting import attempts
+import pytest
+
+from broker import STEADY_TIMERS, Broker
+from waiting import TIMEOUT, attempts
 
 SIDES = ("near", "far")
 QUEUES = [f"{side}-{number}" for side in SIDES for number in range(3)]
@@ -65,7 +64,7 @@ class NoChoice(Exception):
 class Api:
     def __init__(self, host, secret_id, secret_key):
         self.host, self.secret_id, self.secret_key = host, secret_id, secret_key
-        self.connection = http.client.HTTPConnection(host)
+        self.connection = http.client.HTTPConnection(host, timeout=TIMEOUT)
         self.ids = {}  # by body
 
     def __call__(self, action, **given):
@@ -155,7 +154,6 @@ class Run:
     def settle(self):
         self.move_clocks(RETRY_PAUSE)
         self.wait_for(self.unsettled)
-        print(end=".", flush=True)  # The caller gives up on a silent program.
 
     def unsettled(self):
         """Returns what is still on its way, or differs."""
@@ -436,25 +434,22 @@ class Run:
         self.settle()
 
 
-def main(broker, cluster):
+@pytest.mark.parametrize("cluster", [6], indirect=True, ids=["six nodes"])
+def test_random_operations_give_the_same_results_on_one_broker_and_across_shards(cmq, cluster):
+    alone = Broker(cmq, variables=STEADY_TIMERS).ready()
+    cluster.split(1, "--topic", "far-topic", *(f"--queue={name}" for name in QUEUES if name.startswith("far")))
+    apis = [Api(node.address(), *node.key) for node in (alone, cluster.nodes[0])]
     is_replay = "SEED" in os.environ
     seeds = [int(os.environ["SEED"])] if is_replay else range(int(os.environ.get("SEEDS", SEEDS)))
     seen = Counter()
     for seed in seeds:
-        run = Run(seed, broker, cluster, seen)
+        run = Run(seed, *apis, seen)
         try:
             run.run()
         except AssertionError as error:
-            sys.exit("\n".join([*run.history, f"SEED={seed}: {error}"]))
+            print(*run.history, sep="\n")
+            pytest.fail(f"SEED={seed}: {error}")
     wanted = ["a move stops at a full queue", "queue waits: the queue is full", "subscription waits: the queue is full",
               "subscription waits: the queue does not exist", "RedriveMessagesById", "CreateSchedule", *seen]
     missing = [situation for situation in wanted if not seen[situation]]
-    if missing and len(seeds) >= SEEDS:
-        sys.exit(f"never happened: {missing}")
-
-
-if __name__ == "__main__":
-    if len(sys.argv) == 1:
-        print("--topic far-topic", *(f"--queue {name}" for name in QUEUES if name.startswith("far")))
-    else:
-        main(Api(*sys.argv[1:4]), Api(*sys.argv[4:7]))
+    assert not missing or len(seeds) < SEEDS, f"never happened: {missing}"
