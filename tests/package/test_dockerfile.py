@@ -14,7 +14,8 @@ from types import SimpleNamespace
 
 import dockerfile
 from containers import Container, Image, run
-from test_packages import MODES, PROJECT, files_of, need, scratch, succeeds
+from needs import need
+from test_packages import MODES, PROJECT, files_of, scratch, succeeds
 
 
 def make_debian(root):
@@ -99,7 +100,3 @@ class Dockerfile(unittest.TestCase):
                 container.execute("cmq", "send", "orders", "hello")
                 self.assertEqual(container.execute("cmq", "receive", "orders"), "hello\n")
                 container.stop()
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -15,6 +15,7 @@ import yaml
 
 import dockerfile
 from containers import Container, Image, run
+from needs import need
 
 PROJECT = Path(__file__).resolve().parents[2]
 PACKAGES = PROJECT / "build/packages"
@@ -23,12 +24,6 @@ DEVELOPMENT = {"CMQ_DEV": "true", "CMQ_LISTEN": "0.0.0.0", "CMQ_NAME": "cmq", "C
 # The environment and the volume of each way to run the image.
 MODES = {"development": (DEVELOPMENT, "/data"), "configured": ({}, "/var/lib/cmq")}
 FS_GROUP = 2000
-
-
-def need(is_there, what):
-    """Skips the test, or fails it where nothing may be skipped."""
-    if not is_there:
-        raise (AssertionError if os.environ.get("TEST_SKIP") == "never" else unittest.SkipTest)(f"needs {what}")
 
 
 def succeeds(*words):
@@ -332,7 +327,3 @@ class Definitions(unittest.TestCase):
         services = json.loads(run("docker-compose", "--file", COMPOSE, "config", "--format", "json"))["services"]
         self.assertEqual(services["app"]["environment"]["AWS_SECRET_ACCESS_KEY"],
                          services["cmq"]["environment"]["CMQ_SECRET_KEY"])
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)
