@@ -11,6 +11,7 @@
 #include "net/addresses.h"
 #include "net/proxy_variables.h"
 #include "tests/support/broker.h"
+#include "tests/support/command.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
@@ -35,11 +36,10 @@ struct StuckUser {
     }
 
     /// Returns all that a failing command prints.
-    std::string failure_of(std::vector<std::string> words,
+    std::string failure_of(const std::vector<std::string>& words,
                            std::map<std::string, std::string> more = {}) const {
-        words.insert(words.begin(), cmq_binary());
         more.insert(variables.begin(), variables.end());
-        const auto outcome = run(words, {.environment = more}, "x\n");
+        const auto outcome = Command({.environment = more}).cmq(words, "x\n");
         CHECK(outcome.status != 0);
         return outcome.out + outcome.err;
     }

@@ -16,18 +16,8 @@ using namespace cmq::support;
 namespace {
 
 /// A client of a broker that answers as the test says.
-Outcome with_fake(const FakeBroker& fake, std::vector<std::string> words) {
-    words.insert(words.begin(), cmq_binary());
-    ProcessOptions options = broker().options();
-    options.environment["CMQ_ENDPOINT"] = fake.url();
-    return run(words, options);
-}
-
-Outcome with(std::map<std::string, std::string> changes, std::vector<std::string> words) {
-    words.insert(words.begin(), cmq_binary());
-    auto options = broker().options();
-    for (const auto& [name, value] : changes) options.environment[name] = value;
-    return run(words, options);
+Outcome with_fake(const FakeBroker& fake, const std::vector<std::string>& words) {
+    return broker().with({{"CMQ_ENDPOINT", fake.url()}}).cmq(words);
 }
 
 Outcome in_shell(const std::string& line) {
@@ -112,8 +102,8 @@ TEST_SUITE("cli") {
             CHECK(wrong.out.empty());
             CHECK_FALSE(wrong.err.empty());
         }
-        CHECK(with({{"CMQ_ENDPOINT", "ftp://x"}}, {"queue", "list"}).status == 2);
-        CHECK(with({{"CMQ_ENDPOINT", ""}}, {"queue", "list"}).status == 2);
+        CHECK(broker().with({{"CMQ_ENDPOINT", "ftp://x"}}).cmq({"queue", "list"}).status == 2);
+        CHECK(broker().with({{"CMQ_ENDPOINT", ""}}).cmq({"queue", "list"}).status == 2);
     }
 
     TEST_CASE("3: not found, with what to do about it") {
@@ -147,11 +137,12 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("6: the key is not accepted, and is not repeated") {
-        const auto wrong = with({{"CMQ_SECRET_KEY", "a-wrong-secret"}}, {"queue", "list"});
+        const auto wrong =
+            broker().with({{"CMQ_SECRET_KEY", "a-wrong-secret"}}).cmq({"queue", "list"});
         CHECK(wrong.status == 6);
         CHECK(wrong.err.find("a-wrong-secret") == std::string::npos);
-        CHECK(with({{"CMQ_SECRET_ID", "AKIDUNKNOWN"}}, {"queue", "list"}).status == 6);
-        const auto none = with({{"CMQ_SECRET_ID", ""}}, {"queue", "list"});
+        CHECK(broker().with({{"CMQ_SECRET_ID", "AKIDUNKNOWN"}}).cmq({"queue", "list"}).status == 6);
+        const auto none = broker().with({{"CMQ_SECRET_ID", ""}}).cmq({"queue", "list"});
         CHECK(none.status == 6);
         CHECK(none.err.find("--secret-id and --secret-key-file") != std::string::npos);
     }
@@ -171,18 +162,20 @@ TEST_SUITE("cli") {
 
     TEST_CASE("9: cannot connect, or TLS") {
         const std::string closed = "http://127.0.0.1:1";
-        const auto refused = with({{"CMQ_ENDPOINT", closed}}, {"queue", "list"});
+        const auto refused = broker().with({{"CMQ_ENDPOINT", closed}}).cmq({"queue", "list"});
         CHECK(refused.status == 9);
         CHECK(refused.err.find(closed) != std::string::npos);
         CHECK(refused.err.find("resolved") == std::string::npos);
-        const auto nowhere =
-            with({{"CMQ_ENDPOINT", "https://nosuchhost.invalid:80"}}, {"queue", "list"});
+        const auto nowhere = broker()
+                                 .with({{"CMQ_ENDPOINT", "https://nosuchhost.invalid:80"}})
+                                 .cmq({"queue", "list"});
         CHECK(nowhere.status == 9);
         CHECK(nowhere.err.find("name nosuchhost.invalid cannot be resolved") != std::string::npos);
-        const auto distrusted = with({{"CMQ_CA_FILE", ""}}, {"queue", "list"});
+        const auto distrusted = broker().with({{"CMQ_CA_FILE", ""}}).cmq({"queue", "list"});
         CHECK(distrusted.status == 9);
         CHECK(distrusted.err.find("not trusted") != std::string::npos);
-        CHECK(with({{"CMQ_ENDPOINT", closed}}, {"health", "--wait", "60ms"}).status == 9);
+        CHECK(broker().with({{"CMQ_ENDPOINT", closed}}).cmq({"health", "--wait", "60ms"}).status ==
+              9);
     }
 
     TEST_CASE("10: a batch failed in part, and what failed is named") {

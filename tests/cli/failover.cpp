@@ -34,11 +34,8 @@ private:
     std::jthread thread_;
 };
 
-Outcome run_with(const std::string& endpoints, Words words) {
-    words.insert(words.begin(), cmq_binary());
-    auto options = broker().options();
-    options.environment["CMQ_ENDPOINT"] = endpoints;
-    return run(words, options);
+Outcome run_with(const std::string& endpoints, const Words& words) {
+    return broker().with({{"CMQ_ENDPOINT", endpoints}}).cmq(words);
 }
 
 /// `words` of a client that knows a dying node and then a live one.

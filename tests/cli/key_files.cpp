@@ -12,10 +12,9 @@ constexpr auto plain_key = "made-up-key-0123456789abcdef";
 constexpr auto bom = "\xef\xbb\xbf";
 
 Outcome list_queues(const Broker& broker, const Broker::Environment& variables) {
-    auto options = broker.options();
-    options.environment.erase("CMQ_SECRET_KEY_FILE");
-    for (const auto& [name, value] : variables) options.environment[name] = value;
-    return run({cmq_binary(), "queue", "list"}, options);
+    Command client(broker.options());
+    client.environment().erase("CMQ_SECRET_KEY_FILE");
+    return client.with(variables).cmq({"queue", "list"});
 }
 
 }  // namespace
@@ -72,21 +71,19 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("the command that init suggests works for any directory") {
-        const TemporaryDirectory home;
-        const ProcessOptions options{{{"HOME", home.path()}}, home.path()};
-        const auto made = run({cmq_binary(), "init", "my broker; $x"}, options);
+        const Command user;
+        const auto made = user.cmq({"init", "my broker; $x"});
         REQUIRE_MESSAGE(made.status == 0, made.err);
         CHECK(made.out == "cmq serve --config 'my broker; $x/cmq.yaml'\n");
 
-        const auto odd = run({cmq_binary(), "init", "a\x1b[2J"}, options);
+        const auto odd = user.cmq({"init", "a\x1b[2J"});
         REQUIRE_MESSAGE(odd.status == 0, odd.err);
         CHECK((odd.out + odd.err).find('\x1b') == std::string::npos);
 
-        const auto file = home.path() / "my broker; $x" / "keys.yaml";
+        const auto file = user.directory() / "my broker; $x" / "keys.yaml";
         // NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): perms is a bit mask
         std::filesystem::permissions(file, std::filesystem::perms{0644});
-        const auto refused =
-            run({cmq_binary(), "serve", "--config", "my broker; $x/cmq.yaml"}, options);
+        const auto refused = user.cmq({"serve", "--config", "my broker; $x/cmq.yaml"});
         CHECK_MESSAGE(refused.err.find("chmod 600 'my broker; $x/keys.yaml'") != std::string::npos,
                       refused.err);
     }

@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "tests/support/command.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/good.h"
-#include "tests/support/remedy.h"
 #include "tests/support/temporary.h"
 #include "tests/support/text.h"
 
@@ -15,24 +15,20 @@ using namespace cmq::support;
 
 namespace {
 
-struct OtherRelease {
+struct OtherRelease : Command {
+    OtherRelease() {
+        environment().insert({{"CMQ_ENDPOINT", fake.url()},
+                              {"CMQ_SECRET_ID", "AKIDtest"},
+                              {"CMQ_SECRET_KEY", "made-up"}});
+    }
+
     void answers(const std::string& action, const std::string& members) {
         fake.on(action, [answer = R"({"code":0,"message":"",)" + members + '}'](const auto&) {
             return answer;
         });
     }
-    Outcome shell(const std::string& script) const {
-        OnCall person;
-        person.options.directory = home.path();
-        person.options.environment = {{"HOME", home.path().string()},
-                                      {"CMQ_ENDPOINT", fake.url()},
-                                      {"CMQ_SECRET_ID", "AKIDtest"},
-                                      {"CMQ_SECRET_KEY", "made-up"}};
-        return person.shell(script);
-    }
 
     FakeBroker fake;
-    TemporaryDirectory home;
 };
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
+#include "tests/support/command.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/raw_server.h"
 
@@ -23,18 +24,15 @@ constexpr auto* one_message =
     R"({"code":0,"message":"","msgInfoList":[{"msgBody":"late","msgId":"7","receiptHandle":"9",)"
     R"("enqueueTime":1,"nextVisibleTime":40,"firstDequeueTime":10,"dequeueCount":1}]})";
 
-ProcessOptions options_for(const std::string& endpoint) {
-    static const TemporaryDirectory home;
-    return {.environment = {{"HOME", home.path()},
-                            {"CMQ_ENDPOINT", endpoint},
-                            {"CMQ_SECRET_ID", "AKIDTEST"},
-                            {"CMQ_SECRET_KEY", "key"}},
-            .directory = home.path()};
+Command client_of(const std::string& endpoint) {
+    static const Command user;
+    return user.with(
+        {{"CMQ_ENDPOINT", endpoint}, {"CMQ_SECRET_ID", "AKIDTEST"}, {"CMQ_SECRET_KEY", "key"}});
 }
 
 Process start(const RawServer& server, Words words) {
     words.insert(words.begin(), cmq_binary());
-    return Process(words, options_for(server.url()));
+    return Process(words, client_of(server.url()).options());
 }
 
 /// Its output goes to a file: what is in a pipe is deleted only when the reader has taken it.
@@ -45,7 +43,7 @@ struct WithFile {
     WithFile(const RawServer& server, Words words) : process(begin(server, std::move(words))) {}
     Process begin(const RawServer& server, Words words) const {
         words.insert(words.begin(), cmq_binary());
-        auto options = options_for(server.url());
+        auto options = client_of(server.url()).options();
         options.out_file = place.path() / "out";
         return Process(words, options);
     }
@@ -210,8 +208,7 @@ TEST_SUITE("cli") {
             if (++asked % 2 == 1) return R"({"code":4420,"message":"(10250)qps throttling"})";
             return R"({"code":0,"message":"","msgList":[{"msgId":"1"},{"msgId":"2"}]})";
         });
-        const auto sent =
-            run({cmq_binary(), "send", "q", "--lines"}, options_for(fake.url()), "a\nb\n");
+        const auto sent = client_of(fake.url()).cmq({"send", "q", "--lines"}, "a\nb\n");
         CHECK_MESSAGE(sent.status == 0, sent.err);
         CHECK(sent.out == "1\n2\n");
     }
@@ -221,7 +218,7 @@ TEST_SUITE("cli") {
              {std::pair{"release", "ChangeMessageVisibility"}, {"delete", "BatchDeleteMessage"}}) {
             FakeBroker fake;
             fake.on(action, unknown_at_first(1, released));
-            const auto settled = run({cmq_binary(), word, "q", "9"}, options_for(fake.url()));
+            const auto settled = client_of(fake.url()).cmq({word, "q", "9"});
             CHECK_MESSAGE(settled.status == 0, settled.err);
             CHECK(fake.requests().size() == 2);
         }
@@ -237,8 +234,8 @@ TEST_SUITE("cli") {
         });
         fake.on("ChangeMessageVisibility", unknown_at_first(2, released));
         fake.on("BatchDeleteMessage", [](const auto&) { return done; });
-        const auto received = run({cmq_binary(), "receive", "q", "--exec", "sleep", "--", "2.8"},
-                                  options_for(fake.url()));
+        const auto received =
+            client_of(fake.url()).cmq({"receive", "q", "--exec", "sleep", "--", "2.8"});
         CHECK_MESSAGE(received.status == 0, received.err);
         int renewals = 0;
         for (const auto& request : fake.requests())
@@ -264,9 +261,8 @@ TEST_SUITE("cli") {
                 is_deleted = true;
                 return done;
             });
-            words.insert(words.begin(),
-                         {cmq_binary(), "receive", "q", "--parallel=2", "--exec=cat"});
-            const auto received = run(words, options_for(fake.url()));
+            words.insert(words.begin(), {"receive", "q", "--parallel=2", "--exec=cat"});
+            const auto received = client_of(fake.url()).cmq(words);
             CHECK_MESSAGE(received.status == 0, received.err);
             CHECK(received.out == "latelate");
             ++asked;  // after a failure, a request may still be waiting
@@ -286,8 +282,8 @@ TEST_SUITE("cli") {
             return no_message;
         });
         const auto received =
-            run({cmq_binary(), "receive", "q", "--count=9", "--parallel=2", "--", "sleep", "0.2"},
-                options_for(fake.url()));
+            client_of(fake.url())
+                .cmq({"receive", "q", "--count=9", "--parallel=2", "--", "sleep", "0.2"});
         CHECK_MESSAGE(received.status == 0, received.err);
         CHECK(polls == 3);  // one with the message, and an empty one for each receiver
     }
@@ -310,9 +306,9 @@ TEST_SUITE("cli") {
         const auto* program =
             "sleep 1.2; touch $0; for _ in $(seq 1200); do [ -e $0 ] || exit 0; sleep 0.1; done; "
             "echo timed out waiting for two more receives >&2; exit 1";
-        const auto received = run({cmq_binary(), "receive", "q", "--count=2", "--wait=1s",
-                                   "--parallel=2", "--", "sh", "-c", program, late},
-                                  options_for(fake.url()));
+        const auto received = client_of(fake.url())
+                                  .cmq({"receive", "q", "--count=2", "--wait=1s", "--parallel=2",
+                                        "--", "sh", "-c", program, late});
         CHECK_MESSAGE(received.status == 0, received.err);
         CHECK(asked_late == 2);
     }
@@ -366,7 +362,7 @@ TEST_SUITE("cli") {
         {
             RawServer first, second;
             Process receiving({cmq_binary(), "receive", "q"},
-                              options_for(first.url() + ',' + second.url()));
+                              client_of(first.url() + ',' + second.url()).options());
             lose(first);
             auto connection = second.accept();
             for (const auto* wait : {"0", ""}) {  // it is there; then for as long as the queue says

@@ -8,12 +8,10 @@ using namespace cmq::support;
 namespace {
 
 Outcome on_terminal(const std::map<std::string, std::string>& environment,
-                    std::vector<std::string> words) {
-    words.insert(words.begin(), cmq_binary());
-    auto options = broker().options();
-    options.on_terminal = OnTerminal::all;
-    for (const auto& [name, value] : environment) options.environment[name] = value;
-    return run(words, options);
+                    const std::vector<std::string>& words) {
+    auto user = broker().with(environment);
+    user.options().on_terminal = OnTerminal::all;
+    return user.cmq(words);
 }
 
 bool is_colored(const Outcome& outcome) { return outcome.out.find("\033[") != std::string::npos; }

@@ -18,29 +18,24 @@ using Json = nlohmann::json;
 namespace {
 
 /// Its commands go to the TCP port.
-class TcpBroker {
+class TcpBroker : public Command {
 public:
-    TcpBroker() { REQUIRE(broker.cmq({"queue", "create", "q"}).status == 0); }
+    TcpBroker() {
+        REQUIRE(broker.cmq({"queue", "create", "q"}).status == 0);
+        options() = broker.options();
+        environment()["CMQ_ENDPOINT"] = endpoint();
+    }
 
     std::string endpoint(const std::string& scheme = "tcp") const {
         const auto ports = Json::parse(read_file(broker.directory() / "ports.json"));
         return scheme + "://127.0.0.1:" + std::to_string(ports.at(scheme).get<int>());
-    }
-    ProcessOptions options() const {
-        auto options = broker.options();
-        options.environment["CMQ_ENDPOINT"] = endpoint();
-        return options;
-    }
-    Outcome cmq(Words words, const std::string& input = {}) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, options(), input);
     }
 
     Broker broker;
 };
 
 /// Accepts every key, and then answers each action with `json`, or ends the connection.
-class Stranger {
+class Stranger : public Command {
 public:
     explicit Stranger(const std::optional<std::string>& json) {
         namespace tcp = cmq::protocol::tcp;
@@ -57,12 +52,9 @@ public:
             answer.send(std::move(response));
         };
         server_ = *cmq::net::Server::open(loops_, std::move(options), handle);
+        Command::options() = options_of("tcp://127.0.0.1:" + std::to_string(server_->port()));
     }
 
-    Outcome cmq(Words words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, options_of("tcp://127.0.0.1:" + std::to_string(server_->port())));
-    }
     static ProcessOptions options_of(const std::string& endpoint) {
         return {.environment = {{"CMQ_ENDPOINT", endpoint},
                                 {"CMQ_SECRET_ID", "id"},
@@ -400,11 +392,10 @@ TEST_SUITE("cli") {
         const Broker broker;
         for (const auto& words : changes) {
             CAPTURE(words.front());
-            auto line = words;
-            line.insert(line.begin(), cmq_binary());
             for (const auto& url : {broker.https(), broker.http()}) {
                 const auto port = url.substr(url.rfind(':'));
-                const auto outcome = run(line, Stranger::options_of("tcp://127.0.0.1" + port));
+                const auto outcome =
+                    Command(Stranger::options_of("tcp://127.0.0.1" + port)).cmq(words);
                 CHECK(outcome.status == 9);
                 CHECK_MESSAGE(outcome.err.find("check that this is the broker's TCP port") !=
                                   std::string::npos,

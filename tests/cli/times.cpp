@@ -15,14 +15,6 @@ namespace {
 
 using CommandLine = std::vector<std::string>;
 
-Outcome cmq_with_variables(const Broker& broker, const Broker::Environment& variables,
-                           CommandLine words) {
-    auto options = broker.options();
-    for (const auto& [name, value] : variables) options.environment[name] = value;
-    words.insert(words.begin(), cmq_binary());
-    return run(words, options);
-}
-
 /// Returns a command for each option that takes a time.
 std::vector<CommandLine> commands_at(const std::string& time) {
     return {{"send", "q", "x", "--at", time},
@@ -67,7 +59,7 @@ TEST_SUITE("cli") {
         good(own.cmq({"queue", "create", "q"}));
         const auto told = [&](const Broker::Environment& variables) {
             const CommandLine send{"send", "q", "x", "--at", "2025-11-23 09:00"};
-            return good(cmq_with_variables(own, variables, send)).err;
+            return good(own.with(variables).cmq(send)).err;
         };
         for (const auto* zone : {"Asia/Beijing", "\"Asia/Shanghai\"", "europe/berlin", "PST",
                                  ":Asia/Beijing", "Europe", "zone.tab", "+08:00", "AB-8"}) {

@@ -24,16 +24,6 @@ namespace {
 struct AuditedCluster : chaos::Nodes {
     using Nodes::Nodes;
 
-    Outcome cmq(std::vector<std::string> words) const {
-        words.insert(words.begin(), cmq_binary());
-        ProcessOptions options;
-        options.environment = environment();
-        return run(words, options);
-    }
-    Json json(std::vector<std::string> words) const {
-        words.insert(words.end(), {"-o", "json"});
-        return Json::parse(good(cmq(std::move(words))).out);
-    }
     Json records() const { return json({"audit", "--count", "100000"})["records"]; }
     client::Client connect(const std::vector<chaos::Number>& nodes) const {
         auto opened = client::Client::open(broker(nodes));

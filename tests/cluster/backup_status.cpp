@@ -27,8 +27,7 @@ struct FollowedBroker {
     FollowedBroker() {
         good(broker.cmq({"key", "create", "--name", "ann", "--role", "operator", "--save-secret",
                          site.path() / "ann.key"}));
-        key_id = nlohmann::json::parse(good(broker.cmq({"key", "show", "ann", "-o", "json"})).out)
-                     .at("secret_id");
+        key_id = broker.json({"key", "show", "ann"}).at("secret_id");
         auto environment = broker.environment();
         environment.erase("CMQ_SECRET_KEY");
         environment["CMQ_SECRET_ID"] = key_id;
@@ -42,10 +41,7 @@ struct FollowedBroker {
         });
     }
 
-    nlohmann::json node() const {
-        const auto status = good(broker.cmq({"cluster", "status", "-o", "json"})).out;
-        return nlohmann::json::parse(status).at("nodes").at(1);
-    }
+    nlohmann::json node() const { return broker.json({"cluster", "status"}).at("nodes").at(1); }
     std::string removal() const {
         return "cmq cluster remove " + node().at("id").get<std::string>();
     }

@@ -15,8 +15,7 @@ namespace {
 /// Three nodes, each with a disk that may go bad, and a queue.
 struct BadDisks {
     explicit BadDisks(const std::string& copies) : nodes(places(copies)) {
-        options.environment = nodes.environment();
-        REQUIRE(run({cmq_binary(), "queue", "create", "orders"}, options).status == 0);
+        REQUIRE(nodes.cmq({"queue", "create", "orders"}).status == 0);
         nodes.await_in_sync();
     }
 
@@ -30,8 +29,7 @@ struct BadDisks {
     }
 
     void send() {
-        const auto outcome =
-            run({cmq_binary(), "send", "orders", "message " + std::to_string(++sent)}, options);
+        const auto outcome = nodes.cmq({"send", "orders", "message " + std::to_string(++sent)});
         REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
     }
 
@@ -46,13 +44,12 @@ struct BadDisks {
         disks[bad].heal();
         nodes.await_in_sync();
         CHECK(nodes.await_leader() != bad);
-        const auto all = run({cmq_binary(), "receive", "orders", "--drain"}, options);
+        const auto all = nodes.cmq({"receive", "orders", "--drain"});
         CHECK(std::ranges::count(all.out, '\n') == sent);
     }
 
     std::array<BadDisk, 3> disks;
     cmq::chaos::Nodes nodes;
-    ProcessOptions options;
     int sent = 0;
 };
 

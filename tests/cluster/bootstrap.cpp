@@ -14,6 +14,7 @@
 
 #include "net/addresses.h"
 #include "tests/support/await.h"
+#include "tests/support/command.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
@@ -96,15 +97,13 @@ public:
         for (const int node : nodes) start(node);
     }
 
-    Outcome cmq(int node, std::vector<std::string> words) const {
-        ProcessOptions options;
-        options.environment = {{"CMQ_ENDPOINT", "https://" + host_of(node) + ':' + port_},
-                               {"CMQ_CA_FILE", path("ca.pem")},
-                               {"CMQ_SECRET_ID", "first"},
-                               {"CMQ_SECRET_KEY_FILE", path("secret/key")},
-                               {"HOME", path("home")}};
-        words.insert(words.begin(), cmq_binary());
-        return run(words, options);
+    /// Returns a client of this node alone.
+    Command at(int node) const {
+        return Command({.environment = {{"CMQ_ENDPOINT", "https://" + host_of(node) + ':' + port_},
+                                        {"CMQ_CA_FILE", path("ca.pem")},
+                                        {"CMQ_SECRET_ID", "first"},
+                                        {"CMQ_SECRET_KEY_FILE", path("secret/key")},
+                                        {"HOME", path("home")}}});
     }
 
     /// Returns the body and the status of a page. The node is asked by the name of its service.
@@ -128,7 +127,7 @@ public:
         std::string status;
         INFO(status);
         await("the members are in sync", [&] {
-            status = cmq(asked, {"cluster", "status", "-o", "template={id} {role} {state}"}).out;
+            status = at(asked).cmq({"cluster", "status", "-o", "template={id} {role} {state}"}).out;
             return count(status, "\n") == members.size() &&
                    count(status, " up\n") == members.size() &&
                    count(status, "learner") == members.size() - 3 &&
@@ -158,7 +157,7 @@ public:
         Outcome outcome;
         INFO(outcome.out, outcome.err);
         await("cmq " + words.front() + " prints: " + part, [&] {
-            outcome = cmq(node, words);
+            outcome = at(node).cmq(words);
             return outcome.status == 0 && has(outcome.out, part);
         });
         return outcome.out;
@@ -166,7 +165,7 @@ public:
 
     void store_message() const {
         await("the queue exists", [&] {
-            const int status = cmq(2, {"queue", "create", "orders"}).status;
+            const int status = at(2).cmq({"queue", "create", "orders"}).status;
             return status == 0 || status == 7;
         });
         await_output(3, {"send", "orders", "kept"}, "\n");
@@ -213,7 +212,7 @@ std::vector<int> await_two_spares(const IdenticalNodes& nodes) {
     std::vector<int> spares;
     await("there are two spares", [&] {
         const auto status =
-            nodes.cmq(1, {"cluster", "status", "-o", "template={role} {address} {state}"}).out;
+            nodes.at(1).cmq({"cluster", "status", "-o", "template={role} {address} {state}"}).out;
         spares.clear();
         for (const int node : {1, 2, 3, 4, 5})
             if (has(status, "spare " + host_of(node) + ':')) spares.push_back(node);
@@ -315,13 +314,14 @@ TEST_SUITE("cluster") {
         // Two empty nodes wait for the third. That has no majority, until it continues alone.
         two_wiped.await_page(1, "silent: " + host_of(3));
         await("a request is refused, with the reason", [&] {
-            const auto refused = two_wiped.cmq(1, {"--timeout", "1s", "queue", "list"});
+            const auto refused = two_wiped.at(1).cmq({"--timeout", "1s", "queue", "list"});
             return has(refused.err, "in no cluster yet");
         });
         two_wiped.start(3);
         two_wiped.await_page(1, "the cluster has no leader");
         REQUIRE(two_wiped.end(3, SIGTERM) == 0);
-        const auto repaired = two_wiped.cmq(3, {"repair", two_wiped.data(3), "--alone", "--apply"});
+        const auto repaired =
+            two_wiped.at(3).cmq({"repair", two_wiped.data(3), "--alone", "--apply"});
         REQUIRE_MESSAGE(repaired.status == 0, repaired.out << repaired.err);
         two_wiped.start(3);
         for (const int node : {1, 2}) {

@@ -66,32 +66,32 @@ void await_days_left(const Nodes& nodes, Number node, days least, days most) {
 }
 
 /// Three nodes from `cmq init` and `cmq cluster join`. They and their clients share a faked clock.
-struct AgingCluster {
+struct AgingCluster : Command {
     AgingCluster() {
-        options.environment = clock.place().environment;
-        options.environment["HOME"] = options.directory = home.path();
+        environment() = clock.place().environment;
+        environment()["HOME"] = directory();
         const auto ports = cmq::net::free_ports("127.0.0.1", 2).value();
         good(cmq({"init", "0"}));
-        auto settings = read_file(home.path() / "0/cmq.yaml");
+        auto settings = read_file(directory() / "0/cmq.yaml");
         settings.replace(settings.find("https_port: 7800"), 16,
                          "https_port: " + std::to_string(ports[0]));
         settings.replace(settings.find("peer_port: 7803"), 15,
                          "peer_port: " + std::to_string(ports[1]));
-        home.write("0/cmq.yaml", settings);
+        home().write("0/cmq.yaml", settings);
         endpoints.push_back("https://127.0.0.1:" + std::to_string(ports[0]));
-        trust(read_file(home.path() / "0/identity/ca.pem"));
-        options.environment["CMQ_CA_FILE"] = home.path() / "trusted.pem";
-        options.environment["CMQ_ENDPOINT"] = endpoints[0];
-        options.environment["CMQ_SECRET_ID"] =
-            first_word(read_file(home.path() / "0/identity/secret_id"));
-        options.environment["CMQ_SECRET_KEY_FILE"] = home.path() / "0/identity/secret_key";
+        trust(read_file(directory() / "0/identity/ca.pem"));
+        environment()["CMQ_CA_FILE"] = directory() / "trusted.pem";
+        environment()["CMQ_ENDPOINT"] = endpoints[0];
+        environment()["CMQ_SECRET_ID"] =
+            first_word(read_file(directory() / "0/identity/secret_id"));
+        environment()["CMQ_SECRET_KEY_FILE"] = directory() / "0/identity/secret_key";
         start("0");
         for (const std::string node : {"1", "2"}) {
             const auto token = first_word(eventually({"cluster", "token"}));
             good(cmq({"cluster", "join", endpoints[0], "--token", token, "--data", node, "--port",
                       "0"}));
             endpoints.push_back("https://127.0.0.1:" +
-                                first_word(read_file(home.path() / node / "ports")));
+                                first_word(read_file(directory() / node / "ports")));
             start(node);
         }
         await("three voters", [&] {
@@ -104,13 +104,9 @@ struct AgingCluster {
     static std::string first_word(const std::string& text) {
         return text.substr(0, text.find_first_of(" \n"));
     }
-    void trust(const std::string& authorities) const { home.write("trusted.pem", authorities); }
-    std::string log() const { return read_file(home.path() / "log"); }
+    void trust(const std::string& authorities) const { home().write("trusted.pem", authorities); }
+    std::string log() const { return read_file(directory() / "log"); }
 
-    Outcome cmq(std::vector<std::string> words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, options);
-    }
     std::string eventually(const std::vector<std::string>& words) const {
         Outcome last;
         await("cmq " + words[0], [&] { return (last = cmq(words)).status == 0; },
@@ -118,8 +114,8 @@ struct AgingCluster {
         return last.out;
     }
     void start(const std::string& node) {
-        ProcessOptions its{clock.place().environment, home.path(), {}, home.path() / "log"};
-        its.environment["HOME"] = home.path();
+        ProcessOptions its{clock.place().environment, directory(), {}, directory() / "log"};
+        its.environment["HOME"] = directory();
         its.environment["CMQ_TIMER_SPEEDUP"] = "10";
         running.push_back(std::make_unique<Process>(
             std::vector<std::string>{cmq_binary(), "serve", "--config", node + "/cmq.yaml"}, its));
@@ -136,9 +132,7 @@ struct AgingCluster {
         for (const auto& one : endpoints) CHECK(has(received, one));
     }
 
-    TemporaryDirectory home;
-    cmq::chaos::FakedClock clock{home.path() / "clock"};
-    ProcessOptions options;
+    cmq::chaos::FakedClock clock{directory() / "clock"};
     std::vector<std::string> endpoints;
     std::vector<std::unique_ptr<Process>> running;
 };

@@ -32,45 +32,36 @@ int damage(const fs::path& data, const std::string& text) {
 TEST_SUITE("cluster") {
     SCENARIO("a group waits for a message that only an absent node can read; other groups go on") {
         chaos::Nodes nodes(chaos::steady_places());
-        const auto attempt = [&](std::vector<std::string> words, const std::string& input = {}) {
-            words.insert(words.begin(), cmq_binary());
-            ProcessOptions options;
-            options.environment = nodes.environment();
-            return run(words, options, input);
-        };
-        const auto cmq = [&](const std::vector<std::string>& words, const std::string& input = {}) {
-            const auto outcome = attempt(words, input);
-            REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
-            return outcome.out;
-        };
-        cmq({"queue", "create", "orders.fifo", "--visibility-timeout", "5s"});
-        cmq({"send", "orders.fifo", "--group", "a", "the first of a"});
-        cmq({"send", "orders.fifo", "--group", "a", "the second of a"});
-        cmq({"send", "orders.fifo", "--group", "b", "the first of b"});
+        nodes.out({"queue", "create", "orders.fifo", "--visibility-timeout", "5s"});
+        nodes.out({"send", "orders.fifo", "--group", "a", "the first of a"});
+        nodes.out({"send", "orders.fifo", "--group", "a", "the second of a"});
+        nodes.out({"send", "orders.fifo", "--group", "b", "the first of b"});
 
         // Enough to fill the first segment, and then to push its first entries out of memory.
-        cmq({"queue", "create", "large", "--max-message-size", "1MiB"});
-        for (int sent = 0; sent < 140; ++sent) cmq({"send", "large"}, std::string(1 << 20, 'x'));
+        nodes.out({"queue", "create", "large", "--max-message-size", "1MiB"});
+        for (int sent = 0; sent < 140; ++sent)
+            nodes.out({"send", "large"}, std::string(1 << 20, 'x'));
         nodes.await_in_sync();
         nodes.stop(2);
         nodes.await_leader();
         for (const chaos::Number node : {0, 1})
             REQUIRE(damage(nodes.data(node), "the first of a") > 0);
 
-        cmq({"queue", "create", "copies.fifo"});
-        const auto copied = attempt({"queue", "copy", "orders.fifo", "copies.fifo"});
+        nodes.out({"queue", "create", "copies.fifo"});
+        const auto copied = nodes.cmq({"queue", "copy", "orders.fifo", "copies.fifo"});
         REQUIRE_MESSAGE(copied.err.find("is damaged") != std::string::npos, copied.err);
         CHECK(copied.status == 10);
-        CHECK(attempt({"receive", "copies.fifo", "--wait", "0"}).status == 4);
+        CHECK(nodes.cmq({"receive", "copies.fifo", "--wait", "0"}).status == 4);
         const auto advised = copied.err.substr(copied.err.rfind(' ') + 1);
-        cmq({"queue", "copy", "orders.fifo", "copies.fifo", "--from",
-             advised.substr(0, advised.size() - 1)});
-        CHECK(cmq({"receive", "copies.fifo", "--drain"}) == "the second of a\nthe first of b\n");
+        nodes.out({"queue", "copy", "orders.fifo", "copies.fifo", "--from",
+                   advised.substr(0, advised.size() - 1)});
+        CHECK(nodes.out({"receive", "copies.fifo", "--drain"}) ==
+              "the second of a\nthe first of b\n");
 
-        REQUIRE(cmq({"receive", "orders.fifo", "--count", "3", "--wait", "0"}) ==
+        REQUIRE(nodes.out({"receive", "orders.fifo", "--count", "3", "--wait", "0"}) ==
                 "the first of b\n");
         nodes.start(2);
-        CHECK(cmq({"receive", "orders.fifo", "--wait", "10m"}) == "the first of a\n");
-        CHECK(cmq({"receive", "orders.fifo", "--wait", "10m"}) == "the second of a\n");
+        CHECK(nodes.out({"receive", "orders.fifo", "--wait", "10m"}) == "the first of a\n");
+        CHECK(nodes.out({"receive", "orders.fifo", "--wait", "10m"}) == "the second of a\n");
     }
 }

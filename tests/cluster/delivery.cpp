@@ -35,24 +35,14 @@ struct World {
             std::getline(file, port);
             return !port.empty();
         });
-        good({"topic", "create", "news"});
+        nodes.out({"topic", "create", "news"});
         for (std::size_t at = 0; at < subscriptions; ++at) {
             const auto name = "s" + std::to_string(at);
-            good({"subscribe", "news", name, "--content", "body", "--to",
-                  "http://127.0.0.1:" + port + "/good/" + std::to_string(at)});
+            nodes.out({"subscribe", "news", name, "--content", "body", "--to",
+                       "http://127.0.0.1:" + port + "/good/" + std::to_string(at)});
         }
     }
 
-    Outcome cmq(std::vector<std::string> words, const std::string& input = {}) const {
-        words.insert(words.begin(), cmq_binary());
-        ProcessOptions options;
-        options.environment = nodes.environment();
-        return run(words, options, input);
-    }
-    void good(const std::vector<std::string>& words) const {
-        const auto outcome = cmq(words);
-        REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
-    }
     /// Each once, whatever becomes of an answer.
     Outcome publish(std::uint64_t from) const {
         std::string lines;
@@ -60,7 +50,7 @@ struct World {
             const auto text = std::to_string(number);
             lines += Json{{"body", text}, {"dedup_id", text}}.dump() + '\n';
         }
-        return cmq({"publish", "news", "--ndjson"}, lines);
+        return nodes.cmq({"publish", "news", "--ndjson"}, lines);
     }
     /// What each endpoint got, in order.
     std::map<std::string, std::vector<std::uint64_t>> requests() const {

@@ -252,7 +252,7 @@ TEST_SUITE("cluster") {
         site.start();
         site.await_current();
         const Process split({cmq_binary(), "cluster", "split", "1", "--queue", "far"},
-                            {.environment = shards.nodes().environment()});
+                            shards.options());
         site.await_saying("copying shard 2");
         site.end(SIGKILL);
         CHECK(site.restored(queues) == "near\nfar\n");

@@ -18,11 +18,6 @@ using support::good;
 using support::has;
 using Json = nlohmann::json;
 
-Json json_of(const support::Shards& cluster, support::Shards::Words words) {
-    words.insert(words.end(), {"-o", "json"});
-    return Json::parse(good(cluster.cmq(words)).out);
-}
-
 void check_refused(const support::Outcome& outcome, int status, std::string_view cause) {
     CHECK_MESSAGE(outcome.status == status, outcome.err);
     CHECK_MESSAGE(has(outcome.err, cause), outcome.err);
@@ -53,7 +48,7 @@ void check_refusals(const support::Shards& cluster) {
 }
 
 void check_views(const support::Shards& cluster) {
-    const auto status = json_of(cluster, {"cluster", "status"});
+    const auto status = cluster.json({"cluster", "status"});
     CHECK(status["groups"].size() == 2);
     CHECK(status["shards"][1]["parent"] == 1);
     CHECK(status["settings"]["replicas"] == 3);
@@ -66,7 +61,7 @@ void check_views(const support::Shards& cluster) {
         cluster.cmq({"top", "--shards", "--count", "1", "--interval", "100ms", "-o", "table"}));
     for (const auto* part : {"BUSY %", "leaves", "stays"})
         CHECK_MESSAGE(has(top.out, part), top.out);
-    CHECK(json_of(cluster, {"namespace", "create", "shop", "--shard", "2"})["shards"] ==
+    CHECK(cluster.json({"namespace", "create", "shop", "--shard", "2"})["shards"] ==
           Json::array({"2"}));
     const auto audit = good(cluster.cmq({"audit", "-o", "json"})).out;
     for (const auto* part : {"replicas=3", "PlanShard", "queueName=1/leaves"})
@@ -102,7 +97,7 @@ void check_cancellation(support::Shards& cluster) {
     auto client = client::Client::open(nodes.broker()).value();
     REQUIRE(client.admin().plan_shard({.queues = {"orders"}}));
     nodes.await("the plan", [&] { return cluster.status().shards.size() == 2; });
-    CHECK(json_of(cluster, {"cluster", "split", "1", "--cancel", "--dry-run"})["shard"] == 2);
+    CHECK(cluster.json({"cluster", "split", "1", "--cancel", "--dry-run"})["shard"] == 2);
     const auto forwarder = 3 - follower - cluster.leader_of(1);
     CHECK(good(cluster.cmq_at(forwarder, {"cluster", "split", "--cancel"})).out ==
           "cancelled shard 2\n");
@@ -122,7 +117,7 @@ void split_off_orders(const support::Shards& cluster) {
 
 /// "orders" is the only queue of the second shard, and new ones go to the first.
 void check_quota_scope(const support::Shards& cluster) {
-    const auto queues = json_of(cluster, {"namespace", "show"})["queues"].dump();
+    const auto queues = cluster.json({"namespace", "show"})["queues"].dump();
     const auto has_room = [&cluster] {
         const auto made = cluster.cmq({"queue", "create", "extra"});
         if (made.status == 0) good(cluster.cmq({"queue", "delete", "extra", "--yes"}));
@@ -167,7 +162,7 @@ void run_emptying_recipe(const support::Shards& cluster) {
     good(support::run(
         {"/bin/sh", "-ec", script, std::filesystem::absolute(support::cmq_binary()).string(),
          cluster.nodes().directory().string()},
-        {.environment = cluster.nodes().environment()}));
+        cluster.options()));
     CHECK(cluster.cmq({"queue", "show", "orders", "-o", "template={paused}"}).out == "true\n");
     good(cluster.cmq({"queue", "resume", "orders"}));
 }
@@ -325,13 +320,13 @@ TEST_SUITE("cluster") {
         chaos::Load leaving(chaos::light(broker, "leaves")), staying(chaos::light(broker, "stays"));
         await_sends(cluster);
 
-        const auto preview = json_of(cluster, {"cluster", "split", "--dry-run"});
+        const auto preview = cluster.json({"cluster", "split", "--dry-run"});
         CHECK(preview["shard"] == 2);
         CHECK(preview["nodes"].size() == 3);
         CHECK_FALSE(preview["departing"].empty());
         CHECK(cluster.status().shards.size() == 1);
 
-        const auto plan = json_of(cluster, {"cluster", "split", "--queue", "default/LEAVES"});
+        const auto plan = cluster.json({"cluster", "split", "--queue", "default/LEAVES"});
         CHECK(plan["departing"][0]["name"] == "leaves");
         cluster.await_settled();
         await_sends(cluster);

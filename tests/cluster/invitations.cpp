@@ -18,21 +18,16 @@ using support::good;
 using support::has;
 
 /// A user with an empty home directory.
-struct Invitee {
-    support::TemporaryDirectory home{};
-    std::map<std::string, std::string> variables{{"HOME", home.path()}};
+struct Invitee : support::Command {
+    Invitee() { options().directory.clear(); }
 
-    support::Outcome cmq(std::vector<std::string> words, const std::string& input = {}) const {
-        words.insert(words.begin(), support::cmq_binary());
-        return support::run(words, {.environment = variables}, input);
-    }
     void check_invalid(const std::vector<std::string>& words, const std::string& input,
                        std::string_view cause) const {
         const auto refused = cmq(words, input);
         CHECK(refused.status == 2);
         CHECK_MESSAGE(has(refused.err, cause), refused.err);
         CHECK_FALSE(has(refused.err, "cmq-invite-"));
-        CHECK(std::filesystem::is_empty(home.path()));
+        CHECK(std::filesystem::is_empty(directory()));
     }
     void add_first_node(const chaos::Nodes& nodes) const {
         auto known = nodes.environment();
@@ -40,7 +35,7 @@ struct Invitee {
                   known["CMQ_CA_FILE"], "--secret-id", known["CMQ_SECRET_ID"], "--secret-key-file",
                   known["CMQ_SECRET_KEY_FILE"]}));
     }
-    std::filesystem::path nodes_file() const { return home.path() / ".config/cmq/nodes/prod.txt"; }
+    std::filesystem::path nodes_file() const { return directory() / ".config/cmq/nodes/prod.txt"; }
 };
 
 }  // namespace
@@ -64,13 +59,13 @@ TEST_SUITE("cluster") {
         Invitee container;
         const auto rotated =
             good(broker.cmq({"key", "rotate", "worker", "--invite", "-o", "json"}));
-        container.variables["CMQ_INVITE"] =
+        container.environment()["CMQ_INVITE"] =
             nlohmann::json::parse(rotated.out).at("invite").get<std::string>();
         good(container.cmq({"send", "jobs", "--lines"}, support::numbered_lines(500)));
         CHECK(has(good(container.cmq({"config", "explain"})).out, "variable CMQ_INVITE"));
-        CHECK(std::filesystem::is_empty(container.home.path()));
+        CHECK(std::filesystem::is_empty(container.directory()));
         good(container.cmq({"context", "add", "kept"}));
-        container.variables["CMQ_INVITE"] = "ignored beside --context";
+        container.environment()["CMQ_INVITE"] = "ignored beside --context";
         good(container.cmq({"send", "jobs", "b", "--context", "kept"}));
     }
 
@@ -95,7 +90,7 @@ TEST_SUITE("cluster") {
         person.check_invalid({"context", "add", "prod", "--invite", line}, "", "standard input");
         person.check_invalid({"context", "add", "prod", "--invite", "--secret-id", "a"}, "",
                              "supplies");
-        person.variables["CMQ_INVITE"] = line.substr(0, 100);
+        person.environment()["CMQ_INVITE"] = line.substr(0, 100);
         person.check_invalid({"queue", "list"}, "", "CMQ_INVITE");
     }
 
@@ -112,22 +107,22 @@ TEST_SUITE("cluster") {
         good(older.cmq({"queue", "list"}));
         const std::vector<std::string> invite{"key", "create", "--allow", "send:jobs", "--invite"};
         Invitee worker;
-        worker.variables["CMQ_INVITE"] = good(admin.cmq(invite)).out;
+        worker.environment()["CMQ_INVITE"] = good(admin.cmq(invite)).out;
 
         nodes.stop(0);
         good(admin.cmq({"send", "jobs", "--lines"}, support::numbered_lines(500)));
         CHECK(good(admin.cmq({"receive", "jobs", "--drain"})).out == support::numbered_lines(500));
         good(worker.cmq({"send", "jobs", "a"}));
-        worker.variables["CMQ_INVITE"] = good(admin.cmq(invite)).out;
+        worker.environment()["CMQ_INVITE"] = good(admin.cmq(invite)).out;
         good(worker.cmq({"send", "jobs", "b"}));
         CHECK(has(admin.cmq({"doctor"}).out, "commands use the other endpoints"));
         CHECK_FALSE(has(admin.cmq({"doctor", "-o", "json"}).out, "not-ready"));
         CHECK(older.cmq({"queue", "list"}).status == 9);
         CHECK(admin.cmq({"health"}).status == 9);
         CHECK(admin.cmq({"queue", "list", "--endpoint", first}).status == 9);
-        admin.variables["CMQ_ENDPOINT"] = first;
+        admin.environment()["CMQ_ENDPOINT"] = first;
         CHECK(admin.cmq({"queue", "list"}).status == 9);
-        admin.variables.erase("CMQ_ENDPOINT");
+        admin.environment().erase("CMQ_ENDPOINT");
 
         // The same address, CA and key, but not the cluster that the context remembers.
         std::ofstream(admin.nodes_file()) << first << "\n00ff\n"

@@ -25,31 +25,22 @@ class KeyedCluster {
 public:
     explicit KeyedCluster(std::size_t count) : nodes(std::vector<chaos::Place>(count)) {}
 
-    Outcome cmq(std::vector<std::string> words, const client::Signer& as = {}) const {
-        words.insert(words.begin(), cmq_binary());
-        auto environment = nodes.environment();
-        if (!as.secret_id.empty()) {
-            environment.erase("CMQ_SECRET_KEY_FILE");
-            environment["CMQ_SECRET_ID"] = as.secret_id;
-            environment["CMQ_SECRET_KEY"] = as.secret_key;
-        }
-        return run(words, {.environment = environment});
-    }
-    nlohmann::json json(std::vector<std::string> words, const client::Signer& as = {}) const {
-        words.insert(words.end(), {"-o", "json"});
-        return nlohmann::json::parse(good(cmq(std::move(words), as)).out);
+    /// Returns a client that signs with this key; without one, the operator.
+    Command user(const client::Signer& key) const {
+        return key.secret_id.empty() ? Command(nodes.options())
+                                     : nodes.with_key(key.secret_id, key.secret_key);
     }
     client::Signer create_key(std::vector<std::string> options,
                               const client::Signer& as = {}) const {
         options.insert(options.begin(), {"key", "create"});
-        const auto key = json(std::move(options), as);
+        const auto key = user(as).json(std::move(options));
         return {key.at("secret_id").get<std::string>(), key.at("secret_key").get<std::string>()};
     }
     /// Returns an admin of a new namespace that has the queue "orders".
     client::Signer create_team() const {
-        good(cmq({"namespace", "create", "team"}));
+        good(nodes.cmq({"namespace", "create", "team"}));
         auto admin = create_key({"--namespace", "team", "--role", "admin"});
-        good(cmq({"queue", "create", "orders"}, admin));
+        good(user(admin).cmq({"queue", "create", "orders"}));
         return admin;
     }
 
@@ -159,24 +150,25 @@ TEST_SUITE("cluster") {
 
         const auto key = cluster.create_key({"--allow", "send:orders"}, admin);
         cluster.check_everywhere(key, "accepted");
-        CHECK(cluster.json({"key", "disable", key.secret_id}, admin).at("lacking").empty());
+        CHECK(cluster.user(admin).json({"key", "disable", key.secret_id}).at("lacking").empty());
         cluster.check_everywhere(key, "refused");
-        good(cluster.cmq({"key", "enable", key.secret_id}, admin));
+        good(cluster.user(admin).cmq({"key", "enable", key.secret_id}));
         cluster.check_everywhere(key, "accepted");
 
         // A node misses the change, and then becomes the leader.
         const auto away = nodes.other(nodes.await_leader());
         nodes.stop(away);
-        CHECK(cluster.json({"key", "disable", key.secret_id}, admin).at("lacking") ==
+        CHECK(cluster.user(admin).json({"key", "disable", key.secret_id}).at("lacking") ==
               nlohmann::json::array({nodes.id(away)}));
         const auto later = cluster.create_key({"--allow", "send:orders"}, admin);
         nodes.start(away);
         CHECK(cluster.verdict(away, key) == "refused");
-        good(cluster.cmq({"health", "--wait", "60s", "--endpoint", nodes.url(away, "https")}));
+        good(
+            cluster.nodes.cmq({"health", "--wait", "60s", "--endpoint", nodes.url(away, "https")}));
         CHECK(cluster.verdict(away, later) == "accepted");
         await("it leads", [&] {
             return nodes.leader() == away ||
-                   cluster.cmq({"cluster", "transfer", nodes.id(away)}).status == 0;
+                   cluster.nodes.cmq({"cluster", "transfer", nodes.id(away)}).status == 0;
         });
         cluster.check_everywhere(key, "refused");
 
@@ -192,7 +184,7 @@ TEST_SUITE("cluster") {
         CHECK(report.verdict->acknowledged > 0);
 
         // Alone, a node that has missed the end of an operator's key gives it no join token.
-        good(cluster.cmq({"key", "disable", boss.secret_id}));
+        good(cluster.nodes.cmq({"key", "disable", boss.secret_id}));
         for (const auto node : {nodes.other(away), nodes.other(away, 2)}) nodes.kill(node);
         nodes.start(away);
         const auto token = cluster.client_at(away, "https", boss).admin().create_join_token(10min);
@@ -206,7 +198,7 @@ TEST_SUITE("cluster") {
         const auto key = cluster.create_key({"--allow", "receive:orders"}, admin);
         const auto child = cluster.create_key({"--ttl", "1h"}, key);
         const auto leader = cluster.nodes.await_leader(), follower = cluster.nodes.other(leader);
-        CHECK(cluster.json({"key", "show", child.secret_id}).at("last_used").is_null());
+        CHECK(cluster.nodes.json({"key", "show", child.secret_id}).at("last_used").is_null());
 
         const auto poll = [&cluster](chaos::Number node, const char* scheme,
                                      const client::Signer& as) {
@@ -224,20 +216,20 @@ TEST_SUITE("cluster") {
         REQUIRE(idle.queue("orders"));
         cluster.await_metric(leader, "cmq_parked_polls 6");
         // Only the follower has seen this key.
-        CHECK(cluster
+        CHECK(cluster.nodes
                   .json({"key", "show", child.secret_id, "--endpoint",
                          cluster.nodes.url(leader, "https")})
                   .at("last_used")
                   .is_string());
 
-        good(cluster.cmq({"key", "disable", key.secret_id}));
+        good(cluster.nodes.cmq({"key", "disable", key.secret_id}));
         for (auto& ended : polls) {
             const auto received = ended.get();
             REQUIRE_FALSE(received);
             CHECK_MESSAGE(received.error().code == Code::unauthenticated, received.error().message);
         }
         cluster.await_metric(leader, "cmq_tcp_connections 0");
-        good(cluster.cmq({"send", "orders", "for the other"}, admin));
+        good(cluster.user(admin).cmq({"send", "orders", "for the other"}));
         const auto received = other.get();
         REQUIRE(received);
         CHECK(received->front().body == "for the other");
@@ -252,16 +244,16 @@ TEST_SUITE("cluster") {
         auto connection = cluster.client_at(0, "tcp", child);
         const std::vector<std::string> bodies{"x"};
         CHECK(connection.send("orders", bodies));
-        good(cluster.cmq({"key", "set", parent.secret_id, "--allow", "receive:*"}, admin));
+        good(cluster.user(admin).cmq({"key", "set", parent.secret_id, "--allow", "receive:*"}));
         const auto narrowed = connection.send("orders", bodies);
         REQUIRE_FALSE(narrowed);
         CHECK(narrowed.error().code == Code::forbidden);
         CHECK(connection.receive("orders", {}));
 
-        good(cluster.cmq({"clock", "advance", "61m"}));
+        good(cluster.nodes.cmq({"clock", "advance", "61m"}));
         CHECK_FALSE(cluster.knows(0, child));
         CHECK(cluster.knows(0, parent));
-        good(cluster.cmq({"key", "set", parent.secret_id, "--expires", "2s"}, admin));
+        good(cluster.user(admin).cmq({"key", "set", parent.secret_id, "--expires", "2s"}));
         await("the key expires", [&] { return !cluster.knows(0, parent); });
     }
 
@@ -277,11 +269,11 @@ TEST_SUITE("cluster") {
             nodes.hang_up(1);
             cluster.await_log(1, "keys_reloaded", ++reloads);
         };
-        good(cluster.cmq({"health", "--wait", "60s", "--endpoint", nodes.url(1, "https")}));
+        good(cluster.nodes.cmq({"health", "--wait", "60s", "--endpoint", nodes.url(1, "https")}));
         reload({entry_one + '}', entry_two + '}'});
         await("the other node has the keys", [&] { return cluster.knows(0, one); });
         CHECK(cluster.knows(0, two));
-        CHECK(has(cluster.cmq({"doctor", "-o", "json"}).out, "keys-too-wide"));
+        CHECK(has(cluster.nodes.cmq({"doctor", "-o", "json"}).out, "keys-too-wide"));
         CHECK(has(nodes.log(1), "file_keys_are_operators"));
 
         nodes.write_keys(1, {"{id: AKIDone}"});
@@ -289,19 +281,19 @@ TEST_SUITE("cluster") {
         cluster.await_log(1, "reload_failed");
         CHECK(cluster.knows(1, one));
 
-        good(cluster.cmq({"key", "delete", two.secret_id, "--yes"}));
+        good(cluster.nodes.cmq({"key", "delete", two.secret_id, "--yes"}));
         reload({entry_one + ", enabled: false}", entry_two + ", allow_sha1: false}"});
         await("the other node refuses the key", [&] { return !cluster.knows(0, one); });
         CHECK_FALSE(cluster.knows(1, two));
         CHECK(has(nodes.log(1), "key_change_ignored"));
-        const auto findings = cluster.cmq({"doctor", "-o", "json"}).out;
+        const auto findings = cluster.nodes.cmq({"doctor", "-o", "json"}).out;
         CHECK_MESSAGE(has(findings, "key AKIDtwo in the file of node 2 is ignored"), findings);
         CHECK_FALSE(has(findings, "keys-too-wide"));
 
-        good(cluster.cmq({"key", "enable", one.secret_id}));
+        good(cluster.nodes.cmq({"key", "enable", one.secret_id}));
         nodes.stop(1);
         nodes.start(1);
-        good(cluster.cmq({"health", "--wait", "60s", "--endpoint", nodes.url(1, "https")}));
+        good(cluster.nodes.cmq({"health", "--wait", "60s", "--endpoint", nodes.url(1, "https")}));
         CHECK(cluster.knows(1, one));
         CHECK_FALSE(cluster.knows(1, two));
 

@@ -9,6 +9,7 @@
 
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
+#include "tests/support/good.h"
 #include "tests/support/temporary.h"
 
 using namespace cmq::support;
@@ -18,18 +19,13 @@ namespace {
 
 constexpr int kept = 50;
 
-void require_success(const Outcome& outcome) {
-    REQUIRE_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
-}
-
 /// More than the log keeps, and nothing of it lives.
 void turn_over_log(const Broker& broker) {
-    require_success(broker.cmq({"queue", "create", "junk"}));
+    good(broker.cmq({"queue", "create", "junk"}));
     for (int round = 0; round < 2; ++round) {
-        require_success(
-            broker.cmq({"bench", "--queue", "junk", "--senders", "4", "--batch", "16", "--size",
-                        "60000", "--count", "1400", "--receivers", "0", "-o", "json"}));
-        require_success(broker.cmq({"queue", "purge", "junk", "--yes"}));
+        good(broker.cmq({"bench", "--queue", "junk", "--senders", "4", "--batch", "16", "--size",
+                         "60000", "--count", "1400", "--receivers", "0", "-o", "json"}));
+        good(broker.cmq({"queue", "purge", "junk", "--yes"}));
     }
     await("the first segment is gone",
           [&] { return !std::filesystem::exists(broker.directory() / "data" / "log" / "1.seg"); });
@@ -38,13 +34,13 @@ void turn_over_log(const Broker& broker) {
 void send_fifty(const Broker& broker, const std::string& queue) {
     std::string lines;
     for (int at = 0; at < kept; ++at) lines += queue + '-' + std::to_string(at) + ".\n";
-    require_success(broker.cmq({"queue", "create", queue}));
-    require_success(broker.cmq({"send", queue, "--lines"}, lines));
+    good(broker.cmq({"queue", "create", queue}));
+    good(broker.cmq({"send", queue, "--lines"}, lines));
 }
 
 void check_fifty(const Broker& broker, const std::string& queue) {
     const auto received = broker.cmq({"receive", queue, "--drain"});
-    require_success(received);
+    good(received);
     for (int at = 0; at < kept; ++at)
         CHECK(received.out.find(queue + '-' + std::to_string(at) + ".\n") != std::string::npos);
 }
@@ -98,7 +94,7 @@ TEST_SUITE("cluster") {
 
         std::ifstream file(ports);
         const auto node = nlohmann::json::parse(file);
-        require_success(first.cmq({"cluster", "transfer", node["node_id"].get<std::string>()}));
+        good(first.cmq({"cluster", "transfer", node["node_id"].get<std::string>()}));
         check_fifty(first, "early");  // from the disk of the second
 
         first.stop();
@@ -106,7 +102,7 @@ TEST_SUITE("cluster") {
         CHECK(first.cmq({"verify", first.directory() / "data"}).status == 1);
         first.restart();
         in_sync();
-        require_success(first.cmq({"cluster", "transfer", "1"}));
+        good(first.cmq({"cluster", "transfer", "1"}));
         check_fifty(first, "late");  // from the first's, but for one
         second.signal(SIGTERM);
         CHECK(second.finish().status == 0);

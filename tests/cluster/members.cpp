@@ -22,13 +22,6 @@ struct Cluster : chaos::Nodes {
         REQUIRE(cmq({"queue", "create", "orders"}).status == 0);
     }
 
-    Outcome cmq(std::vector<std::string> words) const {
-        words.insert(words.begin(), cmq_binary());
-        ProcessOptions options;
-        options.environment = environment();
-        if (!moved_to.empty()) options.environment["CMQ_ENDPOINT"] += "," + moved_to;
-        return run(words, options);
-    }
     void require_service(const std::string& body) const {
         const auto sent = cmq({"send", "orders", body, "--dedup-id", body});
         REQUIRE_MESSAGE(sent.status == 0, sent.err);
@@ -68,11 +61,10 @@ struct Cluster : chaos::Nodes {
             options);
         REQUIRE_MESSAGE(ready.wait(), read_file(directory() / "moved.log"));
         const auto ports = read_file(data / "ports");
-        moved_to = "https://127.0.0.1:" + ports.substr(0, ports.find(' '));
+        environment()["CMQ_ENDPOINT"] += ",https://127.0.0.1:" + ports.substr(0, ports.find(' '));
     }
 
     std::unique_ptr<Process> successor;
-    std::string moved_to;
 };
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "tests/support/await.h"
 #include "tests/support/good.h"
 #include "tests/support/remedy.h"
+#include "tests/support/text.h"
 
 using namespace cmq;
 using namespace cmq::support;
@@ -19,10 +20,6 @@ using namespace std::chrono_literals;
 using Json = nlohmann::json;
 
 namespace {
-
-bool contains(const std::string& text, const std::string& part) {
-    return text.find(part) != std::string::npos;
-}
 
 /// One node for each letter, in that zone.
 std::vector<chaos::Place> places_in(const std::string& zones) {
@@ -36,12 +33,6 @@ struct Cluster : chaos::Nodes {
     Cluster() : Nodes(chaos::steady_places()) {}
     explicit Cluster(const std::string& zones) : Nodes(places_in(zones)) {}
 
-    Outcome cmq(std::vector<std::string> words) const {
-        words.insert(words.begin(), cmq_binary());
-        ProcessOptions options;
-        options.environment = environment();
-        return run(words, options);
-    }
     void await_success(const std::vector<std::string>& words) const {
         await("success of " + words.front(), [&] { return cmq(words).status == 0; });
     }
@@ -134,7 +125,7 @@ TEST_SUITE("cluster") {
         cluster.lead(2);
         cluster.await_digests("mmm");
         const auto attributes = cluster.call("GetQueueAttributes", queue).dump();
-        CHECK_MESSAGE(contains(attributes, "axQueryCount\":2"), attributes);
+        CHECK_MESSAGE(has(attributes, "axQueryCount\":2"), attributes);
         CHECK(cluster.finding("replica-differs").is_null());
 
         cluster.stop(2);
@@ -143,13 +134,13 @@ TEST_SUITE("cluster") {
         cluster.lead(0);
         cluster.await_digests("mmd");
         const auto replace = "cmq cluster replace " + cluster.id(2) + ' ';
-        CHECK(contains(cluster.log(0), "replica_differs node=" + cluster.id(2)));
-        CHECK(contains(cluster.log(0), "parts=attributes"));
-        CHECK(contains(cluster.log(0), replace));
-        CHECK(contains(cluster.metrics(0), "\ncmq_replicas_differing 1\n"));
+        CHECK(has(cluster.log(0), "replica_differs node=" + cluster.id(2)));
+        CHECK(has(cluster.log(0), "parts=attributes"));
+        CHECK(has(cluster.log(0), replace));
+        CHECK(has(cluster.metrics(0), "\ncmq_replicas_differing 1\n"));
         const auto table = cluster.cmq({"cluster", "status", "-o", "table"}).out;
-        CHECK(contains(table, "the state of node 3 differs"));
-        CHECK(contains(table, replace));
+        CHECK(has(table, "the state of node 3 differs"));
+        CHECK(has(table, replace));
         CHECK(cluster.finding("replica-differs").value("remedy", "").starts_with(replace));
 
         cluster.lead(2);  // the two others outvote it
@@ -169,7 +160,7 @@ TEST_SUITE("cluster") {
 
     SCENARIO("a cluster in zones a, a, b, c survives the loss of zone a") {
         Cluster cluster("aab");
-        CHECK(contains(cluster.finding("zone-critical").value("what", ""), "zone \"a\""));
+        CHECK(has(cluster.finding("zone-critical").value("what", ""), "zone \"a\""));
         const auto added = cluster.add();
         cluster.stop(added);
         cluster.place(added).options = {"--zone", "c"};
@@ -188,7 +179,7 @@ TEST_SUITE("cluster") {
         cluster.kill(0);
         cluster.kill(1);
         cluster.await_success({"send", "orders", "after"});
-        CHECK(contains(cluster.cmq({"queue", "peek", "orders"}).out, "before"));
+        CHECK(has(cluster.cmq({"queue", "peek", "orders"}).out, "before"));
     }
 
     SCENARIO("repair --alone shows which survivor is the most recent") {
@@ -204,9 +195,9 @@ TEST_SUITE("cluster") {
                 nlohmann::json::parse(cluster.cmq({"repair", data, "--alone", "-o", "json"}).out);
             const std::pair last{plan.at("last_term").get<int>(), plan.at("last_index").get<int>()};
             const auto text = cluster.cmq({"repair", data, "--alone"}).out;
-            CHECK(contains(text, "term " + std::to_string(last.first) + ", index " +
-                                     std::to_string(last.second) + ":"));
-            CHECK(contains(text, "changes of keys may be lost"));
+            CHECK(has(text, "term " + std::to_string(last.first) + ", index " +
+                                std::to_string(last.second) + ":"));
+            CHECK(has(text, "changes of keys may be lost"));
             return last;
         };
         CHECK((recency(2) < recency(0)));
@@ -220,12 +211,12 @@ TEST_SUITE("cluster") {
         const auto repaired =
             cluster.cmq({"repair", cluster.data(2).string(), "--alone", "--apply"});
         REQUIRE_MESSAGE(repaired.status == 0, repaired.err);
-        CHECK(contains(repaired.err, "context add NAME --context NAME --endpoint URL --replace"));
+        CHECK(has(repaired.err, "context add NAME --context NAME --endpoint URL --replace"));
         cluster.start(2);
         const auto what = cluster.finding("clusters-differ").value("what", "");
-        CHECK(contains(what, "2 different clusters"));
-        CHECK(contains(what, cluster.endpoint(0).url() + ", " + cluster.endpoint(1).url() + " ("));
-        CHECK(contains(what, cluster.endpoint(2).url() + " ("));
+        CHECK(has(what, "2 different clusters"));
+        CHECK(has(what, cluster.endpoint(0).url() + ", " + cluster.endpoint(1).url() + " ("));
+        CHECK(has(what, cluster.endpoint(2).url() + " ("));
         OnCall person{{.environment = cluster.environment()}};
         person.follow("clusters-differ");
         person.options.environment["CMQ_ENDPOINT"] = cluster.endpoint(2).url();

@@ -26,31 +26,6 @@ namespace fs = std::filesystem;
 using Json = nlohmann::json;
 using Words = std::vector<std::string>;
 
-/// A client of the command line.
-struct User {
-    Broker::Environment environment{};
-
-    User with(const std::string& variable, const std::string& value) const {
-        auto other = *this;
-        other.environment[variable] = value;
-        return other;
-    }
-    User as(const Json& key) const {
-        auto other = with("CMQ_SECRET_ID", key.at("secret_id").get<std::string>())
-                         .with("CMQ_SECRET_KEY", key.at("secret_key").get<std::string>());
-        other.environment.erase("CMQ_SECRET_KEY_FILE");
-        return other;
-    }
-    Outcome operator()(Words words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, {.environment = environment});
-    }
-    Json json(Words words) const {
-        words.insert(words.end(), {"-o", "json"});
-        return Json::parse(good((*this)(std::move(words))).out);
-    }
-};
-
 /// A broker that runs from a configuration file.
 class Served {
 public:
@@ -72,8 +47,10 @@ public:
         return "https://127.0.0.1:" + std::to_string(ports.at("https").get<int>());
     }
     /// It has no key yet.
-    User user(const fs::path& ca_file) const {
-        return {{{"HOME", folder_}, {"CMQ_ENDPOINT", endpoint()}, {"CMQ_CA_FILE", ca_file}}};
+    Command user(const fs::path& ca_file) const {
+        return Command(
+            {.environment = {
+                 {"HOME", folder_}, {"CMQ_ENDPOINT", endpoint()}, {"CMQ_CA_FILE", ca_file}}});
     }
     void stop() {
         process_->signal(SIGTERM);
@@ -88,16 +65,16 @@ private:
 /// A web server, and a subscription "t.s" that pushes to it with a secret of each kind.
 class Hooked {
 public:
-    explicit Hooked(const User& user) {
-        good(user({"topic", "create", "t"}));
-        good(user({"subscribe", "t", "s", "--to", "http://127.0.0.1:" + port_ + "/good",
-                   "--secret-file", files_.write("secret", "hunter-signs"), "--header-file",
-                   files_.write("headers", "X-Api-Key: hunter-header\n"), "--basic-auth-file",
-                   files_.write("auth", "me:hunter-password")}));
+    explicit Hooked(const Command& user) {
+        good(user.cmq({"topic", "create", "t"}));
+        good(user.cmq({"subscribe", "t", "s", "--to", "http://127.0.0.1:" + port_ + "/good",
+                       "--secret-file", files_.write("secret", "hunter-signs"), "--header-file",
+                       files_.write("headers", "X-Api-Key: hunter-header\n"), "--basic-auth-file",
+                       files_.write("auth", "me:hunter-password")}));
     }
 
-    void check_push(const User& user) {
-        good(user({"publish", "t", "x"}));
+    void check_push(const Command& user) {
+        good(user.cmq({"publish", "t", "x"}));
         const auto headers = Json::parse(server_.read_line()).at("headers");
         CHECK(headers.at("X-Api-Key") == "hunter-header");
         CHECK(headers.at("Authorization") == "Basic " + cmq::base64_encode("me:hunter-password"));
@@ -141,30 +118,30 @@ std::string token_from(const fs::path& data, const std::string& authority) {
 /// Three nodes with an application's key and a webhook, and a node that was removed from them.
 struct Rotating {
     Rotating() {
-        good(admin({"queue", "create", "orders"}));
+        good(admin.cmq({"queue", "create", "orders"}));
         const auto id = first_line(good(join("removed", nodes.join_token())).out);
-        const auto advice = good(admin({"cluster", "remove", id})).err;
+        const auto advice = good(admin.cmq({"cluster", "remove", id})).err;
         CHECK_MESSAGE(has(advice, "cmq cluster rotate start"), advice);
     }
 
-    User at(cmq::chaos::Number node) const {
-        return admin.with("CMQ_ENDPOINT", nodes.url(node, "https"));
+    Command at(cmq::chaos::Number node) const {
+        return admin.with({{"CMQ_ENDPOINT", nodes.url(node, "https")}});
     }
     Outcome join(const std::string& name, const std::string& token) const {
-        return admin({"cluster", "join", nodes.url(0, "https"), "--token", token, "--data",
-                      files.path() / name, "--port", "0"});
+        return admin.cmq({"cluster", "join", nodes.url(0, "https"), "--token", token, "--data",
+                          files.path() / name, "--port", "0"});
     }
     void check_sends(const fs::path& ca_file, const std::vector<cmq::chaos::Number>& asked) const {
         for (const auto node : asked) {
-            const auto user = at(node).with("CMQ_CA_FILE", ca_file);
-            good(user({"health", "--wait", "1m"}));
-            good(user.as(key)({"send", "orders", "x"}));
+            const auto user = at(node).with({{"CMQ_CA_FILE", ca_file}});
+            good(user.cmq({"health", "--wait", "1m"}));
+            good(user.with_key(key).cmq({"send", "orders", "x"}));
         }
     }
 
     cmq::chaos::Nodes nodes{cmq::chaos::steady_places()};
     TemporaryDirectory files;
-    const User admin{nodes.environment()};
+    const Command admin{{.environment = nodes.environment()}};
     const Json key = admin.json({"key", "create", "--allow", "send:orders"});
     Hooked hook{admin};
     const fs::path old_ca = files.write("old.pem", read_file(nodes.data(0) / "identity/ca.pem"));
@@ -175,7 +152,7 @@ struct Rotating {
 fs::path start_with_interruptions(Rotating& site) {
     auto& nodes = site.nodes;
     const auto early = nodes.join_token();
-    const auto unstarted = site.admin({"cluster", "rotate", "finish"});
+    const auto unstarted = site.admin.cmq({"cluster", "rotate", "finish"});
     CHECK(unstarted.status == 7);
     CHECK_MESSAGE(has(unstarted.err, "cmq cluster rotate start"), unstarted.err);
 
@@ -189,7 +166,7 @@ fs::path start_with_interruptions(Rotating& site) {
     CHECK(both.starts_with(read_file(site.old_ca)));
     CHECK(site.join("early", early).status == 6);
     CHECK(site.join("forged", token_from(site.removed, both)).status == 6);
-    const auto refused = site.at(0)({"cluster", "rotate", "finish"});
+    const auto refused = site.at(0).cmq({"cluster", "rotate", "finish"});
     CHECK(refused.status == 7);
     CHECK_MESSAGE(has(refused.err, "lack the new secrets: node 3"), refused.err);
     site.check_sends(site.old_ca, {0, 1});
@@ -209,7 +186,7 @@ void interrupt_finish(Rotating& site, const fs::path& both) {
     const auto obstacle = nodes.data(2) / "identity/certificate.pem.new";
     fs::create_directory(obstacle);
     Process finishing({cmq_binary(), "cluster", "rotate", "finish"},
-                      {.environment = site.at(1).environment});
+                      {.environment = site.at(1).environment()});
     nodes.await("switch", [&] {
         return has(nodes.log(1), "secrets_switched") && has(nodes.log(2), "secrets_failed");
     });
@@ -225,7 +202,7 @@ void interrupt_finish(Rotating& site, const fs::path& both) {
 void check_removed_node_is_useless(Rotating& site, const fs::path& new_ca) {
     CHECK(site.join("forged", token_from(site.removed, read_file(new_ca))).status == 6);
     const auto owner = site.admin.json({"key", "owner", site.removed / "identity/secrets.pem"});
-    CHECK(site.admin.as(owner)({"cluster", "status"}).status == 6);
+    CHECK(site.admin.with_key(owner).cmq({"cluster", "status"}).status == 6);
 
     const auto folder = site.files.path() / "server" / "identity";
     fs::create_directories(folder);
@@ -234,9 +211,9 @@ void check_removed_node_is_useless(Rotating& site, const fs::path& new_ca) {
     for (const auto* name : {"ca.pem", "ca_key.pem"})
         fs::copy_file(site.removed / "identity" / name, folder / name);
     const Broker server(folder.parent_path());
-    const User client{server.environment()};
-    good(client.with("CMQ_CA_FILE", site.old_ca)({"queue", "list"}));
-    CHECK(client.with("CMQ_CA_FILE", new_ca)({"queue", "list"}).status == 9);
+    const Command client{{.environment = server.environment()}};
+    good(client.with({{"CMQ_CA_FILE", site.old_ca}}).cmq({"queue", "list"}));
+    CHECK(client.with({{"CMQ_CA_FILE", new_ca}}).cmq({"queue", "list"}).status == 9);
 }
 
 /// Replaces a file as Kubernetes does: a new version, read-only, behind two symbolic links.
@@ -265,13 +242,13 @@ TEST_SUITE("cluster") {
         nodes.await("load", [&] {
             return site.admin.json({"queue", "show", "load"}).at("oldest") != nullptr;
         });
-        const auto finished = good(site.at(2)({"cluster", "rotate", "finish"})).out;
+        const auto finished = good(site.at(2).cmq({"cluster", "rotate", "finish"})).out;
         site.check_sends(both, {0, 1, 2});
         const auto report = load.finish();
         CHECK_MESSAGE((report.verdict && report.verdict->good()), cmq::chaos::text_of(report));
         CHECK_MESSAGE(report.refused + report.unknown == 0, report.failure);
         CHECK(count(finished, "BEGIN CERTIFICATE") == 1);
-        CHECK(good(site.at(0)({"cluster", "rotate", "finish"})).out == finished);
+        CHECK(good(site.at(0).cmq({"cluster", "rotate", "finish"})).out == finished);
 
         const auto new_ca = site.files.write("new.pem", finished);
         const Words old{pem_line(read_file(site.removed / "identity/ca_key.pem")),
@@ -284,29 +261,29 @@ TEST_SUITE("cluster") {
         nodes.await_in_sync();
         site.check_sends(new_ca, {0, 1, 2});
         site.hook.check_push(site.admin);
-        CHECK(site.at(0).with("CMQ_CA_FILE", site.old_ca)({"queue", "list"}).status == 9);
+        CHECK(site.at(0).with({{"CMQ_CA_FILE", site.old_ca}}).cmq({"queue", "list"}).status == 9);
         for (cmq::chaos::Number node = 0; node < nodes.count(); ++node)
             CHECK_FALSE(has(nodes.log(node), "keys_unreadable"));
         check_removed_node_is_useless(site, new_ca);
         good(site.join("new", nodes.join_token()));
-        CHECK(has(good(site.admin({"audit"})).out, "FinishSecretsRotation"));
+        CHECK(has(good(site.admin.cmq({"audit"})).out, "FinishSecretsRotation"));
     }
 
     SCENARIO("secrets: none is in the log, the state or a backup without secrets") {
         Broker broker;
         const TemporaryDirectory files;
-        const User admin{broker.environment()};
-        good(admin({"queue", "create", "orders"}));
-        good(admin({"send", "orders", "kept"}));
+        const Command admin{{.environment = broker.environment()}};
+        good(admin.cmq({"queue", "create", "orders"}));
+        good(admin.cmq({"send", "orders", "kept"}));
         const auto key = admin.json({"key", "create", "--allow", "send:orders"});
         Hooked hook(admin);
-        const auto wrong = admin({"subscription", "set", "t.s", "--header-file",
-                                  files.write("twice", "Authorization: hunter-refused\n")});
+        const auto wrong = admin.cmq({"subscription", "set", "t.s", "--header-file",
+                                      files.write("twice", "Authorization: hunter-refused\n")});
         CHECK(wrong.status == 2);
-        const auto whole = good(admin({"backup", files.path() / "whole"}));
+        const auto whole = good(admin.cmq({"backup", files.path() / "whole"}));
         CHECK(has(whole.err, "contains the cluster secrets"));
         const fs::path backup =
-            first_line(good(admin({"backup", files.path() / "bare", "--without-secrets"})).out);
+            first_line(good(admin.cmq({"backup", files.path() / "bare", "--without-secrets"})).out);
         broker.stop();
 
         const auto identity = broker.data() / "identity";
@@ -319,15 +296,15 @@ TEST_SUITE("cluster") {
         CHECK(files_with(broker.data() / "log", {"orders"}) != "");
         CHECK(files_with(files.path() / "whole", secrets) != "");
         CHECK_FALSE(has(broker.log(), "hunter"));
-        good(admin({"verify", backup}));
+        good(admin.cmq({"verify", backup}));
 
         const auto data = files.path() / "restored";
         const auto restore = [&](Words words) {
             words.insert(words.begin(), {"restore", backup, "--data", data, "--port", "0"});
-            return admin(words);
+            return admin.cmq(words);
         };
         CHECK(has(restore({}).err, "--secrets FILE"));
-        good(admin({"init", "--secrets", files.path() / "other"}));
+        good(admin.cmq({"init", "--secrets", files.path() / "other"}));
         CHECK(has(restore({"--secrets", files.path() / "other"}).err, "lacks the root key"));
         good(restore(
             {"--secrets", files.write("secrets", read_file(identity / "ca.pem") +
@@ -337,8 +314,8 @@ TEST_SUITE("cluster") {
                                             "tls: {certificate: identity/certificate.pem, key: "
                                             "identity/key.pem}\npush: {private_networks: true}\n";
         Served same(data / "cmq.yaml");
-        const auto again = admin.with("CMQ_ENDPOINT", same.endpoint());
-        good(again.as(key)({"send", "orders", "x"}));
+        const auto again = admin.with({{"CMQ_ENDPOINT", same.endpoint()}});
+        good(again.with_key(key).cmq({"send", "orders", "x"}));
         hook.check_push(again);
         same.stop();
 
@@ -346,13 +323,13 @@ TEST_SUITE("cluster") {
         good(restore({"--new-secrets"}));
         Served anew(data / "cmq.yaml");
         const auto user = anew.user(data / "identity/ca.pem");
-        CHECK(user.as(key)({"send", "orders", "x"}).status == 6);
+        CHECK(user.with_key(key).cmq({"send", "orders", "x"}).status == 6);
         const auto heir =
-            user.with("CMQ_SECRET_ID", first_line(read_file(data / "identity/secret_id")))
-                .with("CMQ_SECRET_KEY_FILE", data / "identity/secret_key");
-        CHECK(has(good(heir({"receive", "orders"})).out, "kept"));
-        good(heir({"key", "create", "--role", "admin"}));
-        const auto tested = heir({"subscription", "test", "t.s"});
+            user.with({{"CMQ_SECRET_ID", first_line(read_file(data / "identity/secret_id"))}})
+                .with({{"CMQ_SECRET_KEY_FILE", data / "identity/secret_key"}});
+        CHECK(has(good(heir.cmq({"receive", "orders"})).out, "kept"));
+        good(heir.cmq({"key", "create", "--role", "admin"}));
+        const auto tested = heir.cmq({"subscription", "test", "t.s"});
         CHECK_MESSAGE(has(tested.out + tested.err, "set them again"), tested.out, tested.err);
         anew.stop();
     }
@@ -376,26 +353,27 @@ TEST_SUITE("cluster") {
 
     SCENARIO("secrets: the root key lets the owner back in, and its loss is noticed") {
         Broker broker;
-        const User admin{broker.environment()};
+        const Command admin{{.environment = broker.environment()}};
         const auto file = broker.data() / "identity/secrets.pem";
-        const auto owner = admin.as(admin.json({"key", "owner", file}));
-        const auto id = admin.environment.at("CMQ_SECRET_ID");
-        good(owner({"key", "disable", id, "--yes"}));
-        CHECK(admin({"queue", "list"}).status == 6);
-        CHECK(owner({"key", "disable", owner.environment.at("CMQ_SECRET_ID")}).status != 0);
-        good(owner({"key", "enable", id}));
-        good(admin({"queue", "list"}));
-        CHECK(admin({"key", "owner", broker.data() / "identity/ca.pem"}).status == 2);
+        const auto owner = admin.with_key(admin.json({"key", "owner", file}));
+        const auto id = admin.environment().at("CMQ_SECRET_ID");
+        good(owner.cmq({"key", "disable", id, "--yes"}));
+        CHECK(admin.cmq({"queue", "list"}).status == 6);
+        CHECK(owner.cmq({"key", "disable", owner.environment().at("CMQ_SECRET_ID")}).status != 0);
+        good(owner.cmq({"key", "enable", id}));
+        good(admin.cmq({"queue", "list"}));
+        CHECK(admin.cmq({"key", "owner", broker.data() / "identity/ca.pem"}).status == 2);
         broker.stop();
 
         auto text = read_file(file);
         auto& letter = text.at(text.find('\n') + 1);
         letter = letter == 'A' ? 'B' : 'A';
         std::ofstream(file) << text;
-        const auto start = admin({"serve", "--dev", "--data", broker.data(), "--port", "0"});
+        const auto start = admin.cmq({"serve", "--dev", "--data", broker.data(), "--port", "0"});
         CHECK_MESSAGE(has(start.err, "a root key in it is damaged"), start.err);
-        CHECK(has(admin({"verify", broker.data()}).out, "secrets.pem"));
-        CHECK(has(good(admin({"repair", broker.data(), "--apply"})).out, "give up the root key"));
+        CHECK(has(admin.cmq({"verify", broker.data()}).out, "secrets.pem"));
+        CHECK(
+            has(good(admin.cmq({"repair", broker.data(), "--apply"})).out, "give up the root key"));
         broker.restart();
         good(broker.cmq({"queue", "list"}));
     }
@@ -403,10 +381,10 @@ TEST_SUITE("cluster") {
     SCENARIO("secrets: with cluster.secrets they stay out of the data, and the operator rotates") {
         const TemporaryDirectory files;
         const auto& home = files.path();
-        const User local{{{"HOME", home}}};
-        const auto first = good(local({"init", "--secrets", home / "first"})).out;
-        const auto second = good(local({"init", "--secrets", home / "second"})).out;
-        CHECK(local({"init", "--secrets", home / "first"}).status == 7);
+        const Command local{{.environment = {{"HOME", home}}}};
+        const auto first = good(local.cmq({"init", "--secrets", home / "first"})).out;
+        const auto second = good(local.cmq({"init", "--secrets", home / "second"})).out;
+        CHECK(local.cmq({"init", "--secrets", home / "first"}).status == 7);
         mount_secret(home / "volume", "..1", read_file(home / "first"));
         fs::permissions(files.write("keys.yaml", "keys: [{id: AKIDadmin, secret_key: hunter}]\n"),
                         fs::perms::owner_read | fs::perms::owner_write);
@@ -416,17 +394,18 @@ TEST_SUITE("cluster") {
         const Json key{{"secret_id", "AKIDadmin"}, {"secret_key", "hunter"}};
         fs::create_directory(home / "data");
         Served broker(config);
-        const auto admin = broker.user(files.write("both.pem", first + second)).as(key);
+        const auto admin = broker.user(files.write("both.pem", first + second)).with_key(key);
         const auto made = admin.json({"key", "create", "--role", "operator"});
-        const auto unsupplied = admin({"cluster", "rotate", "start"});
+        const auto unsupplied = admin.cmq({"cluster", "rotate", "start"});
         CHECK(unsupplied.status == 7);
         CHECK_MESSAGE(has(unsupplied.err, "cmq init --secrets"), unsupplied.err);
 
         mount_secret(home / "volume", "..2",
                      read_file(home / "first") + read_file(home / "second"));
-        CHECK(good(admin({"cluster", "rotate", "start"})).out == first + second);
-        CHECK(good(admin({"cluster", "rotate", "finish"})).out == second);
-        good(admin.with("CMQ_CA_FILE", files.write("second.pem", second))({"queue", "list"}));
+        CHECK(good(admin.cmq({"cluster", "rotate", "start"})).out == first + second);
+        CHECK(good(admin.cmq({"cluster", "rotate", "finish"})).out == second);
+        good(admin.with({{"CMQ_CA_FILE", files.write("second.pem", second)}})
+                 .cmq({"queue", "list"}));
         broker.stop();
         for (const auto* name : {"first", "second"}) {
             const auto text = read_file(home / name);
@@ -434,14 +413,14 @@ TEST_SUITE("cluster") {
                              {pem_line(text.substr(text.find("BEGIN PRIVATE"))),
                               pem_line(text.substr(text.find("BEGIN CMQ")))}) == "");
         }
-        good(local({"verify", home / "data"}));
+        good(local.cmq({"verify", home / "data"}));
 
         mount_secret(home / "volume", "..3", read_file(home / "first"));
-        const auto outdated = local({"serve", "--config", config});
+        const auto outdated = local.cmq({"serve", "--config", config});
         CHECK_MESSAGE(has(outdated.err, "lacks the root key that this node uses"), outdated.err);
         mount_secret(home / "volume", "..4", read_file(home / "second"));
         Served again(config);
-        good(again.user(home / "second.pem").as(made)({"cluster", "status"}));
+        good(again.user(home / "second.pem").with_key(made).cmq({"cluster", "status"}));
         again.stop();
     }
 
@@ -456,18 +435,18 @@ TEST_SUITE("cluster") {
         const auto identity = nodes.data(0) / "identity";
         for (const auto* name : {"secrets.pem", "secrets_in_use"}) fs::remove(identity / name);
         fs::rename(identity / "ca_key.pem", nodes.directory() / "ca_key.pem");
-        const User local{{{"HOME", nodes.directory()}}};
-        CHECK(local({"serve", "--dev", "--data", nodes.data(0), "--port", "0"}).status != 0);
+        const Command local{{.environment = {{"HOME", nodes.directory()}}}};
+        CHECK(local.cmq({"serve", "--dev", "--data", nodes.data(0), "--port", "0"}).status != 0);
         CHECK_FALSE(fs::exists(identity / "secrets.pem"));
         fs::rename(nodes.directory() / "ca_key.pem", identity / "ca_key.pem");
 
         nodes.place(0).program = cmq_binary();
         nodes.start(0);
-        const User admin{nodes.environment()};
-        await("the new format", [&] { return admin({"key", "show"}).status == 0; });
+        const Command admin{{.environment = nodes.environment()}};
+        await("the new format", [&] { return admin.cmq({"key", "show"}).status == 0; });
         const auto data = nodes.directory() / "late";
-        good(admin({"cluster", "join", nodes.join_address(), "--token", token, "--data", data,
-                    "--port", "0"}));
+        good(admin.cmq({"cluster", "join", nodes.join_address(), "--token", token, "--data", data,
+                        "--port", "0"}));
         CHECK(read_file(data / "identity/secrets.pem") ==
               read_file(nodes.data(0) / "identity/secrets.pem"));
     }

@@ -19,9 +19,9 @@ std::string numbered_lines(int first, int last) {
 }
 
 /// The queue "far" has room for three messages. It and "gone" are in the second shard.
-class FarQueue {
+class FarQueue : public Shards {
 public:
-    FarQueue() {
+    FarQueue() : Shards(6) {
         out({"queue", "create", "far", "--max-messages", "3", "--max-message-size", "1KiB"});
         for (const auto* queue : {"near", "gone"}) out({"queue", "create", queue});
         out({"topic", "create", "events"});
@@ -29,7 +29,7 @@ public:
             out({"send", queue, "draft", "--attribute", "k=v"});
             good(edit_first(queue, "before the split"));
         }
-        shards.split({"1", "--queue", "far", "--queue", "gone"});
+        split({"1", "--queue", "far", "--queue", "gone"});
         for (const auto* queue : {"near", "far"}) {
             CHECK(bodies(queue) == "before the split\n");
             good(edit_first(queue, "after the split"));
@@ -38,41 +38,35 @@ public:
         }
     }
 
-    std::string out(const Shards::Words& words, const std::string& input = {}) const {
-        return good(shards.cmq(words, input)).out;
-    }
     std::string bodies(const std::string& queue) const {
         const auto peeked =
-            shards.cmq({"queue", "peek", queue, "--count", "500", "-o", "template={body}"});
+            cmq({"queue", "peek", queue, "--count", "500", "-o", "template={body}"});
         return peeked.status == 4 ? std::string() : good(peeked).out;  // 4: it is empty
     }
     Outcome edit_first(const std::string& queue, const std::string& body) const {
         const auto ids = out({"queue", "peek", queue, "-o", "template={id}"});
-        return shards.cmq({"edit", queue, ids.substr(0, ids.find('\n')), body});
+        return cmq({"edit", queue, ids.substr(0, ids.find('\n')), body});
     }
     void await_bodies(const std::string& queue, const std::string& expected) const {
-        shards.nodes().await(queue + " with " + expected,
-                             [&] { return bodies(queue) == expected; });
+        nodes().await(queue + " with " + expected, [&] { return bodies(queue) == expected; });
     }
     void purge(const std::string& queue) const { out({"queue", "purge", queue, "--yes"}); }
     void await_failure(const std::string& subscription, const std::string& text) const {
-        shards.nodes().await(text, [&] {
+        nodes().await(text, [&] {
             return out({"subscription", "show", subscription}).find(text) != std::string::npos;
         });
     }
     /// Replaces the subscription events.all by one whose messages wait for room in "far".
     void block(const std::string& lines) const {
-        shards.cmq({"subscription", "delete", "events.all", "--yes"});
+        cmq({"subscription", "delete", "events.all", "--yes"});
         out({"subscribe", "events", "all", "--to", "queue:far"});
         out({"publish", "events", "--lines"}, lines);
         await_failure("events.all", "the queue is full");
     }
     void fail(const std::string& queue, const std::string& body) const {
         out({"send", queue, body});
-        REQUIRE(shards.cmq({"receive", queue, "--exec", "false"}).status == 1);
+        REQUIRE(cmq({"receive", queue, "--exec", "false"}).status == 1);
     }
-
-    Shards shards{6};
 };
 
 /// Leaves "far" full.
@@ -86,26 +80,26 @@ void check_drain_and_redrive(const FarQueue& far) {
     far.out({"queue", "delete", "gone", "--yes"});
 
     far.out({"send", "near", std::string(2'000, 'x')});
-    const auto large = far.shards.cmq({"queue", "drain", "near", "far"});
+    const auto large = far.cmq({"queue", "drain", "near", "far"});
     CHECK_MESSAGE(large.err.find("queue far takes 1024") != std::string::npos, large.err);
     far.out({"queue", "drain", "near", "far", "--allow-oversize"});
-    REQUIRE(far.shards.cmq({"receive", "far", "--exec", "false"}).status == 1);
+    REQUIRE(far.cmq({"receive", "far", "--exec", "false"}).status == 1);
     far.await_bodies("far", "");
     far.out({"queue", "redrive", "failed", "--match", "~ xxx"});
     CHECK(far.out({"receive", "far"}) == std::string(2'000, 'x') + '\n');
 
     far.out({"send", "near", "--lines"}, numbered_lines(1, 20));
-    const auto drain = far.shards.cmq({"queue", "drain", "near", "far"});
+    const auto drain = far.cmq({"queue", "drain", "near", "far"});
     CHECK(drain.status == 10);
     CHECK(drain.out == "moved 3 messages to \"far\"; 17 left in \"near\"; run it again\n");
     CHECK(far.bodies("far") == numbered_lines(1, 3));
     CHECK(far.bodies("near") == numbered_lines(4, 20));
-    CHECK(far.shards.cmq({"queue", "drain", "near", "gone"}).status == 3);
+    CHECK(far.cmq({"queue", "drain", "near", "gone"}).status == 3);
     far.purge("near");
 
     for (const auto& words : {Shards::Words{"queue", "redrive", "failed"},
                               Shards::Words{"queue", "redrive", "failed", "--match", "== far"}}) {
-        const auto refused = far.shards.cmq(words);
+        const auto refused = far.cmq(words);
         CHECK_MESSAGE(refused.err.find("\"far\" is full") != std::string::npos, refused.err);
     }
     far.out({"receive", "far"});
@@ -139,7 +133,7 @@ void check_waiting_subscription(const FarQueue& far) {
 /// "jobs" has a message in its outbox.
 void check_tail_beside_outbox(const FarQueue& far) {
     Process tail({cmq_binary(), "tail", "jobs", "--phase", "ready", "-o", "template={body}"},
-                 {.environment = far.shards.nodes().environment()});
+                 far.options());
     for (const auto* body : {"first", "second"}) {
         far.out({"send", "jobs", body});
         REQUIRE(tail.read_line().starts_with(body));
@@ -169,7 +163,7 @@ void check_waiting_dead_letters(const FarQueue& far) {
 
 void check_purge_of_deleted_sources(const FarQueue& far) {
     const auto check_prompt = [&far](const std::string& kind, const std::string& source) {
-        const auto prompt = far.shards.cmq({kind, "delete", source}).err;
+        const auto prompt = far.cmq({kind, "delete", source}).err;
         CHECK_MESSAGE(prompt.find("another shard are still delivered") != prompt.npos, prompt);
     };
     far.block("purged\n");
@@ -182,7 +176,7 @@ void check_purge_of_deleted_sources(const FarQueue& far) {
     CHECK(far.out({"cluster", "outboxes", "-o", "template={messages}"}) == "1\n1\n");
     for (const auto* source : {"events.all", "deleted"}) {
         far.purge(source);
-        CHECK(far.shards.cmq({"queue", "purge", source, "--yes"}).status == 3);
+        CHECK(far.cmq({"queue", "purge", source, "--yes"}).status == 3);
     }
 }
 
@@ -203,27 +197,27 @@ void check_room_and_outage(FarQueue& far) {
     far.out({"queue", "set", "jobs", "--max-receives", "1", "--dead-letter", "far"});
     far.fail("jobs", "last");
     const Shards::Words failures{"cluster", "outboxes", "-o", "template={failure}"};
-    far.shards.nodes().await("two stopped outboxes", [&] {
+    far.nodes().await("two stopped outboxes", [&] {
         return far.out(failures) == "the queue is full\nthe queue is full\n";
     });
     far.out({"queue", "delete", "jobs", "--yes"});
     far.purge("far");
-    far.shards.nodes().await("empty outboxes", [&] {
-        return far.out(failures).empty() && far.shards.status().shards.at(0).outbox_messages == 0;
+    far.nodes().await("empty outboxes", [&] {
+        return far.out(failures).empty() && far.status().shards.at(0).outbox_messages == 0;
     });
     CHECK(far.bodies("far") == "last\nlast\n");
 
     far.out({"send", "far", "fills it"});
     check_reset_of_deleted_source(far);
     far.out({"subscribe", "events", "all", "--to", "queue:far"});
-    for (const auto node : far.shards.nodes_of(2)) far.shards.nodes().kill(node);
+    for (const auto node : far.nodes_of(2)) far.nodes().kill(node);
     far.out({"publish", "events", "1"});
     far.out({"subscription", "set", "events.all", "--to", "queue:near"});
     far.out({"publish", "events", "2"});
     far.await_bodies("near", numbered_lines(1, 2));
-    const auto shown = good(far.shards.cmq({"queue", "show", "near"}));
+    const auto shown = good(far.cmq({"queue", "show", "near"}));
     CHECK_MESSAGE(shown.err.find("shard 2 did not say") != std::string::npos, shown.err);
-    const auto unmet = far.shards.cmq({"expect", "near", "--none"});
+    const auto unmet = far.cmq({"expect", "near", "--none"});
     CHECK(unmet.status == 11);
     CHECK_MESSAGE(unmet.err.find("rows may be missing") != std::string::npos, unmet.err);
 }
@@ -235,26 +229,23 @@ TEST_SUITE("cluster") {
         "messages cross between shards in order with their ids; pauses, limits and results move "
         "along") {
         const Shards shards(6);
-        const auto out = [&](const Shards::Words& words, const std::string& input = {}) {
-            return good(shards.cmq(words, input)).out;
-        };
         const auto await_output = [&](const Shards::Words& words, const std::string& expected) {
             shards.nodes().await(expected, [&] { return shards.cmq(words).out == expected; });
         };
-        for (const auto* queue : {"inbox", "failed"}) out({"queue", "create", queue});
-        out({"topic", "create", "events"});
-        out({"subscribe", "events", "all", "--to", "queue:inbox"});
-        out({"queue", "create", "slow", "--rate", "1/h", "--max-in-flight", "1",
-             "--visibility-timeout", "12h"});
-        out({"queue", "create", "paused"});
-        out({"queue", "pause", "paused", "--for", "50m"});
-        for (const auto* queue : {"slow", "paused"}) out({"send", queue, "--lines"}, "1\n2\n3\n");
-        out({"receive", "slow"});
-        out({"queue", "create", "unconverted"});
-        out({"queue", "create", "convert", "--results", "on", "--max-receives", "1",
-             "--dead-letter", "unconverted"});
-        Process sender({cmq_binary(), "send", "convert", "--lines", "--results"},
-                       {.environment = shards.nodes().environment()});
+        for (const auto* queue : {"inbox", "failed"}) shards.out({"queue", "create", queue});
+        shards.out({"topic", "create", "events"});
+        shards.out({"subscribe", "events", "all", "--to", "queue:inbox"});
+        shards.out({"queue", "create", "slow", "--rate", "1/h", "--max-in-flight", "1",
+                    "--visibility-timeout", "12h"});
+        shards.out({"queue", "create", "paused"});
+        shards.out({"queue", "pause", "paused", "--for", "50m"});
+        for (const auto* queue : {"slow", "paused"})
+            shards.out({"send", queue, "--lines"}, "1\n2\n3\n");
+        shards.out({"receive", "slow"});
+        shards.out({"queue", "create", "unconverted"});
+        shards.out({"queue", "create", "convert", "--results", "on", "--max-receives", "1",
+                    "--dead-letter", "unconverted"});
+        Process sender({cmq_binary(), "send", "convert", "--lines", "--results"}, shards.options());
         sender.type("echo first; printf why >&2; false\necho second\n");
         await_output({"queue", "show", "convert", "-o", "template={ready}"}, "2\n");
         sender.signal(SIGSTOP);  // so that a result is stored during the split
@@ -264,41 +255,42 @@ TEST_SUITE("cluster") {
         for (const auto* queue : {"slow", "paused"})
             CHECK(shards.cmq({"receive", queue}).status == 4);
         sender.signal(SIGCONT);
-        out({"send", "convert", "printf far >&2; false"});
+        shards.out({"send", "convert", "printf far >&2; false"});
         shards.cmq({"receive", "convert", "--drain", "--", "sh"});
         CHECK(sender.finish().out == "first\nsecond\n");
         await_output({"queue", "peek", "unconverted", "-o", "template={dead_letter_stderr}"},
                      "why\nfar\n");
-        out({"queue", "create", "jobs", "--max-receives", "1", "--dead-letter", "failed"});
+        shards.out({"queue", "create", "jobs", "--max-receives", "1", "--dead-letter", "failed"});
 
-        const auto ids = out({"publish", "events", "--lines"}, "one\ntwo\nthree\n");
+        const auto ids = shards.out({"publish", "events", "--lines"}, "one\ntwo\nthree\n");
         await_output({"queue", "peek", "inbox", "-o", "template={id}"}, ids);
-        CHECK(out({"receive", "inbox", "--drain", "-o", "template={body}"}) == "one\ntwo\nthree\n");
+        CHECK(shards.out({"receive", "inbox", "--drain", "-o", "template={body}"}) ==
+              "one\ntwo\nthree\n");
         await_output({"subscription", "show", "events.all", "-o", "template={delivered}"}, "3\n");
         const auto flow = shards.cmq({"expect", "inbox", "--within", "0s"}).err;
         for (const auto* row : {"events.all +3 +0 +0 +0 +3 ", "queue inbox +3 +0 +0 +3 +3 "})
             CHECK_MESSAGE(std::regex_search(flow, std::regex(row)), flow);
 
-        const auto id = out({"send", "jobs", "work"});
+        const auto id = shards.out({"send", "jobs", "work"});
         CHECK(shards.cmq({"receive", "jobs", "--exec", "false"}).status == 1);
         await_output({"queue", "peek", "failed", "-o", "template={dead_letter_from} {id}"},
                      "jobs " + id);
-        CHECK(out({"queue", "redrive", "failed", "-o", "template={moved}"}) == "1\n");
+        CHECK(shards.out({"queue", "redrive", "failed", "-o", "template={moved}"}) == "1\n");
         await_output({"queue", "peek", "jobs", "-o", "template={id}"}, id);
 
-        out({"queue", "set", "inbox", "--delay", "1h"});
-        out({"subscribe", "events", "slow", "--retention", "1m", "--dead-letter", "failed",
-             "--max-receives", "9"});
-        const auto late = out({"publish", "events", "late"});
+        shards.out({"queue", "set", "inbox", "--delay", "1h"});
+        shards.out({"subscribe", "events", "slow", "--retention", "1m", "--dead-letter", "failed",
+                    "--max-receives", "9"});
+        const auto late = shards.out({"publish", "events", "late"});
         await_output({"queue", "show", "inbox", "-o", "template={delayed}"}, "1\n");
-        out({"clock", "advance", "1h"});
+        shards.out({"clock", "advance", "1h"});
         await_output({"queue", "peek", "failed", "-o", "template={dead_letter_reason} {id}"},
                      "retention " + late);
         await_output({"receive", "inbox", "-o", "template={id}"}, late);
 
-        CHECK(out({"receive", "paused", "--drain"}) == "1\n2\n3\n");
-        out({"receive", "slow", "--no-ack"});
-        out({"clock", "advance", "1h"});
+        CHECK(shards.out({"receive", "paused", "--drain"}) == "1\n2\n3\n");
+        shards.out({"receive", "slow", "--no-ack"});
+        shards.out({"clock", "advance", "1h"});
         CHECK(shards.cmq({"receive", "slow"}).status == 4);
     }
 

@@ -172,19 +172,16 @@ void check_restored(const Shards& shards, const fs::path& backup, History& histo
     REQUIRE_MESSAGE(at != std::string::npos, said);
     environment["CMQ_ENDPOINT"] =
         scheme + std::to_string(std::stoi(said.substr(at + scheme.size())));
-    const auto restored = [&environment](Shards::Words words) {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, {.environment = environment});
-    };
+    const Command restored({.environment = environment});
     shards.nodes().await("both restored shards", [&] {
-        return restored({"queue", "list"}).status == 0;
+        return restored.cmq({"queue", "list"}).status == 0;
     });
     history.continue_at(environment.at("CMQ_ENDPOINT"));
     history.publish(History::Kept::certainly);
     const auto local = history.consume("near");
     CHECK(history.consume("far") == local);
     history.check_verdicts();
-    good(restored({"namespace", "create", "later"}));
+    good(restored.cmq({"namespace", "create", "later"}));
 }
 
 void check_repair(Shards& shards) {
@@ -325,7 +322,7 @@ void split_and_lose_founder(Shards& shards) {
     const auto leader = shards.leader_of(1);
     const Process split(
         {cmq_binary(), "cluster", "split", "1", "--queue", "far", "--queue", "kept"},
-        {.environment = shards.nodes().environment()});
+        shards.options());
     await("the end of the split",
           [&] { return shards.nodes().log(leader).find("split_finishes") != std::string::npos; },
           {.pause_max = std::chrono::milliseconds{1}});

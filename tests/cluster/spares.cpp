@@ -23,43 +23,23 @@ namespace {
 using Words = std::vector<std::string>;
 
 /// A client of the command line that knows one node.
-struct Caller {
-    std::map<std::string, std::string> environment{};
+/// Returns a client with a new key, which `maker` creates with these options.
+Command with_new_key(const Command& maker, Words options) {
+    options.insert(options.begin(), {"key", "create"});
+    return maker.with_key(maker.json(std::move(options)));
+}
 
-    Outcome operator()(Words words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, {.environment = environment});
-    }
-    nlohmann::json json(Words words) const {
-        words.insert(words.end(), {"-o", "json"});
-        return nlohmann::json::parse(good((*this)(std::move(words))).out);
-    }
-    Caller with(const std::string& variable, const std::string& value) const {
-        auto other = *this;
-        other.environment[variable] = value;
-        return other;
-    }
-    /// Returns a client with a new key.
-    Caller with_key(Words options) const {
-        options.insert(options.begin(), {"key", "create"});
-        const auto key = json(std::move(options));
-        auto other = with("CMQ_SECRET_ID", key.at("secret_id").get<std::string>())
-                         .with("CMQ_SECRET_KEY", key.at("secret_key").get<std::string>());
-        other.environment.erase("CMQ_SECRET_KEY_FILE");
-        return other;
-    }
-    void check_round_trip(const std::string& body) const {
-        good((*this)({"send", "orders", body}));
-        CHECK(has(good((*this)({"receive", "orders"})).out, body));
-    }
-};
+void check_round_trip(const Command& caller, const std::string& body) {
+    caller.out({"send", "orders", body});
+    CHECK(has(caller.out({"receive", "orders"}), body));
+}
 
 constexpr int unauthenticated_status = 6;
 
 /// Three replicas and four spares, at first.
 struct SevenNodes {
-    Caller at(chaos::Number node, const Caller& caller) const {
-        return caller.with("CMQ_ENDPOINT", cluster.nodes().url(node, "https"));
+    Command at(chaos::Number node, const Command& caller) const {
+        return caller.with({{"CMQ_ENDPOINT", cluster.nodes().url(node, "https")}});
     }
     double metric(chaos::Number node, const std::string& name) const {
         const auto url = cluster.nodes().url(node, "http");
@@ -73,7 +53,7 @@ struct SevenNodes {
     }
 
     Shards cluster{7};
-    Caller boss{cluster.nodes().environment()};
+    Command boss{cluster.options()};
     TemporaryDirectory files;
 };
 
@@ -84,13 +64,13 @@ void check_three_replicas(const SevenNodes& site) {
     std::map<chaos::Number, double> before;
     for (chaos::Number node = 0; node < 7; ++node)
         before[node] = site.metric(node, "cmq_log_bytes_written_total");
-    good(site.boss({"queue", "create", "orders"}));
+    good(site.boss.cmq({"queue", "create", "orders"}));
     const std::string body(10'000, 'x');
     for (const auto spare : spares) {
-        good(site.at(spare, site.boss)({"health", "--wait", "60s"}));
-        site.at(spare, site.boss).check_round_trip(body);
+        good(site.at(spare, site.boss).cmq({"health", "--wait", "60s"}));
+        check_round_trip(site.at(spare, site.boss), body);
     }
-    good(site.boss({"cluster", "drain", site.cluster.nodes().id(spares.front())}));
+    good(site.boss.cmq({"cluster", "drain", site.cluster.nodes().id(spares.front())}));
     for (const auto node : replicas)
         site.cluster.nodes().await("the replica has the messages", [&] {
             return site.metric(node, "cmq_log_bytes_written_total") >= before[node] + 40'000;
@@ -103,50 +83,51 @@ void check_three_replicas(const SevenNodes& site) {
     }
 }
 
-void check_revocation(const SevenNodes& site, const Caller& team) {
-    const auto worker = team.with_key({"--allow", "inspect:orders"});
-    good(worker({"queue", "show", "orders"}));
-    const auto id = worker.environment.at("CMQ_SECRET_ID");
+void check_revocation(const SevenNodes& site, const Command& team) {
+    const auto worker = with_new_key(team, {"--allow", "inspect:orders"});
+    good(worker.cmq({"queue", "show", "orders"}));
+    const auto id = worker.environment().at("CMQ_SECRET_ID");
     site.cluster.nodes().await("confirmation by every node", [&] {
         return team.json({"key", "disable", id}).at("lacking").empty();
     });
     for (chaos::Number node = 0; node < 7; ++node)
-        CHECK(site.at(node, worker)({"queue", "show", "orders"}).status == unauthenticated_status);
+        CHECK(site.at(node, worker).cmq({"queue", "show", "orders"}).status ==
+              unauthenticated_status);
 }
 
-void check_namespace_deletion(const Caller& boss) {
-    good(boss({"namespace", "create", "brief", "--shard", "2"}));
-    const auto leave = [&boss](const Caller& admin) {
-        good(boss({"key", "delete", admin.environment.at("CMQ_SECRET_ID"), "--yes"}));
-        return boss({"namespace", "delete", "brief"});
+void check_namespace_deletion(const Command& boss) {
+    good(boss.cmq({"namespace", "create", "brief", "--shard", "2"}));
+    const auto leave = [&boss](const Command& admin) {
+        good(boss.cmq({"key", "delete", admin.environment().at("CMQ_SECRET_ID"), "--yes"}));
+        return boss.cmq({"namespace", "delete", "brief"});
     };
-    const auto first = boss.with_key({"--namespace", "brief", "--role", "admin"});
-    good(first({"queue", "create", "notes"}));
+    const auto first = with_new_key(boss, {"--namespace", "brief", "--role", "admin"});
+    good(first.cmq({"queue", "create", "notes"}));
     const auto refused = leave(first);
     CHECK_MESSAGE(has(refused.err, "a shard still has"), refused.err);
-    CHECK_FALSE(has(good(boss({"audit"})).out, "DeleteNamespace"));
+    CHECK_FALSE(has(good(boss.cmq({"audit"})).out, "DeleteNamespace"));
 
-    const auto second = boss.with_key({"--namespace", "brief", "--role", "admin"});
-    good(second({"queue", "delete", "notes", "--yes"}));
+    const auto second = with_new_key(boss, {"--namespace", "brief", "--role", "admin"});
+    good(second.cmq({"queue", "delete", "notes", "--yes"}));
     good(leave(second));
-    CHECK_FALSE(has(good(boss({"namespace", "list"})).out, "brief"));
-    const auto records = good(boss({"audit"})).out;  // of both shards
+    CHECK_FALSE(has(good(boss.cmq({"namespace", "list"})).out, "brief"));
+    const auto records = good(boss.cmq({"audit"})).out;  // of both shards
     CHECK_MESSAGE((has(records, "DeleteNamespace") && has(records, "DeleteQueue")), records);
 
-    good(boss({"namespace", "create", "leaving", "--shard", "2", "--max-schedules", "0"}));
-    const auto last = boss.with_key({"--namespace", "leaving", "--role", "admin"});
-    good(last({"queue", "create", "notes"}));
-    CHECK(last({"schedule", "add", "tick", "x", "--to", "notes", "--every", "1h"}).status == 8);
-    good(boss({"namespace", "delete", "leaving", "--with-contents", "--yes"}));
+    good(boss.cmq({"namespace", "create", "leaving", "--shard", "2", "--max-schedules", "0"}));
+    const auto last = with_new_key(boss, {"--namespace", "leaving", "--role", "admin"});
+    good(last.cmq({"queue", "create", "notes"}));
+    CHECK(last.cmq({"schedule", "add", "tick", "x", "--to", "notes", "--every", "1h"}).status == 8);
+    good(boss.cmq({"namespace", "delete", "leaving", "--with-contents", "--yes"}));
 }
 
-void check_each_shard_alone(SevenNodes& site, const Caller& boss, const Caller& team) {
+void check_each_shard_alone(SevenNodes& site, const Command& boss, const Command& team) {
     auto& nodes = site.cluster.nodes();
     const auto first = site.cluster.nodes_of(1), second = site.cluster.nodes_of(2);
     const auto spare = site.cluster.spare();
     const auto follower = second.at(site.cluster.leader_of(2) == second.front() ? 1 : 0);
     for (const auto node : first) nodes.kill(node);
-    team.check_round_trip("without the first shard");
+    check_round_trip(team, "without the first shard");
 
     // These two have only their disks to tell them the keys, and where the queue is.
     for (const auto node : {spare, follower}) {
@@ -154,35 +135,35 @@ void check_each_shard_alone(SevenNodes& site, const Caller& boss, const Caller& 
         nodes.start(node);
     }
     for (const auto node : {spare, follower}) {
-        good(site.at(node, team)({"health", "--wait", "60s"}));
-        site.at(node, team).check_round_trip("after a restart");
+        good(site.at(node, team).cmq({"health", "--wait", "60s"}));
+        check_round_trip(site.at(node, team), "after a restart");
     }
 
     for (const auto node : first) nodes.start(node);
     site.cluster.await_settled();
     for (const auto node : second) nodes.kill(node);
-    boss.check_round_trip("without the second shard");
+    check_round_trip(boss, "without the second shard");
     for (const auto node : second) nodes.start(node);
     site.cluster.await_settled();
 }
 
 /// A node can still open what was sealed under the previous root key, so it takes two rotations to
 /// show that the second shard has sealed its secret again.
-void check_rotation(const SevenNodes& site, Caller boss, Caller team) {
-    good(team({"topic", "create", "news"}));
-    good(team({"subscribe", "news", "hook", "--to", site.cluster.nodes().url(0, "http"),
-               "--secret-file", site.files.write("secret", "signs-pushes")}));
+void check_rotation(const SevenNodes& site, Command boss, Command team) {
+    good(team.cmq({"topic", "create", "news"}));
+    good(team.cmq({"subscribe", "news", "hook", "--to", site.cluster.nodes().url(0, "http"),
+                   "--secret-file", site.files.write("secret", "signs-pushes")}));
     for (const auto* name : {"first.pem", "second.pem"}) {
         const auto started = boss.json({"cluster", "rotate", "start"});
         const auto both = site.files.write(name, started.at("ca").get<std::string>());
-        boss = boss.with("CMQ_CA_FILE", both);
-        team = team.with("CMQ_CA_FILE", both);
+        boss = boss.with({{"CMQ_CA_FILE", both}});
+        team = team.with({{"CMQ_CA_FILE", both}});
         const auto finished = boss.json({"cluster", "rotate", "finish"});
         CHECK(finished.at("phase") == "done");
         CHECK(finished.at("nodes").size() + finished.at("lacking").size() == 7);
     }
     CHECK(team.json({"subscription", "show", "news.hook"}).at("secret") == "signs-pushes");
-    team.check_round_trip("with new secrets");
+    check_round_trip(team, "with new secrets");
 }
 
 constexpr auto three_teams = R"(
@@ -246,9 +227,9 @@ TEST_SUITE("cluster") {
 
         REQUIRE(site.cluster.add_shard() == 2);
         const auto boss = site.at(site.cluster.spare(), site.boss);
-        good(boss({"namespace", "create", "team", "--shard", "2"}));
-        const auto team = boss.with_key({"--namespace", "team", "--role", "admin"});
-        good(team({"queue", "create", "orders"}));
+        good(boss.cmq({"namespace", "create", "team", "--shard", "2"}));
+        const auto team = with_new_key(boss, {"--namespace", "team", "--role", "admin"});
+        good(team.cmq({"queue", "create", "orders"}));
         const auto holder = site.cluster.leader_of(2);
         site.cluster.nodes().await("the second shard has the queue",
                                    [&] { return site.metric(holder, "cmq_queues") == 1; });

@@ -46,12 +46,8 @@ TEST_SUITE("cluster") {
         auto strict = chaos::steady_place();
         strict.options = {"--copies", "all"};
         cmq::chaos::Nodes nodes(std::vector(3, strict));
-        ProcessOptions options;
-        options.environment = nodes.environment();
-        const auto send = [&](const char* body) {
-            return run({cmq_binary(), "send", "orders", body}, options);
-        };
-        REQUIRE(run({cmq_binary(), "queue", "create", "orders"}, options).status == 0);
+        const auto send = [&](const char* body) { return nodes.cmq({"send", "orders", body}); };
+        REQUIRE(nodes.cmq({"queue", "create", "orders"}).status == 0);
         CHECK(send("three copies").status == 0);
 
         const auto follower = nodes.other(nodes.await_leader());
@@ -60,13 +56,15 @@ TEST_SUITE("cluster") {
         const auto refused = send("not taken");
         CHECK(refused.status == 12);
         CHECK_MESSAGE(refused.err.find("`copies: all`") != std::string::npos, refused.err);
-        CHECK(OnCall{options}.await_finding("messages-refused").starts_with("systemctl start"));
+        CHECK(OnCall{nodes.options()}
+                  .await_finding("messages-refused")
+                  .starts_with("systemctl start"));
 
         nodes.start(follower);
-        OnCall{options}.await_end("messages-refused");
+        OnCall{nodes.options()}.await_end("messages-refused");
         nodes.await_in_sync();
         CHECK(send("three again").status == 0);
-        const auto received = run({cmq_binary(), "receive", "orders", "--drain"}, options);
+        const auto received = nodes.cmq({"receive", "orders", "--drain"});
         CHECK(received.out.starts_with("three copies\n"));
         CHECK(received.out.ends_with("three again\n"));
         CHECK(received.out.find("not taken") == std::string::npos);
@@ -101,12 +99,7 @@ TEST_SUITE("cluster") {
         chaos::Nodes nodes(chaos::steady_places());
         const auto leader = nodes.await_leader();
         const auto run = [&](chaos::Number node, const std::vector<std::string>& words) {
-            auto all = words;
-            all.insert(all.begin(), support::cmq_binary());
-            ProcessOptions options;
-            options.environment = nodes.environment();
-            options.environment["CMQ_ENDPOINT"] = nodes.broker({node}).endpoints;
-            const auto outcome = support::run(all, options);
+            const auto outcome = nodes.at(node).cmq(words);
             return std::to_string(outcome.status) + '\n' + outcome.out + outcome.err;
         };
         const auto other = nodes.other(leader);
@@ -186,10 +179,7 @@ TEST_SUITE("cluster") {
                 const auto status = nodes.status();
                 return status && status->copies_in_sync == 4;
             });
-            ProcessOptions options;
-            options.environment = nodes.environment();
-            const auto removed =
-                run({cmq_binary(), "cluster", "remove", nodes.id(replaced)}, options);
+            const auto removed = nodes.cmq({"cluster", "remove", nodes.id(replaced)});
             REQUIRE_MESSAGE(removed.status == 0, removed.err);
             nodes.await_end(replaced);
         }

@@ -69,9 +69,7 @@ void lead_for_a_while(const chaos::Nodes& nodes, chaos::Number node) {
 
 Outcome run_old(const chaos::Nodes& nodes, std::vector<std::string> words) {
     words.insert(words.begin(), cmq_previous_binary());
-    ProcessOptions options;
-    options.environment = nodes.environment();
-    return run(words, options);
+    return run(words, nodes.options());
 }
 
 /// Before format 12, a message is not deleted by its id, and is released without its reason.
@@ -123,7 +121,7 @@ void check_imported_keys(const chaos::Nodes& nodes) {
                    !knows(node, {"AKIDdiffers", "s1"}) && !knows(node, {"AKIDoff", "same"});
         });
     await("doctor names the key", [&] {
-        const auto findings = run({cmq_binary(), "doctor"}, {.environment = nodes.environment()});
+        const auto findings = nodes.cmq({"doctor"});
         return findings.out.find("AKIDdiffers") != std::string::npos;
     });
 }
@@ -132,7 +130,7 @@ void check_imported_keys(const chaos::Nodes& nodes) {
 void check_omitted_key(const chaos::Nodes& nodes) {
     await("doctor and the log name the key", [&] {
         constexpr auto removed = "key AKIDremoved is not in the file of node 1";
-        const auto findings = run({cmq_binary(), "doctor"}, {.environment = nodes.environment()});
+        const auto findings = nodes.cmq({"doctor"});
         return findings.out.find(removed) != std::string::npos &&
                (nodes.log(0) + nodes.log(1) + nodes.log(2)).find(removed) != std::string::npos;
     });
@@ -140,18 +138,14 @@ void check_omitted_key(const chaos::Nodes& nodes) {
 
 /// Adds three spares, and gives them the namespace of `tenant`.
 void split_off_tenant(chaos::Nodes& nodes) {
-    const auto command = [&nodes](std::vector<std::string> words) {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, {.environment = nodes.environment()});
-    };
     await("the number of replicas is set", [&] {
-        return command({"cluster", "set", "--replicas", "3"}).status == 0;
+        return nodes.cmq({"cluster", "set", "--replicas", "3"}).status == 0;
     });
     for (int spare = 0; spare < 3; ++spare) nodes.add();
     await("the spares have reported", [&] {
-        return command({"cluster", "split", "1", "--namespace", "2", "--dry-run"}).status == 0;
+        return nodes.cmq({"cluster", "split", "1", "--namespace", "2", "--dry-run"}).status == 0;
     });
-    const auto split = command({"cluster", "split", "1", "--namespace", "2"});
+    const auto split = nodes.cmq({"cluster", "split", "1", "--namespace", "2"});
     REQUIRE_MESSAGE(split.status == 0, split.err);
     await("the new shard has the queue", [&] {
         const auto status = nodes.status();
@@ -172,15 +166,13 @@ std::string last_release() {
 /// Results need format 16.
 void check_job_result(const chaos::Nodes& nodes, const std::string& queue,
                       const std::string& then = "") {
-    const ProcessOptions options{.environment = nodes.environment()};
     await("the queue's shard has the format", [&] {
-        return run({cmq_binary(), "queue", "create", queue, "--results", "on"}, options).status ==
-               0;
+        return nodes.cmq({"queue", "create", queue, "--results", "on"}).status == 0;
     });
     Process worker({cmq_binary(), "receive", queue, "--wait", "5m", "--arg", "--", "sh", "-c",
                     "echo did $0; " + then},
-                   options);
-    CHECK(good(run({cmq_binary(), "send", queue, "job", "--results"}, options)).out == "did job\n");
+                   nodes.options());
+    CHECK(good(nodes.cmq({"send", queue, "job", "--results"})).out == "did job\n");
     good(worker.finish());
 }
 
@@ -200,11 +192,9 @@ TEST_SUITE("cluster") {
         chaos::Nodes nodes(std::vector(3, old));
         await("format 18 is in force", [&] { return in_force(nodes) == 18; });
         const auto shell = [&nodes](const std::string& script) {
-            ProcessOptions options;
-            options.environment = nodes.environment();
-            options.environment["CMQ_ENDPOINT"] =
-                nodes.url(nodes.other(nodes.await_leader()), "https");
-            return OnCall{options}.shell(script);
+            return nodes
+                .with({{"CMQ_ENDPOINT", nodes.url(nodes.other(nodes.await_leader()), "https")}})
+                .shell(script);
         };
         REQUIRE(shell("cmq topic create t && cmq subscribe t s && printf '%2000s\\n' x y | "
                       "cmq publish t --lines")
@@ -225,19 +215,13 @@ TEST_SUITE("cluster") {
         chaos::Chance chance("upgrade");
         await("all that the old release knows is in force",
               [&] { return in_force(nodes) == older; });
-        const auto run_new = [&](std::vector<std::string> words) {
-            words.insert(words.begin(), cmq_binary());
-            ProcessOptions options;
-            options.environment = nodes.environment();
-            return run(words, options);
-        };
         declare_old_keys(nodes);
         chaos::Load load(as_tenant(nodes.broker()), chance);
         for (chaos::Number node = 0; node < nodes.count(); ++node) {
             CHECK(in_force(nodes) == older);
-            const auto early = run_new({"topic", "create", "news"});
+            const auto early = nodes.cmq({"topic", "create", "news"});
             CHECK_MESSAGE(early.err.find("once all nodes run") != std::string::npos, early.err);
-            CHECK(run_new({"key", "disable", tenant.secret_id}).status != 0);
+            CHECK(nodes.cmq({"key", "disable", tenant.secret_id}).status != 0);
             check_single_message_early(nodes, "early-" + std::to_string(node));
             replace_program(nodes, node);
         }
@@ -245,9 +229,9 @@ TEST_SUITE("cluster") {
         check_imported_keys(nodes);
         check_omitted_key(nodes);
         await("all nodes are said to know it", [&] { return all_know_the_newest(nodes); });
-        CHECK(run_new({"topic", "create", "news"}).status == 0);
-        CHECK(run_new({"subscribe", "news", "all"}).status == 0);
-        CHECK(run_new({"publish", "news", "hello"}).status == 0);
+        CHECK(nodes.cmq({"topic", "create", "news"}).status == 0);
+        CHECK(nodes.cmq({"subscribe", "news", "all"}).status == 0);
+        CHECK(nodes.cmq({"publish", "news", "hello"}).status == 0);
         const auto report = load.finish();
         MESSAGE(chaos::text_of(report));
         CHECK(report.verdict->good());

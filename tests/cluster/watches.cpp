@@ -11,17 +11,14 @@ TEST_SUITE("cluster") {
         chaos::Nodes nodes;
         const auto leader = nodes.await_leader();
         const auto follower = nodes.other(leader);
-        support::ProcessOptions options;
-        options.environment = nodes.environment();
-        options.environment["CMQ_ENDPOINT"] = nodes.broker({follower}).endpoints;
+        const auto user = nodes.at(follower);
         auto client = client::Client::open(nodes.broker({follower}));
         REQUIRE(client);
         const auto send = [&](const std::string& queue, const std::string& body) {
             REQUIRE(client->send(queue, std::vector{body}));
         };
         const auto drain = [&](const std::string& queue) {
-            REQUIRE(support::run({support::cmq_binary(), "receive", queue, "--drain"}, options)
-                        .status == 0);
+            REQUIRE(user.cmq({"receive", queue, "--drain"}).status == 0);
         };
         for (const auto* queue : {"whole", "gapped"}) {
             REQUIRE(client->create_queue(queue, {}));  // without rewind
@@ -29,8 +26,8 @@ TEST_SUITE("cluster") {
         }
         nodes.await("the follower forwards watches",
                     [&] { return bool(client->watch("whole", {})); });
-        support::Process whole({support::cmq_binary(), "tail", "whole"}, options);
-        support::Process gapped({support::cmq_binary(), "tail", "gapped"}, options);
+        support::Process whole({support::cmq_binary(), "tail", "whole"}, user.options());
+        support::Process gapped({support::cmq_binary(), "tail", "gapped"}, user.options());
         for (auto* tail : {&whole, &gapped}) {
             REQUIRE(tail->read_line() == "first");
             tail->signal(SIGSTOP);

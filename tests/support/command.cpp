@@ -49,4 +49,8 @@ Command Command::with_key(const std::string& id, const std::string& secret) cons
     return changed;
 }
 
+Command Command::with_key(const nlohmann::json& key) const {
+    return with_key(key.at("secret_id"), key.at("secret_key"));
+}
+
 }  // namespace cmq::support

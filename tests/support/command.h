@@ -39,6 +39,8 @@ public:
     Command with(const Environment& variables) const;
     /// Returns a copy that signs with another key.
     Command with_key(const std::string& id, const std::string& secret) const;
+    /// The same for a key as `cmq key create -o json` prints it.
+    Command with_key(const nlohmann::json& key) const;
 
     ProcessOptions& options() { return options_; }
     const ProcessOptions& options() const { return options_; }

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "tests/support/await.h"
+#include "tests/support/command.h"
 #include "tests/support/good.h"
-#include "tests/support/process.h"
 
 namespace cmq::support {
 
@@ -16,10 +16,7 @@ struct OnCall {
 
     ProcessOptions options{};
 
-    Outcome shell(const std::string& script) const {
-        return run({"/bin/sh", "-ec", "cmq() { \"$0\" \"$@\"; }\n" + script, cmq_binary()},
-                   options);
-    }
+    Outcome shell(const std::string& script) const { return Command(options).shell(script); }
 
     /// Returns a field of the first finding of that kind; empty: there is none.
     std::string finding(const std::string& kind, const std::string& field = "remedy") const {

@@ -5,8 +5,9 @@
 #include <sstream>
 #include <string>
 
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
-#include "tests/support/remedy.h"
+#include "tests/support/good.h"
 #include "tests/support/text.h"
 
 using namespace cmq::support;
@@ -21,7 +22,7 @@ struct AuditedTeam : Broker {
             team() { cmq "$@" --namespace team; }
             fill() { for q; do team queue create $q; team send $q private; done; }
         )";
-        return good(OnCall{options()}.shell(functions + script)).out;
+        return good(Broker::shell(functions + script)).out;
     }
 
     /// Returns the target of each key's reads, once `last` is among them. The hour may change

@@ -12,6 +12,7 @@
 #include "node/config/server.h"
 #include "server/join_api.h"
 #include "tests/support/broker.h"
+#include "tests/support/command.h"
 #include "tests/support/fake_broker.h"
 
 using namespace cmq::support;
@@ -39,22 +40,14 @@ constexpr auto* three_nodes =
     R"({"id":"196609","role":"voter","lag":0,"in_sync":true}]}],"format_version":1})";
 
 /// A cluster that describes itself, and a command line with a key for it.
-struct Cluster {
+struct Cluster : Command {
     FakeBroker broker;
-    TemporaryDirectory home;
 
     Cluster() {
+        environment().insert({{"CMQ_ENDPOINT", broker.url()},
+                              {"CMQ_SECRET_ID", "AKIDTEST"},
+                              {"CMQ_SECRET_KEY", "key"}});
         broker.on("DescribeCluster", [](const auto&) { return three_nodes; });
-    }
-    Outcome cmq(std::vector<std::string> words) const {
-        words.insert(words.begin(), {cmq_binary(), "cluster"});
-        ProcessOptions options;
-        options.environment = {{"HOME", home.path()},
-                               {"CMQ_ENDPOINT", broker.url()},
-                               {"CMQ_SECRET_ID", "AKIDTEST"},
-                               {"CMQ_SECRET_KEY", "key"}};
-        options.directory = home.path();
-        return run(words, options);
     }
     /// What was asked last.
     FakeBroker::Form asked() const {
@@ -139,7 +132,7 @@ bool is_private(const fs::path& file) {
 TEST_SUITE("cli") {
     TEST_CASE("cluster status has a fixed form for programs") {
         const Cluster cluster;
-        const auto shown = cluster.cmq({"status", "-o", "json"});
+        const auto shown = cluster.cmq({"cluster", "status", "-o", "json"});
         REQUIRE(shown.status == 0);
         auto expected = Json::parse(three_nodes);
         for (const auto* member : {"code", "message", "requestId"}) expected.erase(member);
@@ -156,16 +149,16 @@ TEST_SUITE("cli") {
 
     TEST_CASE("cluster status is a table for people, and lines for scripts") {
         const Cluster cluster;
-        const auto table = cluster.cmq({"status", "-o", "table"});
+        const auto table = cluster.cmq({"cluster", "status", "-o", "table"});
         REQUIRE(table.status == 0);
         CHECK(table.out.rfind("ID ", 0) == 0);
         CHECK(table.out.find("catching up") != std::string::npos);
         CHECK(table.out.find("copies in sync: 2\n"
                              "group 1: leader node 1, term 4, committed 42\n"
                              "format in force: 1\n") != std::string::npos);
-        CHECK(cluster.cmq({"status", "-o", "template={id}:{lag}"}).out ==
+        CHECK(cluster.cmq({"cluster", "status", "-o", "template={id}:{lag}"}).out ==
               "65537:0\n131073:7\n131074:9\n196609:0\n");
-        const auto plain = cluster.cmq({"status"});
+        const auto plain = cluster.cmq({"cluster", "status"});
         CHECK(plain.out ==
               "65537\t1\tleader\tup\t0\ttrue\t-\teast\thttps://a:7800\ta:7803\t2\n"
               "131073\t2\tvoter\tdown\t7\tfalse\t-\twest\thttps://b:7800\tb:7803\t0\n"
@@ -184,7 +177,7 @@ TEST_SUITE("cli") {
         const auto status = [&] {
             cluster.broker.on("DescribeCluster",
                               [text = answer.dump()](const auto&) { return text; });
-            return cluster.cmq({"status", "-o", "table"}).out;
+            return cluster.cmq({"cluster", "status", "-o", "table"}).out;
         };
         const std::string stands_by =
             "node 3 stands by: it has a copy of every message, but no vote";
@@ -205,7 +198,7 @@ TEST_SUITE("cli") {
                 node["zone"] = node["role"] == "learner" ? "" : *zone++;
             cluster.broker.on("DescribeCluster",
                               [text = answer.dump()](const auto&) { return text; });
-            return cluster.cmq({"status", "-o", format});
+            return cluster.cmq({"cluster", "status", "-o", format});
         };
         const auto critical = [&](const std::vector<std::string>& zones) {
             return Json::parse(status(zones, "json").out)["critical_zones"].dump();
@@ -229,29 +222,29 @@ TEST_SUITE("cli") {
         cluster.broker.on("CreateJoinToken", [](const auto&) {
             return R"({"code":0,"message":"","requestId":"1","joinToken":"cmq-join-AbC"})";
         });
-        const auto token = cluster.cmq({"token"});
+        const auto token = cluster.cmq({"cluster", "token"});
         CHECK(token.status == 0);
         CHECK(token.out == "cmq-join-AbC\n");
         CHECK(token.err.empty());
         CHECK(cluster.asked().at("ttlSeconds") == "3600");
-        CHECK(cluster.cmq({"token", "--ttl", "10m"}).status == 0);
+        CHECK(cluster.cmq({"cluster", "token", "--ttl", "10m"}).status == 0);
         CHECK(cluster.asked().at("ttlSeconds") == "600");
     }
 
     TEST_CASE("a node is removed by its id or its number") {
         Cluster cluster;
         cluster.broker.on("RemoveNode", [](const auto&) { return done; });
-        const auto removed = cluster.cmq({"remove", "3"});
+        const auto removed = cluster.cmq({"cluster", "remove", "3"});
         CHECK(removed.out == "removed 196609\n");
         CHECK(removed.err.find("that node stops by itself") != std::string::npos);
         CHECK(cluster.asked().at("node") == "196609");
         CHECK(cluster.asked().at("force") == "false");
-        CHECK(cluster.cmq({"remove", "131074"}).status == 0);
+        CHECK(cluster.cmq({"cluster", "remove", "131074"}).status == 0);
         CHECK(cluster.asked().at("node") == "131074");
-        const auto missing = cluster.cmq({"remove", "9"});
+        const auto missing = cluster.cmq({"cluster", "remove", "9"});
         CHECK(missing.status == 3);
         CHECK(missing.err.ends_with("\"9\"; its nodes are: 65537, 131073, 131074, 196609\n"));
-        const auto ambiguous = cluster.cmq({"remove", "2"});
+        const auto ambiguous = cluster.cmq({"cluster", "remove", "2"});
         CHECK(ambiguous.status == 2);
         CHECK(ambiguous.err.find("131073, 131074") != std::string::npos);
     }
@@ -263,11 +256,11 @@ TEST_SUITE("cli") {
                        ? done
                        : R"({"code":4460,"message":"(11042)all copies ... in one zone"})";
         });
-        const auto refused = cluster.cmq({"remove", "3"});
+        const auto refused = cluster.cmq({"cluster", "remove", "3"});
         CHECK(refused.status == 7);
         CHECK(refused.out.empty());
         CHECK(refused.err.find("--yes") != std::string::npos);
-        const auto forced = cluster.cmq({"remove", "3", "--yes"});
+        const auto forced = cluster.cmq({"cluster", "remove", "3", "--yes"});
         CHECK(forced.status == 0);
         CHECK(forced.out == "removed 196609\n");
     }
@@ -276,11 +269,11 @@ TEST_SUITE("cli") {
         Cluster cluster;
         for (const auto* action : {"TransferLead", "DrainNode"})
             cluster.broker.on(action, [](const auto&) { return done; });
-        CHECK(cluster.cmq({"transfer"}).out == "transferred\n");
+        CHECK(cluster.cmq({"cluster", "transfer"}).out == "transferred\n");
         CHECK_FALSE(cluster.asked().contains("node"));
-        CHECK(cluster.cmq({"transfer", "3"}).out == "transferred to 196609\n");
+        CHECK(cluster.cmq({"cluster", "transfer", "3"}).out == "transferred to 196609\n");
         CHECK(cluster.asked().at("node") == "196609");
-        CHECK(cluster.cmq({"drain", "1"}).out == "drained 65537\n");
+        CHECK(cluster.cmq({"cluster", "drain", "1"}).out == "drained 65537\n");
         CHECK(cluster.asked().at("Action") == "DrainNode");
     }
 
@@ -290,7 +283,7 @@ TEST_SUITE("cli") {
             cluster.broker.on("TransferLead", [=](const auto&) {
                 return R"({"code":)" + std::to_string(code) + R"(,"message":")" + message + "\"}";
             });
-            return cluster.cmq({"transfer"}).status;
+            return cluster.cmq({"cluster", "transfer"}).status;
         };
         CHECK(refuse("(11043)the node has not caught up, has no vote, was drained, or ...", 4460) ==
               7);
@@ -303,11 +296,11 @@ TEST_SUITE("cli") {
     TEST_CASE("a directory becomes that of a new node, once") {
         OpenListener listener;
         const Cluster somebody;
-        const auto data = somebody.home.path() / "data";
+        const auto data = somebody.directory() / "data";
         const std::vector<std::string> words{
-            "join",        listener.address(), "--token", listener.token(), "--data",
-            data.string(), "--port",           "0",       "--zone",         "west",
-            "--listen",    "127.0.0.2"};
+            "cluster", "join",        listener.address(), "--token", listener.token(),
+            "--data",  data.string(), "--port",           "0",       "--zone",
+            "west",    "--listen",    "127.0.0.2"};
         const auto joined = somebody.cmq(words);
         CAPTURE(joined.err);
         REQUIRE(joined.status == 0);
@@ -336,15 +329,15 @@ TEST_SUITE("cli") {
     TEST_CASE("a node takes the place of another") {
         OpenListener listener;
         const Cluster somebody;
-        const auto data = (somebody.home.path() / "data").string();
+        const auto data = (somebody.directory() / "data").string();
         CHECK(somebody
-                  .cmq({"replace", "2", listener.address(), "--token", listener.token(), "--data",
-                        data})
+                  .cmq({"cluster", "replace", "2", listener.address(), "--token", listener.token(),
+                        "--data", data})
                   .status == 2);
         CHECK(somebody
-                  .cmq({"replace", "131073", listener.address(), "--token", listener.token(),
-                        "--data", data, "--advertise", "https://b.example:1", "--peer-address",
-                        "b.example:2"})
+                  .cmq({"cluster", "replace", "131073", listener.address(), "--token",
+                        listener.token(), "--data", data, "--advertise", "https://b.example:1",
+                        "--peer-address", "b.example:2"})
                   .status == 0);
         const auto asked = listener.requests();
         REQUIRE(asked.size() == 1);
@@ -356,11 +349,11 @@ TEST_SUITE("cli") {
     TEST_CASE("a refused join reports the reason, and leaves the directory unused") {
         OpenListener listener;
         const Cluster somebody;
-        const auto data = somebody.home.path() / "data";
+        const auto data = somebody.directory() / "data";
         const auto join = [&](const std::string& address, const std::string& token,
                               const std::string& listen = "127.0.0.1") {
-            return somebody.cmq(
-                {"join", address, "--token", token, "--data", data.string(), "--listen", listen});
+            return somebody.cmq({"cluster", "join", address, "--token", token, "--data",
+                                 data.string(), "--listen", listen});
         };
         const auto nobody = join("127.0.0.1:1", listener.token());
         CHECK(nobody.status == 9);

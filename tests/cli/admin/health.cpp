@@ -24,6 +24,7 @@
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/readiness.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 using namespace std::chrono_literals;
@@ -32,10 +33,6 @@ namespace {
 
 namespace fs = std::filesystem;
 using HealthWords = std::vector<std::string>;
-
-bool mentions(const std::string& text, const std::string& part) {
-    return text.find(part) != std::string::npos;
-}
 
 std::string health_page(const std::string& url) {
     return run({tool("curl"), "-s", "--noproxy", "*", "--max-time", "60", url}).out;
@@ -52,14 +49,14 @@ void delete_storage(const fs::path& data) {
 }
 
 void await_log_line(const std::function<std::string()>& log, const std::string& text) {
-    await(text, [&] { return mentions(log(), text); }, {log});
+    await(text, [&] { return has(log(), text); }, {log});
 }
 
 /// Reads until the writers have closed the pipe, or `last` has come.
 std::string read_pipe(int pipe, const std::string& last = {}) {
     std::string text;
     std::array<char, 65'536> bytes{};
-    for (bool ends = false; !ends && (last.empty() || !mentions(text, last));) {
+    for (bool ends = false; !ends && (last.empty() || !has(text, last));) {
         pollfd wanted{pipe, POLLIN, 0};
         REQUIRE(::poll(&wanted, 1, static_cast<int>(wait_timeout / 1ms)) == 1);
         const auto count = ::read(pipe, bytes.data(), bytes.size());
@@ -70,9 +67,9 @@ std::string read_pipe(int pipe, const std::string& last = {}) {
 }
 
 /// A broker whose standard error is a pipe that only the test's own calls read.
-class UnreadBroker {
+class UnreadBroker : public Command {
 public:
-    UnreadBroker() {
+    UnreadBroker() : Command(ProcessOptions{}) {
         REQUIRE(::mkfifo(path("pipe").c_str(), 0600) == 0);
         pipe_ = cmq::Descriptor(::open(path("pipe").c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
         REQUIRE(::fcntl(pipe_.get(), F_SETPIPE_SZ, 4'096) > 0);
@@ -86,20 +83,16 @@ public:
                            .inherited = ready.descriptor()});
         REQUIRE(ready.wait());
         ports_ = nlohmann::json::parse(read_file(path("ports")));
+        environment() = {{"HOME", path("")},
+                         {"CMQ_ENDPOINT", ports_.at("endpoint")},
+                         {"CMQ_CA_FILE", ports_.at("ca_file")},
+                         {"CMQ_SECRET_ID", ports_.at("secret_id")},
+                         {"CMQ_SECRET_KEY_FILE", ports_.at("secret_key_file")}};
     }
 
-    std::string path(const std::string& name) const { return directory_.path() / name; }
+    std::string path(const std::string& name) const { return directory() / name; }
     std::string url() const { return "http://127.0.0.1:" + ports_.at("http").dump(); }
     std::string read(const std::string& last = {}) const { return read_pipe(pipe_.get(), last); }
-
-    Outcome cmq(HealthWords words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, {.environment = {{"HOME", path("")},
-                                           {"CMQ_ENDPOINT", ports_.at("endpoint")},
-                                           {"CMQ_CA_FILE", ports_.at("ca_file")},
-                                           {"CMQ_SECRET_ID", ports_.at("secret_id")},
-                                           {"CMQ_SECRET_KEY_FILE", ports_.at("secret_key_file")}}});
-    }
 
     static constexpr int refusals = 100;
     /// Has requests refused, whose lines are more than the pipe holds.
@@ -112,7 +105,6 @@ public:
     std::unique_ptr<Process> process;
 
 private:
-    TemporaryDirectory directory_;
     cmq::Descriptor pipe_;
     nlohmann::json ports_;
 };
@@ -143,13 +135,6 @@ private:
     std::vector<pid_t> threads_;
 };
 
-Outcome at_node(const cmq::chaos::Nodes& nodes, cmq::chaos::Number node, HealthWords words) {
-    auto environment = nodes.environment();
-    environment["CMQ_ENDPOINT"] = nodes.broker({node}).endpoints;
-    words.insert(words.begin(), cmq_binary());
-    return run(words, {.environment = environment});
-}
-
 /// Returns once the node has been through a check for its files that began after this call. It
 /// must have a `node.db`, which is back afterwards.
 void await_file_check(const Broker& broker) {
@@ -177,16 +162,16 @@ TEST_SUITE("cli") {
 
         const auto sent = broker.cmq({"send", "orders", "4"});
         CHECK(sent.status == 8);
-        CHECK_MESSAGE(mentions(sent.err, "files that a restart needs are missing"), sent.err);
-        CHECK_MESSAGE(mentions(sent.err, "cmq export QUEUE"), sent.err);
-        CHECK_FALSE(mentions(sent.err, "space"));
-        CHECK(mentions(health_page(broker.http() + "/readyz"), "\"ready\":false"));
-        CHECK(mentions(health_page(broker.http() + "/servingz"), "\"ready\":true"));
+        CHECK_MESSAGE(has(sent.err, "files that a restart needs are missing"), sent.err);
+        CHECK_MESSAGE(has(sent.err, "cmq export QUEUE"), sent.err);
+        CHECK_FALSE(has(sent.err, "space"));
+        CHECK(has(health_page(broker.http() + "/readyz"), "\"ready\":false"));
+        CHECK(has(health_page(broker.http() + "/servingz"), "\"ready\":true"));
         const auto doctor = broker.cmq({"doctor"}).out;
-        CHECK_MESSAGE(mentions(doctor, "files-missing"), doctor);
-        CHECK_MESSAGE(!mentions(doctor, "disk-full"), doctor);
-        CHECK_MESSAGE(!mentions(doctor, "disk space"), doctor);
-        CHECK_MESSAGE(!mentions(doctor, "repair --alone"), doctor);
+        CHECK_MESSAGE(has(doctor, "files-missing"), doctor);
+        CHECK_MESSAGE(!has(doctor, "disk-full"), doctor);
+        CHECK_MESSAGE(!has(doctor, "disk space"), doctor);
+        CHECK_MESSAGE(!has(doctor, "repair --alone"), doctor);
 
         CHECK(std::ranges::count(good(broker.cmq({"export", "orders"})).out, '\n') == 3);
         CHECK(good(broker.cmq({"receive", "orders", "--count", "3"})).out == "1\n2\n3\n");
@@ -217,8 +202,8 @@ TEST_SUITE("cli") {
         await("the end of the first segment",
               [&] { return !fs::exists(broker.data() / "log/1.seg"); });
         await_file_check(broker);
-        CHECK_MESSAGE(!mentions(broker.log(), "log/"), broker.log());
-        CHECK(mentions(broker.log(), "files_found"));
+        CHECK_MESSAGE(!has(broker.log(), "log/"), broker.log());
+        CHECK(has(broker.log(), "files_found"));
         good(broker.cmq({"queue", "create", "orders"}));
         good(broker.cmq({"send", "orders", "1"}));
     }
@@ -230,21 +215,21 @@ TEST_SUITE("cli") {
             fs::remove_all(broker.path("data"), raced);
             return !raced;
         });
-        CHECK(mentions(broker.read(), "was deleted; the broker stops"));
+        CHECK(has(broker.read(), "was deleted; the broker stops"));
         CHECK(broker.process->finish().status != 0);
     }
 
     SCENARIO("a node whose files were deleted stops only while the others can do without it") {
         cmq::chaos::Nodes nodes(cmq::chaos::steady_places());
-        good(at_node(nodes, 0, {"queue", "create", "orders"}));
-        good(at_node(nodes, 0, {"send", "orders", "1"}));
+        good(nodes.at(0).cmq({"queue", "create", "orders"}));
+        good(nodes.at(0).cmq({"send", "orders", "1"}));
         const auto first = nodes.await_leader();
         std::vector<cmq::chaos::Number> staying{nodes.other(first), nodes.other(first, 2)};
         SUBCASE("the leader's, and then another node's") {
             delete_storage(nodes.data(first));
             nodes.await("the end of the node", [&] { return nodes.is_gone(first); });
-            CHECK(mentions(nodes.last_words(first), "cmq cluster replace"));
-            good(at_node(nodes, staying[0], {"send", "orders", "2", "--delay", "1h"}));
+            CHECK(has(nodes.last_words(first), "cmq cluster replace"));
+            good(nodes.at(staying[0]).cmq({"send", "orders", "2", "--delay", "1h"}));
             delete_storage(nodes.data(staying[0]));
         }
         SUBCASE("those of all") {
@@ -254,23 +239,23 @@ TEST_SUITE("cli") {
         await_log_line([&] { return nodes.log(staying[0]); }, "files_missing");
         std::this_thread::sleep_for(6s);  // A node that may stop has done so by then.
         for (const auto node : staying) CHECK_FALSE(nodes.is_gone(node));
-        CHECK(at_node(nodes, staying[1], {"send", "orders", "3"}).status == 8);
-        CHECK(mentions(at_node(nodes, staying[1], {"doctor"}).out, "files-missing"));
-        CHECK(good(at_node(nodes, staying[0], {"receive", "orders"})).out == "1\n");
+        CHECK(nodes.at(staying[1]).cmq({"send", "orders", "3"}).status == 8);
+        CHECK(has(nodes.at(staying[1]).cmq({"doctor"}).out, "files-missing"));
+        CHECK(good(nodes.at(staying[0]).cmq({"receive", "orders"})).out == "1\n");
     }
 
     SCENARIO("the only voter of two nodes hands over before it stops, and founds no new cluster") {
         cmq::chaos::Nodes nodes(cmq::chaos::steady_places(2));
-        good(at_node(nodes, 0, {"queue", "create", "orders"}));
+        good(nodes.at(0).cmq({"queue", "create", "orders"}));
         const auto first = nodes.await_leader();
         delete_storage(nodes.data(first));
         fs::remove(nodes.data(first) / "nodes");
         nodes.await("the end of the node", [&] { return nodes.is_gone(first); });
-        good(at_node(nodes, nodes.other(first), {"send", "orders", "1"}));
+        good(nodes.at(nodes.other(first)).cmq({"send", "orders", "1"}));
         const auto again =
             run({cmq_binary(), "serve", "--dev", "--data", nodes.data(first), "--port=0"},
                 {.environment = {{"HOME", nodes.directory()}}});
-        CHECK_MESSAGE(mentions(again.err, "would create a new, empty cluster"), again.err);
+        CHECK_MESSAGE(has(again.err, "would create a new, empty cluster"), again.err);
     }
 
     SCENARIO("a following backup whose files were deleted claims no lag until it has a new copy") {
@@ -297,7 +282,7 @@ TEST_SUITE("cli") {
             fs::remove_all(entry);
         follower.signal(SIGCONT);
         await_log_line([&] { return read_file(log); }, "cannot resume: files that a restart needs");
-        await("a time of 0", [&] { return mentions(read_file(metrics), "\"} 0.0\n"); });
+        await("a time of 0", [&] { return has(read_file(metrics), "\"} 0.0\n"); });
         broker.restart();
         const auto now = cmq::to_rfc3339(cmq::SystemClock().wall());
         await("a new copy", [&] {
@@ -308,7 +293,7 @@ TEST_SUITE("cli") {
         });
         const HealthWords restore{"restore", copy, "--data", broker.directory() / "new",
                                   "--port=0"};
-        CHECK(mentions(broker.cmq(restore).err, "stop it first"));
+        CHECK(has(broker.cmq(restore).err, "stop it first"));
         follower.signal(SIGTERM);
         CHECK(follower.finish().status == 0);
         const auto status = good(broker.cmq({"cluster", "status", "-o", "json"})).out;
@@ -361,8 +346,7 @@ TEST_SUITE("cli") {
     SCENARIO("a broker whose log nobody reads goes on, and obeys SIGTERM") {
         UnreadBroker broker;
         broker.overflow();
-        CHECK(
-            mentions(health_page(broker.url() + "/metrics"), "\ncmq_stderr_lines_dropped_total 0"));
+        CHECK(has(health_page(broker.url() + "/metrics"), "\ncmq_stderr_lines_dropped_total 0"));
         good(broker.cmq({"queue", "create", "orders"}));
         good(broker.cmq({"send", "orders", "1"}));
         CHECK(good(broker.cmq({"receive", "orders"})).out == "1\n");
@@ -391,8 +375,8 @@ TEST_SUITE("cli") {
         std::istringstream lines(broker.read("; see cmq audit"));
         int audited = 0, refused = 0;
         for (std::string line; std::getline(lines, line);) {
-            audited += mentions(line, first) ? 1 : 0;
-            refused += mentions(line, " warning refused ") ? 1 : 0;
+            audited += has(line, first) ? 1 : 0;
+            refused += has(line, " warning refused ") ? 1 : 0;
         }
         CHECK(audited == 5'000);
         CHECK(refused == 0);
@@ -404,8 +388,8 @@ TEST_SUITE("cli") {
         fs::rename(broker.path("data"), broker.path("moved"));
         std::this_thread::sleep_for(1500ms);  // The error comes while the pipe is full.
         const auto text = broker.read();
-        CHECK(mentions(text, " error disk_failed "));
-        CHECK_FALSE(mentions(text, "files_missing"));
+        CHECK(has(text, " error disk_failed "));
+        CHECK_FALSE(has(text, "files_missing"));
         CHECK(broker.process->finish().status == 128 + SIGABRT);
     }
 
@@ -431,12 +415,12 @@ TEST_SUITE("cli") {
         std::istringstream lines(text);
         for (std::string line; std::getline(lines, line);) {
             if (line == "sixteen letters") ++accounted;
-            if (mentions(line, "log_lines_dropped"))
+            if (has(line, "log_lines_dropped"))
                 accounted += std::stoull(line.substr(line.find('=') + 1));
         }
-        CHECK(mentions(text, "log_lines_dropped"));
+        CHECK(has(text, "log_lines_dropped"));
         CHECK(accounted == 2 * cmq::log::buffer_bytes_max / 16);
-        CHECK(mentions(text, "cmq: invariant broken: child != 0"));
+        CHECK(has(text, "cmq: invariant broken: child != 0"));
         int status = 0;
         REQUIRE(::waitpid(child, &status, 0) == child);
         CHECK(WEXITSTATUS(status) == SIGABRT);
@@ -450,9 +434,9 @@ TEST_SUITE("cli") {
         {
             const StoppedThreads stopped(
                 hanging.id(), {"group", "background", "shards", "keys", "secrets", "recurring"});
-            await("the end of readiness", [&] { return mentions(page(hanging), "has not run"); });
-            CHECK(mentions(page(idle), "\"ready\":true"));
+            await("the end of readiness", [&] { return has(page(hanging), "has not run"); });
+            CHECK(has(page(idle), "\"ready\":true"));
         }
-        await("readiness", [&] { return mentions(page(hanging), "\"ready\":true"); });
+        await("readiness", [&] { return has(page(hanging), "\"ready\":true"); });
     }
 }

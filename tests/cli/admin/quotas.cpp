@@ -15,8 +15,7 @@ using namespace cmq::support;
 namespace {
 
 std::uint64_t bytes_stored_in(const Broker& broker) {
-    const auto shown = good(broker.cmq({"namespace", "show", "-o", "json"}));
-    return nlohmann::json::parse(shown.out).at("bytes").get<std::uint64_t>();
+    return broker.json({"namespace", "show"}).at("bytes").get<std::uint64_t>();
 }
 
 void check_over_quota(const Outcome& outcome, const std::string& quota) {
@@ -27,22 +26,17 @@ void check_over_quota(const Outcome& outcome, const std::string& quota) {
 
 /// Runs command lines, whose words have no blanks, with one key.
 struct TeamMember {
-    ProcessOptions options{};
+    Command command;
 
     Outcome operator()(const std::string& line) const {
-        std::vector<std::string> words{cmq_binary()};
+        std::vector<std::string> words;
         std::istringstream in(line);
         for (std::string word; in >> word;) words.push_back(word);
-        return run(words, options);
+        return command.cmq(words);
     }
     TeamMember new_admin(const std::string& space) const {
         const auto made = good((*this)("key create --role admin -o json --namespace " + space));
-        const auto key = nlohmann::json::parse(made.out);
-        auto admin = *this;
-        admin.options.environment["CMQ_SECRET_ID"] = key.at("secret_id").get<std::string>();
-        admin.options.environment["CMQ_SECRET_KEY"] = key.at("secret_key").get<std::string>();
-        admin.options.environment.erase("CMQ_SECRET_KEY_FILE");
-        return admin;
+        return {command.with_key(nlohmann::json::parse(made.out))};
     }
     void make_one_of_each() const {
         for (const auto* line : {"queue create q", "topic create t", "subscribe t s --to queue:q",
@@ -79,14 +73,14 @@ TEST_SUITE("cli") {
 
     SCENARIO("a team at each of its limits does not hinder a second team") {
         const Broker broker;
-        const TeamMember boss{broker.options()};
+        const TeamMember boss{broker};
         good(boss("namespace create quiet"));
         good(
             boss("namespace defaults --max-queues 1 --max-topics 1 --max-subscriptions 1 "
                  "--max-schedules 1 --max-delayed 1 --max-keys 1"));
         good(boss("namespace create noisy --max-keys 2 --max-bytes 10"));
         const auto quiet = boss.new_admin("quiet"), noisy = boss.new_admin("noisy");
-        const auto runaway = noisy.new_admin("noisy").options.environment.at("CMQ_SECRET_ID");
+        const auto runaway = noisy.new_admin("noisy").command.environment().at("CMQ_SECRET_ID");
         for (const auto& team : {quiet, noisy}) team.make_one_of_each();
         const auto check_limit = [&](const std::string& line, const std::string& quota) {
             CAPTURE(line);
@@ -137,7 +131,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("a team is suspended, resumed, and deleted with its contents") {
         const Broker broker;
-        const TeamMember boss{broker.options()};
+        const TeamMember boss{broker};
         good(boss("namespace create shop"));
         const auto team = boss.new_admin("shop");
         for (const auto& member : {boss, team}) member.make_one_of_each();
@@ -169,7 +163,7 @@ TEST_SUITE("cli") {
         Broker broker;
         RawServer hook;
         const auto boss = [&](const std::string& line) {
-            return good(TeamMember{broker.options()}(line)).out;
+            return good(TeamMember{broker}(line)).out;
         };
         const auto await_push = [&](const std::string& body, const std::string& space) {
             auto connection = hook.accept();

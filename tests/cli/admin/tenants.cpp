@@ -21,21 +21,6 @@ namespace {
 using Words = std::vector<std::string>;
 namespace fs = std::filesystem;
 
-Json json_of(Words words, const std::string& input = {}) {
-    words.insert(words.end(), {"-o", "json"});
-    return Json::parse(good(words, input).out);
-}
-
-/// Runs a command with a key as `cmq key create -o json` printed it.
-Outcome with_key(const Json& key, Words words) {
-    auto options = broker().options();
-    options.environment["CMQ_SECRET_ID"] = key["secret_id"];
-    options.environment["CMQ_SECRET_KEY"] = key["secret_key"];
-    options.environment.erase("CMQ_SECRET_KEY_FILE");
-    words.insert(words.begin(), cmq_binary());
-    return run(words, options);
-}
-
 struct Mistake {
     Words words;
     int status;
@@ -46,27 +31,32 @@ struct Mistake {
 
 TEST_SUITE("cli") {
     SCENARIO("a namespace is created, changed and deleted, and its number is not used again") {
-        const auto made = json_of({"namespace", "create", "shop", "--max-bytes", "1KiB"});
+        const auto made = broker().json({"namespace", "create", "shop", "--max-bytes", "1KiB"});
         CHECK(made["max_bytes"] == 1024);
         CHECK(made["max_queues"].is_null());
-        const auto changed = json_of({"namespace", "set", made["number"].dump(), "--name", "store",
-                                      "--max-bytes", "unlimited", "--max-keys", "1"});
+        const auto changed =
+            broker().json({"namespace", "set", made["number"].dump(), "--name", "store",
+                           "--max-bytes", "unlimited", "--max-keys", "1"});
         CHECK(changed["namespace"] == "store");
         CHECK(changed["max_bytes"].is_null());
 
-        const auto key = json_of({"key", "create", "--namespace", "store", "--role", "admin"});
-        CHECK(with_key(key, {"key", "create", "--role", "admin"}).status == 8);
-        CHECK(with_key(key, {"namespace", "list"}).out == "store\n");
-        CHECK(with_key(key, {"namespace", "show", "-o", "template={keys}/{max_keys}"}).out ==
-              "1/1\n");
-        CHECK(with_key(key, {"namespace", "set", "store", "--max-keys", "2"}).status == 6);
+        const auto key =
+            broker().json({"key", "create", "--namespace", "store", "--role", "admin"});
+        CHECK(broker().with_key(key).cmq({"key", "create", "--role", "admin"}).status == 8);
+        CHECK(broker().with_key(key).cmq({"namespace", "list"}).out == "store\n");
+        CHECK(broker()
+                  .with_key(key)
+                  .cmq({"namespace", "show", "-o", "template={keys}/{max_keys}"})
+                  .out == "1/1\n");
+        CHECK(broker().with_key(key).cmq({"namespace", "set", "store", "--max-keys", "2"}).status ==
+              6);
         const auto in_use = broker().cmq({"namespace", "delete", "store"});
         CHECK(in_use.status == 7);
         CHECK_MESSAGE(has(in_use.err, "it has keys"), in_use.err);
 
         good({"key", "delete", key["secret_id"], "--yes"});
         CHECK(good({"namespace", "delete", "store"}).out == "deleted store\n");
-        CHECK(json_of({"namespace", "create", "store"})["number"] > made["number"]);
+        CHECK(broker().json({"namespace", "create", "store"})["number"] > made["number"]);
     }
 
     SCENARIO("a secret is shown once, or saved to a file that only its owner can read") {
@@ -75,16 +65,17 @@ TEST_SUITE("cli") {
         const auto secret = printed.substr(printed.rfind('=') + 1, 16);
         CHECK(has(printed, "\nCMQ_SECRET_KEY=" + secret));
         for (const auto& words : {Words{"key", "list"}, Words{"audit"}})
-            CHECK_FALSE(has(json_of(words).dump(), secret));
+            CHECK_FALSE(has(broker().json(words).dump(), secret));
 
         const auto file = broker().directory() / "saved.key";
         const Words save{"key", "create", "saved", "--role", "admin", "--save-secret", file};
-        auto key = json_of(save);
+        auto key = broker().json(save);
         CHECK(key["secret_key"].is_null());
         CHECK(fs::status(file).permissions() == (fs::perms::owner_read | fs::perms::owner_write));
         const auto saved = read_file(file);
         key["secret_key"] = saved.substr(0, saved.find('\n'));
-        CHECK(with_key(key, {"key", "show", "-o", "template={description}"}).out == "saved\n");
+        CHECK(broker().with_key(key).cmq({"key", "show", "-o", "template={description}"}).out ==
+              "saved\n");
 
         CHECK(broker().cmq(save).status == 7);
         CHECK(read_file(file) == saved);
@@ -104,11 +95,11 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("a temporary operator key gets no join token and no backup") {
-        const auto key = json_of({"key", "create", "--ttl", "1h", "--console"});
+        const auto key = broker().json({"key", "create", "--ttl", "1h", "--console"});
         for (const auto& words : std::vector<Words>{{"cluster", "token"},
                                                     {"backup", "copy"},
                                                     {"backup", "copy", "--without-secrets"}}) {
-            const auto outcome = with_key(key, words);
+            const auto outcome = broker().with_key(key).cmq(words);
             CHECK(outcome.status == 6);
             CHECK_MESSAGE(has(outcome.err, "only a permanent key"), outcome.err);
         }
@@ -134,14 +125,15 @@ TEST_SUITE("cli") {
         good({"topic", "create", "hooks"});
         good({"subscribe", "hooks", "web", "--to", broker().http() + "/in?key=T0KEN",
               "--secret-file", file, "--header-file", file, "--basic-auth-file", file});
-        const auto key = json_of({"key", "create", "--allow", "inspect:hooks"});
+        const auto key = broker().json({"key", "create", "--allow", "inspect:hooks"});
         const auto shown = Json::parse(
-            good(with_key(key, {"subscription", "show", "hooks.web", "-o", "json"})).out);
+            good(broker().with_key(key).cmq({"subscription", "show", "hooks.web", "-o", "json"}))
+                .out);
         CHECK(shown.at("to") == broker().http() + "/***");
         CHECK(shown.at("secret") == "***");
         CHECK(shown.at("headers") == Json::array({"***"}));
         CHECK(shown.at("basic_auth") == true);
-        const auto exported = good(with_key(key, {"apply", "--export"}));
+        const auto exported = good(broker().with_key(key).cmq({"apply", "--export"}));
         CHECK_FALSE(has(exported.out, "T0KEN"));
         for (const auto* omitted : {"a URL", "a secret", "headers", "a password"})
             CHECK(has(exported.err, omitted));
@@ -151,7 +143,7 @@ TEST_SUITE("cli") {
                "secret_file: '${F}', header_file: '${F}', basic_auth_file: '${F}'}}}}";
         const auto apply_seed = [&](const std::string& url, Words words) {
             words.insert(words.begin(), {"apply", seed, "--var=URL=" + url, "--var=F=" + file});
-            return with_key(key, words);
+            return broker().with_key(key).cmq(words);
         };
         const auto same = good(apply_seed(broker().http(), {"--diff"}));
         CHECK(same.out.empty());
@@ -177,47 +169,54 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("an imported key keeps its secret, and can be changed, disabled and enabled") {
-        auto key = json_of({"key", "import", "AKIDold", "--from", "-", "--allow", "manage:old-*",
-                            "--description", "legacy", "--expires", "30d"},
-                           "s3cret +&=\r\n");
+        auto key = broker().json({"key", "import", "AKIDold", "--from", "-", "--allow",
+                                  "manage:old-*", "--description", "legacy", "--expires", "30d"},
+                                 "s3cret +&=\r\n");
         CHECK(key["secret_key"].is_null());
         CHECK(key["expires"].is_string());
         key["secret_key"] = "s3cret +&=";
-        CHECK(with_key(key, {"queue", "create", "old-1"}).status == 0);
+        CHECK(broker().with_key(key).cmq({"queue", "create", "old-1"}).status == 0);
 
-        const auto changed = json_of({"key", "set", "AKIDold", "--allow", "send:old-*", "--allow",
-                                      "inspect:*", "--description", "", "--expires", "never"});
+        const auto changed =
+            broker().json({"key", "set", "AKIDold", "--allow", "send:old-*", "--allow", "inspect:*",
+                           "--description", "", "--expires", "never"});
         CHECK(changed["allow"] == Json{"send:old-*", "inspect:*"});
         CHECK(changed["description"].is_null());
         CHECK(changed["expires"].is_null());
-        CHECK(with_key(key, {"queue", "create", "old-2"}).status == 6);
-        good(with_key(key, {"schedule", "add", "daily", "--every", "24h", "--to", "old-1", "x"}));
+        CHECK(broker().with_key(key).cmq({"queue", "create", "old-2"}).status == 6);
+        good(broker().with_key(key).cmq(
+            {"schedule", "add", "daily", "--every", "24h", "--to", "old-1", "x"}));
 
         const auto disabled = good({"key", "disable", "AKIDold"});
         CHECK_MESSAGE(has(disabled.err, "schedule daily to old-1"), disabled.err);
-        CHECK(with_key(key, {"send", "old-1", "x"}).status == 6);
+        CHECK(broker().with_key(key).cmq({"send", "old-1", "x"}).status == 6);
         good({"key", "enable", "AKIDold"});
-        CHECK(with_key(key, {"send", "old-1", "x"}).status == 0);
-        CHECK(json_of({"key", "show", "AKIDold"})["last_used"].is_string());
+        CHECK(broker().with_key(key).cmq({"send", "old-1", "x"}).status == 0);
+        CHECK(broker().json({"key", "show", "AKIDold"})["last_used"].is_string());
     }
 
     SCENARIO("a temporary key has what its parent still has, and ends with it") {
         good({"queue", "create", "jobs"});
         const auto parent =
-            json_of({"key", "create", "--allow", "send:jobs", "--allow", "receive:jobs"});
-        CHECK(with_key(parent, {"key", "create", "--ttl", "1h", "--role", "admin"}).status == 6);
-        const auto child =
-            Json::parse(good(with_key(parent, {"key", "create", "--ttl", "1h", "-o", "json"})).out);
+            broker().json({"key", "create", "--allow", "send:jobs", "--allow", "receive:jobs"});
+        CHECK(broker()
+                  .with_key(parent)
+                  .cmq({"key", "create", "--ttl", "1h", "--role", "admin"})
+                  .status == 6);
+        const auto child = Json::parse(
+            good(broker().with_key(parent).cmq({"key", "create", "--ttl", "1h", "-o", "json"}))
+                .out);
         CHECK(child["parent"] == parent["secret_id"]);
-        CHECK(with_key(child, {"send", "jobs", "x"}).status == 0);
-        CHECK(with_key(child, {"key", "create", "--ttl", "1h"}).status == 6);
+        CHECK(broker().with_key(child).cmq({"send", "jobs", "x"}).status == 0);
+        CHECK(broker().with_key(child).cmq({"key", "create", "--ttl", "1h"}).status == 6);
 
         good({"key", "set", parent["secret_id"], "--allow", "receive:jobs"});
-        CHECK(with_key(child, {"send", "jobs", "x"}).status == 6);
-        CHECK(with_key(child, {"key", "show", "-o", "template={allow}"}).out == "receive:jobs\n");
-        CHECK(with_key(child, {"receive", "jobs"}).out == "x\n");
+        CHECK(broker().with_key(child).cmq({"send", "jobs", "x"}).status == 6);
+        CHECK(broker().with_key(child).cmq({"key", "show", "-o", "template={allow}"}).out ==
+              "receive:jobs\n");
+        CHECK(broker().with_key(child).cmq({"receive", "jobs"}).out == "x\n");
         good({"key", "disable", parent["secret_id"]});
-        CHECK(with_key(child, {"queue", "show", "jobs"}).status == 6);
+        CHECK(broker().with_key(child).cmq({"queue", "show", "jobs"}).status == 6);
         CHECK(good({"key", "show", child["secret_id"], "-o", "template={state} {allow}"}).out ==
               "disabled receive:jobs\n");
     }
@@ -225,20 +224,20 @@ TEST_SUITE("cli") {
     SCENARIO("a key's name is unique in its namespace, and passes to its successor") {
         const Words create{"key",     "create", "--name",    "web",
                            "--allow", "send:a", "--expires", "9d"};
-        const auto first = json_of(create), again = json_of(create);
+        const auto first = broker().json(create), again = broker().json(create);
         CHECK(again["secret_id"] == first["secret_id"]);
         CHECK(again["secret_key"].is_null());
         CHECK(broker().cmq({"key", "create", "--name", "WEB", "--role", "admin"}).status == 7);
         CHECK(broker().cmq({"key", "create", "--name", "a/b", "--role", "admin"}).status == 2);
         const std::string old = first["secret_id"];
-        CHECK(json_of({"key", "rotate", old})["name"] == "web");
-        CHECK(json_of({"key", "show", old})["name"].is_null());
+        CHECK(broker().json({"key", "rotate", old})["name"] == "web");
+        CHECK(broker().json({"key", "show", old})["name"].is_null());
         CHECK(broker().cmq({"key", "set", old, "--name", "Web"}).status == 7);
-        CHECK(json_of({"key", "set", old, "--name", "former"})["name"] == "former");
+        CHECK(broker().json({"key", "set", old, "--name", "former"})["name"] == "former");
     }
 
     SCENARIO("a terminal shows whole ids of keys, however narrow it is") {
-        const std::string id = json_of({"key", "create", "--role", "admin"})["secret_id"];
+        const std::string id = broker().json({"key", "create", "--role", "admin"})["secret_id"];
         auto options = broker().options();
         options.on_terminal = OnTerminal::all;
         for (const std::string columns : {"80", "100", "120", "140"}) {
@@ -249,7 +248,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("bad input names its cause, and changes nothing") {
         good({"key", "import", "AKIDtaken", "--from", "-", "--role", "admin"}, "secret");
-        const auto before = json_of({"audit", "--count", "1"});
+        const auto before = broker().json({"audit", "--count", "1"});
         const std::vector<Mistake> mistakes{
             {{"namespace", "create", "7up"}, 2, "namespaceName"},
             {{"namespace", "create", "default"}, 7, "exists already"},
@@ -287,7 +286,7 @@ TEST_SUITE("cli") {
             CHECK(has(outcome.err, mistake.said));
             CHECK(outcome.out.empty());
         }
-        CHECK(json_of({"audit", "--count", "1"}) == before);
+        CHECK(broker().json({"audit", "--count", "1"}) == before);
     }
 
     SCENARIO("lists are longer than a page, and the audit log forgets as it is told") {
@@ -373,42 +372,44 @@ TEST_SUITE("cli") {
 
     SCENARIO("every command that takes a key takes its name") {
         good({"namespace", "create", "named"});
-        const auto ours = json_of({"key", "create", "--name", "app", "--role", "admin"});
-        const auto theirs =
-            json_of({"key", "create", "--name", "app", "--role", "admin", "--namespace", "named"});
-        good(with_key(theirs, {"queue", "create", "made"}));
-        CHECK(with_key(theirs, {"audit", "--key", "app", "-o", "template={target}"}).out ==
-              "made\n");
+        const auto ours = broker().json({"key", "create", "--name", "app", "--role", "admin"});
+        const auto theirs = broker().json(
+            {"key", "create", "--name", "app", "--role", "admin", "--namespace", "named"});
+        good(broker().with_key(theirs).cmq({"queue", "create", "made"}));
+        CHECK(broker()
+                  .with_key(theirs)
+                  .cmq({"audit", "--key", "app", "-o", "template={target}"})
+                  .out == "made\n");
         const auto actions_of = [](const std::string& key) {
             return good({"audit", "--namespace", "named", "--key", key, "-o", "template={action}"})
                 .out;
         };
         CHECK(actions_of("app") == "CreateQueue\n");
         CHECK(actions_of(broker().environment().at("CMQ_SECRET_ID")) == "CreateKey\n");
-        CHECK(json_of({"key", "set", "app", "--description", "x"})["secret_id"] ==
+        CHECK(broker().json({"key", "set", "app", "--description", "x"})["secret_id"] ==
               ours["secret_id"]);
         for (const auto* verb : {"show", "disable", "enable"}) {
-            CHECK(json_of({"key", verb, "APP"})["secret_id"] == ours["secret_id"]);
-            CHECK(json_of({"key", verb, "app", "--namespace", "named"})["secret_id"] ==
+            CHECK(broker().json({"key", verb, "APP"})["secret_id"] == ours["secret_id"]);
+            CHECK(broker().json({"key", verb, "app", "--namespace", "named"})["secret_id"] ==
                   theirs["secret_id"]);
         }
-        const std::string next = json_of({"key", "rotate", "app"})["secret_id"];
+        const std::string next = broker().json({"key", "rotate", "app"})["secret_id"];
         CHECK(broker().cmq({"key", "disable", next, "--namespace", "named"}).status == 3);
         CHECK(broker().cmq({"key", "show", "nobody"}).status == 3);
 
         good({"key", "import", "app", "--from", "-", "--role", "admin", "--namespace", "named"},
              "secret");
         CHECK(broker().cmq({"key", "set", "app", "--role", "operator"}).status == 7);
-        CHECK(json_of({"key", "delete", "app", "--namespace", "default", "--yes"})["secret_id"] ==
-              next);
-        CHECK(json_of({"key", "show", "app"})["secret_id"] == "app");
+        CHECK(broker().json({"key", "delete", "app", "--namespace", "default",
+                             "--yes"})["secret_id"] == next);
+        CHECK(broker().json({"key", "show", "app"})["secret_id"] == "app");
     }
 
     SCENARIO("a confirmation names the namespace, also without a terminal") {
         good({"namespace", "create", "asked"});
         good({"queue", "create", "q", "--namespace", "asked"});
-        const std::string id =
-            json_of({"key", "create", "--role", "admin", "--namespace", "asked"})["secret_id"];
+        const std::string id = broker().json(
+            {"key", "create", "--role", "admin", "--namespace", "asked"})["secret_id"];
         for (const auto& words :
              std::vector<Words>{{"queue", "purge", "q", "--namespace", "asked"},
                                 {"queue", "delete", "q", "--namespace", "asked"},
@@ -424,9 +425,14 @@ TEST_SUITE("cli") {
         good({"queue", "create", "q", "--namespace", "kept"});
         good({"key", "create", "--role", "admin", "--namespace", "kept"});
         const Words deletion{"namespace", "delete", "kept", "--with-contents", "--yes"};
-        const auto before = json_of({"namespace", "show", "kept"});
-        CHECK(with_key(json_of({"key", "create", "--ttl", "1h"}), deletion).status == 6);
-        CHECK(json_of({"namespace", "show", "kept"}) == before);
-        good(with_key(json_of({"key", "create", "--ttl", "1h", "--console"}), deletion));
+        const auto before = broker().json({"namespace", "show", "kept"});
+        CHECK(broker()
+                  .with_key(broker().json({"key", "create", "--ttl", "1h"}))
+                  .cmq(deletion)
+                  .status == 6);
+        CHECK(broker().json({"namespace", "show", "kept"}) == before);
+        good(broker()
+                 .with_key(broker().json({"key", "create", "--ttl", "1h", "--console"}))
+                 .cmq(deletion));
     }
 }

@@ -12,14 +12,8 @@ using namespace cmq::support;
 using Words = std::vector<std::string>;
 using Json = nlohmann::json;
 
-std::string output_of(const Broker& broker, const Words& words, const std::string& input = {}) {
-    const auto outcome = broker.cmq(words, input);
-    REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
-    return outcome.out;
-}
-
 Json messages_in(const Broker& broker, const std::string& queue) {
-    return Json::parse(output_of(broker, {"queue", "peek", queue, "-o", "json"})).at("messages");
+    return broker.json({"queue", "peek", queue}).at("messages");
 }
 
 std::string line_of(const std::string& bytes, Json fields = Json::object()) {
@@ -33,28 +27,28 @@ TEST_SUITE("cli") {
     TEST_CASE("content: bodies that are not UTF-8 are sent, published, peeked and received") {
         const Broker broker;
         const std::string bytes("\xff\x00\xfb\xef\xbe", 5);
-        output_of(broker, {"queue", "create", "q", "--max-message-size", "1MiB"});
-        output_of(broker, {"send", "q", "--ndjson"}, line_of(bytes) + line_of("text"));
+        broker.out({"queue", "create", "q", "--max-message-size", "1MiB"});
+        broker.out({"send", "q", "--ndjson"}, line_of(bytes) + line_of("text"));
         const auto stored = messages_in(broker, "q");
         CHECK(stored.at(0).at("body_base64") == cmq::base64_encode(bytes));
         CHECK(stored.at(0).value("attributes", Json()).empty());
         CHECK(stored.at(1).at("body") == "text");
-        CHECK(output_of(broker, {"receive", "q", "-o", "raw"}) == bytes);
-        output_of(broker, {"queue", "purge", "q", "--yes"});
+        CHECK(broker.out({"receive", "q", "-o", "raw"}) == bytes);
+        broker.out({"queue", "purge", "q", "--yes"});
 
         const std::string largest(std::size_t{1} << 20, '\xff');
-        output_of(broker, {"send", "q", "--ndjson"}, line_of(largest));
-        CHECK((output_of(broker, {"receive", "q", "-o", "raw"}) == largest));
+        broker.out({"send", "q", "--ndjson"}, line_of(largest));
+        CHECK((broker.out({"receive", "q", "-o", "raw"}) == largest));
 
-        output_of(broker, {"topic", "create", "t"});
-        output_of(broker, {"subscribe", "t", "s", "--to", "queue:q"});
+        broker.out({"topic", "create", "t"});
+        broker.out({"subscribe", "t", "s", "--to", "queue:q"});
         Json ten;
         for (char name = 'a'; name < 'k'; ++name) ten[std::string(1, name)] = "1";
-        output_of(broker, {"publish", "t", "--ndjson"},
-                  line_of(bytes, {{"attributes", ten}, {"routing_key", "a\tb"}}));
-        const auto line = output_of(broker, {"receive", "q", "-o", "ndjson"});
-        output_of(broker, {"send", "q", "--ndjson"}, line);
-        const auto copy = Json::parse(output_of(broker, {"receive", "q", "-o", "ndjson"}));
+        broker.out({"publish", "t", "--ndjson"},
+                   line_of(bytes, {{"attributes", ten}, {"routing_key", "a\tb"}}));
+        const auto line = broker.out({"receive", "q", "-o", "ndjson"});
+        broker.out({"send", "q", "--ndjson"}, line);
+        const auto copy = Json::parse(broker.out({"receive", "q", "-o", "ndjson"}));
         CHECK(copy.at("body_base64") == cmq::base64_encode(bytes));
         CHECK(copy.at("attributes") == ten);
         CHECK(copy.at("routing_key") == "a\tb");
@@ -62,7 +56,7 @@ TEST_SUITE("cli") {
 
     TEST_CASE("content: a full-size message is sent and retried under different trace contexts") {
         const Broker broker;
-        output_of(broker, {"queue", "create", "q", "--max-message-size", "1KiB"});
+        broker.out({"queue", "create", "q", "--max-message-size", "1KiB"});
         const std::string trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-";
         const auto send_in = [&](const std::string& span) {
             auto options = broker.options();
@@ -83,8 +77,8 @@ TEST_SUITE("cli") {
 
     TEST_CASE("content: a delay beyond the retention is refused, and the error names the option") {
         const Broker broker;
-        output_of(broker, {"queue", "create", "q", "--retention", "1m"});
-        auto id = output_of(broker, {"send", "q", "--delay", "50s", "x"});
+        broker.out({"queue", "create", "q", "--retention", "1m"});
+        auto id = broker.out({"send", "q", "--delay", "50s", "x"});
         id.pop_back();
         for (const auto& words :
              {Words{"send", "q", "--delay", "10m", "x"}, Words{"cancel", "q", id, "--delay", "10m"},

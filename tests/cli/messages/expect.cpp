@@ -18,12 +18,6 @@ namespace {
 
 constexpr int exit_unmet = 11;
 
-std::string good(const std::vector<std::string>& words, const std::string& input = {}) {
-    const auto outcome = broker().cmq(words, input);
-    REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
-    return outcome.out;
-}
-
 }  // namespace
 
 TEST_SUITE("cli") {
@@ -52,12 +46,12 @@ TEST_SUITE("cli") {
 
     SCENARIO("a program runs once watching has begun, and its failure is an error in the report") {
         const TemporaryDirectory home;
-        good({"topic", "create", "ran"});
-        good({"expect", "--topic", "ran", "--count", "2", "--within", "0s", "--", cmq_binary(),
-              "publish", "ran", "--lines"},
-             "a\nb\n");
-        good({"queue", "create", "kept-by-failure"});
-        good({"send", "kept-by-failure", "a"});
+        broker().out({"topic", "create", "ran"});
+        broker().out({"expect", "--topic", "ran", "--count", "2", "--within", "0s", "--",
+                      cmq_binary(), "publish", "ran", "--lines"},
+                     "a\nb\n");
+        broker().out({"queue", "create", "kept-by-failure"});
+        broker().out({"send", "kept-by-failure", "a"});
         const auto report = home.path() / "new/folder/report.xml";
         for (const auto* program : {"false", "./missing"}) {
             const auto failed = broker().cmq({"expect", "kept-by-failure", "--consume", "--junit",
@@ -67,7 +61,7 @@ TEST_SUITE("cli") {
             CHECK(has(read_file(report), "tests=\"2\" failures=\"0\""));
             CHECK(has(read_file(report), "errors=\"1\""));
         }
-        good({"expect", "--", "kept-by-failure"});
+        broker().out({"expect", "--", "kept-by-failure"});
 
         // A program that went on would keep the pipes open.
         const auto hanging = broker().start_cmq(
@@ -295,32 +289,32 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("dead letters of one publish count one by one, although they share an id") {
-        good({"queue", "create", "undelivered"});
-        good({"topic", "create", "fanned"});
+        broker().out({"queue", "create", "undelivered"});
+        broker().out({"topic", "create", "fanned"});
         const std::vector<std::string> names{"a", "b", "c", "d", "e"};
         for (const auto& name : names)
-            good({"subscribe", "fanned", name, "--dead-letter", "undelivered", "--max-receives",
-                  "1"});
-        good({"publish", "fanned", "x"});
+            broker().out({"subscribe", "fanned", name, "--dead-letter", "undelivered",
+                          "--max-receives", "1"});
+        broker().out({"publish", "fanned", "x"});
         for (const auto& name : names)
             CHECK(broker().cmq({"receive", "fanned." + name, "--exec", "false"}).status == 1);
         CHECK(broker().cmq({"expect", "undelivered", "--count", "1", "--no-extra"}).status ==
               exit_unmet);
-        good({"expect", "undelivered", "--count", "4", "--consume"});
-        CHECK(good({"queue", "peek", "undelivered", "-o", "template={dead_letter_from}"}) ==
+        broker().out({"expect", "undelivered", "--count", "4", "--consume"});
+        CHECK(broker().out({"queue", "peek", "undelivered", "-o", "template={dead_letter_from}"}) ==
               "fanned.e\n");
     }
 
     SCENARIO("two copies of one publish in the same queue count as two") {
-        good({"queue", "create", "doubled"});
-        good({"topic", "create", "twice"});
+        broker().out({"queue", "create", "doubled"});
+        broker().out({"topic", "create", "twice"});
         for (const auto* name : {"a", "b"})
-            good({"subscribe", "twice", name, "--to", "queue:doubled"});
-        good({"publish", "twice", "x"});
+            broker().out({"subscribe", "twice", name, "--to", "queue:doubled"});
+        broker().out({"publish", "twice", "x"});
         CHECK(broker().cmq({"expect", "doubled", "--count", "1", "--no-extra"}).status ==
               exit_unmet);
-        good({"expect", "doubled", "--count", "2", "--no-extra", "--consume"});
-        CHECK(good({"queue", "show", "doubled", "-o", "template={ready}"}) == "0\n");
+        broker().out({"expect", "doubled", "--count", "2", "--no-extra", "--consume"});
+        CHECK(broker().out({"queue", "show", "doubled", "-o", "template={ready}"}) == "0\n");
     }
 
     SCENARIO("--consume sees the whole of a group, also after it failed") {
@@ -339,15 +333,15 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("--consume passes over a message in flight, but --none and --no-extra do not") {
-        good({"queue", "create", "shared", "--visibility-timeout", "1h"});
-        good({"send", "shared", "--lines"}, "held\nfree\n");
-        good({"receive", "shared", "--no-ack"});
+        broker().out({"queue", "create", "shared", "--visibility-timeout", "1h"});
+        broker().out({"send", "shared", "--lines"}, "held\nfree\n");
+        broker().out({"receive", "shared", "--no-ack"});
         const auto consume = [](const std::string& option) {
             return broker().cmq({"expect", "shared", "--consume", "--within", "0s", option});
         };
         CHECK(consume("--no-extra").status == exit_unmet);
         CHECK(consume("--count=1").status == 0);
-        CHECK(good({"queue", "peek", "shared"}) == "held\n");
+        CHECK(broker().out({"queue", "peek", "shared"}) == "held\n");
         CHECK(consume("--none").status == exit_unmet);
         const auto busy = consume("--count=1");
         CHECK(busy.status == exit_unmet);
@@ -355,28 +349,29 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("--consume deletes a moved message far behind others, which cannot be cancelled") {
-        good({"queue", "create", "source"});
-        good({"queue", "create", "target", "--visibility-timeout", "12h"});
+        broker().out({"queue", "create", "source"});
+        broker().out({"queue", "create", "target", "--visibility-timeout", "12h"});
         std::string lines;
         for (int at = 1; at <= 300; ++at) lines += std::to_string(at) + '\n';
-        good({"send", "source", "--lines"}, lines);
-        good({"queue", "drain", "source", "target"});
-        good({"expect", "target", "--match", "== 300", "--consume"});
-        CHECK(good({"queue", "show", "target", "-o", "template={ready} {in_flight}"}) == "299 0\n");
+        broker().out({"send", "source", "--lines"}, lines);
+        broker().out({"queue", "drain", "source", "target"});
+        broker().out({"expect", "target", "--match", "== 300", "--consume"});
+        CHECK(broker().out({"queue", "show", "target", "-o", "template={ready} {in_flight}"}) ==
+              "299 0\n");
     }
 
     SCENARIO("--consume deletes behind a blocked group, and a rewind brings the message back") {
-        good({"queue", "create", "blocked", "--fifo", "--visibility-timeout", "1h"});
-        good({"queue", "create", "staging", "--fifo"});
-        good({"send", "blocked", "head", "--group", "a"});
-        good({"receive", "blocked", "--no-ack"});
-        good({"send", "staging", "behind", "--group", "a"});
-        good({"queue", "drain", "staging", "blocked"});
-        good({"expect", "blocked", "--match", "== behind", "--consume"});
-        CHECK(good({"queue", "peek", "blocked", "-o", "template={body} {phase}"}) ==
+        broker().out({"queue", "create", "blocked", "--fifo", "--visibility-timeout", "1h"});
+        broker().out({"queue", "create", "staging", "--fifo"});
+        broker().out({"send", "blocked", "head", "--group", "a"});
+        broker().out({"receive", "blocked", "--no-ack"});
+        broker().out({"send", "staging", "behind", "--group", "a"});
+        broker().out({"queue", "drain", "staging", "blocked"});
+        broker().out({"expect", "blocked", "--match", "== behind", "--consume"});
+        CHECK(broker().out({"queue", "peek", "blocked", "-o", "template={body} {phase}"}) ==
               "head in-flight\n");
-        good({"rewind", "blocked", "--to", "30m"});
-        CHECK(good({"queue", "peek", "blocked"}) == "head\nbehind\n");
+        broker().out({"rewind", "blocked", "--to", "30m"});
+        CHECK(broker().out({"queue", "peek", "blocked"}) == "head\nbehind\n");
     }
 
     SCENARIO("--consume that cannot delete prints no ok, and writes its report") {
@@ -418,16 +413,16 @@ TEST_SUITE("cli") {
 
     SCENARIO("ok says how many messages were found, and the report keeps the name of the case") {
         const TemporaryDirectory home;
-        good({"queue", "create", "thrice"});
-        good({"send", "thrice", "--lines"}, "a\na\nb\na\n");
+        broker().out({"queue", "create", "thrice"});
+        broker().out({"send", "thrice", "--lines"}, "a\na\nb\na\n");
         const auto report = home.path() / "report.xml";
         CHECK(
             broker().cmq({"expect", "thrice", "--match", "== a", "--junit", report.string()}).out ==
             "ok: 3 messages in \"thrice\" where == a (expected 1 or more)\n");
         CHECK(has(read_file(report), "name=\"1 message in &quot;thrice&quot; where == a\""));
         // A message beyond the count is not judged.
-        good({"queue", "create", "unsorted"});
-        good({"send", "unsorted", "--lines"}, "[1]\n[2]\n[0]\n");
+        broker().out({"queue", "create", "unsorted"});
+        broker().out({"send", "unsorted", "--lines"}, "[1]\n[2]\n[0]\n");
         const auto file =
             home.write("named.yaml", "- {name: sorted, queue: unsorted, count: 2, order_by: /0}");
         CHECK(broker().cmq({"expect", "--file", file.string()}).out ==
@@ -437,14 +432,14 @@ TEST_SUITE("cli") {
               "more)\n");
         std::string backlog;
         for (int at = 0; at < 1'100; ++at) backlog += "c\n";
-        good({"send", "thrice", "--lines"}, backlog);
+        broker().out({"send", "thrice", "--lines"}, backlog);
         CHECK(broker().cmq({"expect", "thrice"}).out.starts_with("ok: at least 1001 messages"));
     }
 
     SCENARIO("--exactly requires a number of matches among other messages") {
         const TemporaryDirectory home;
-        good({"queue", "create", "exact"});
-        good({"send", "exact", "--lines"}, "a1\nb\na2\n");
+        broker().out({"queue", "create", "exact"});
+        broker().out({"send", "exact", "--lines"}, "a1\nb\na2\n");
         const auto exactly = [](const std::string& number, std::vector<std::string> words = {}) {
             words.insert(words.begin(), {"expect", "exact", "--within", "0s", "--exactly", number});
             return broker().cmq(words);
@@ -464,7 +459,7 @@ TEST_SUITE("cli") {
         CHECK(exactly("3", {"--none"}).status == 2);
         const auto file = home.write("exact.yaml", "- {queue: exact, match: ~ a, exactly: 2}");
         CHECK(broker().cmq({"expect", "--file", file.string(), "--exactly", "2"}).status == 2);
-        good({"expect", "--file", file.string(), "--consume"});
+        broker().out({"expect", "--file", file.string(), "--consume"});
         CHECK(broker().cmq({"queue", "peek", "exact"}).out == "b\n");
     }
 

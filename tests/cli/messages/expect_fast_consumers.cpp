@@ -38,10 +38,6 @@ void create_plain(const std::string& queue, Words options = {},
     succeed(options, {}, broker);
 }
 
-bool mentions(const std::string& text, std::string_view part) {
-    return text.find(part) != std::string::npos;
-}
-
 /// `cmq expect`, suspended from the moment that it watches until `finish`.
 class SuspendedExpect {
 public:
@@ -80,7 +76,7 @@ TEST_SUITE("cli") {
         succeed({"expect", "quick", "--none", "--within", "0s"});
         const auto unmet = none.finish();
         CHECK(unmet.status == status_unmet);
-        CHECK_MESSAGE(mentions(unmet.err, "found 250 messages"), unmet.err);
+        CHECK_MESSAGE(has(unmet.err, "found 250 messages"), unmet.err);
         const auto met = all.finish();
         CHECK_MESSAGE(met.status == 0, met.err);
     }
@@ -132,7 +128,7 @@ TEST_SUITE("cli") {
         const auto outcome = expect.finish();
         CHECK(outcome.status == status_unmet);
         CHECK(outcome.out == "ok: 1 message in \"signal\"\nok: 1 message in \"late\"\n");
-        CHECK_MESSAGE(mentions(outcome.err, ": noise"), outcome.err);
+        CHECK_MESSAGE(has(outcome.err, ": noise"), outcome.err);
     }
 
     SCENARIO("a watch goes on after a restart, and fails if messages were lost to it") {
@@ -150,9 +146,9 @@ TEST_SUITE("cli") {
         const auto failed = lost.finish();
         CHECK(failed.status == status_gap);
         CHECK(failed.out.empty());
-        CHECK_MESSAGE(mentions(failed.err, "may have been missed: the leader changed or restarted"),
+        CHECK_MESSAGE(has(failed.err, "may have been missed: the leader changed or restarted"),
                       failed.err);
-        CHECK(mentions(read_file(lost.report()), "errors=\"1\""));
+        CHECK(has(read_file(lost.report()), "errors=\"1\""));
     }
 
     SCENARIO("--consume is met by a message that another consumer has deleted") {
@@ -162,7 +158,7 @@ TEST_SUITE("cli") {
         succeed({"receive", "raced"});
         const auto outcome = expect.finish();
         CHECK_MESSAGE(outcome.status == 0, outcome.err);
-        CHECK(mentions(read_file(expect.report()), "failures=\"0\""));
+        CHECK(has(read_file(expect.report()), "failures=\"0\""));
     }
 
     SCENARIO("a broker of an earlier release is sampled, with a warning") {
@@ -185,7 +181,7 @@ TEST_SUITE("cli") {
             const auto outcome = run({cmq_binary(), command, "orders", "--count", "1"}, options);
             CHECK_MESSAGE(outcome.status == 0, outcome.err);
             CHECK_FALSE(outcome.out.empty());
-            CHECK_MESSAGE(mentions(outcome.err, "can only be sampled"), outcome.err);
+            CHECK_MESSAGE(has(outcome.err, "can only be sampled"), outcome.err);
         }
     }
 }

@@ -9,7 +9,7 @@ using namespace cmq::support;
 
 namespace {
 
-class StrictTest {
+class StrictTest : public Broker {
 public:
     explicit StrictTest(const std::string& more_seed = {}) {
         const auto seed = files_.write(
@@ -17,14 +17,10 @@ public:
             "queues:\n  jobs: {visibility_timeout: 5m, max_receives: 2, dead_letter: failed}\n"
             "  out:\n  failed:\n  ticks:\n" +
                 more_seed);
-        const auto applied = broker.cmq({"apply", seed.string()});
+        const auto applied = cmq({"apply", seed.string()});
         REQUIRE_MESSAGE(applied.status == 0, applied.err);
     }
 
-    Outcome shell(const std::string& script) const {
-        return run({"/bin/sh", "-ec", "cmq() { \"$0\" \"$@\"; }; " + script, cmq_binary()},
-                   broker.options());
-    }
     /// Returns the command that checks a file with this text.
     std::string expect(const std::string& text) const {
         return "cmq expect --file " + files_.write("test.yaml", text).string();
@@ -48,8 +44,6 @@ public:
     bool is_frozen() const {
         return has(shell("cmq expect out --within 0s").err, "the clock is frozen");
     }
-
-    Broker broker;
 
 private:
     TemporaryDirectory files_;
@@ -300,7 +294,7 @@ TEST_SUITE("cli") {
         const StrictTest test;
         test.check("cmq send jobs a; cmq expect jobs --strict --quiet-period 1ms", 0, {});
         CHECK_FALSE(test.is_frozen());
-        const auto waiting = test.broker.start_cmq({"expect", "out", "--strict", "--within", "5m"});
+        const auto waiting = test.start_cmq({"expect", "out", "--strict", "--within", "5m"});
         await("the hold", [&] { return test.is_frozen(); });
         waiting->signal(SIGKILL);
         test.check("cmq send ticks later --delay 1s; cmq receive ticks --wait 1m", 0, {"later"});

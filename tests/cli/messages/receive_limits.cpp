@@ -18,11 +18,9 @@ using namespace cmq::support;
 using namespace std::chrono_literals;
 
 /// A broker that has `messages` in the queue "q", and limits the messages per second.
-class LimitedBroker {
+class LimitedBroker : public Command {
 public:
     LimitedBroker(int messages, int per_second) {
-        options_.environment = {{"HOME", home_.path()}};
-        options_.directory = home_.path();
         REQUIRE(cmq({"init", "broker"}).status == 0);
         start(0);
         REQUIRE(cmq({"queue", "create", "q", "--visibility-timeout", "1h"}).status == 0);
@@ -31,13 +29,6 @@ public:
         REQUIRE(broker_->finish().status == 0);
         start(per_second);
     }
-
-    Outcome cmq(std::vector<std::string> words, const std::string& input = {}) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, options_, input);
-    }
-    const ProcessOptions& options() const { return options_; }
-    const std::filesystem::path& home() const { return home_.path(); }
 
     /// Returns the numbers of ready and of in-flight messages.
     std::pair<int, int> counts() const {
@@ -53,43 +44,36 @@ public:
 
 private:
     void start(int per_second) {
-        std::ofstream(home() / "broker/cmq.yaml")
+        std::ofstream(directory() / "broker/cmq.yaml")
             << "http_port: 0\nkeys: keys.yaml\nlimits: {messages_per_second: " << per_second
             << "}\n";
         broker_ = std::make_unique<Process>(
             std::vector<std::string>{cmq_binary(), "serve", "--config", "broker/cmq.yaml",
                                      "--print-env"},
-            ProcessOptions{.environment = {{"HOME", home()}}, .directory = home()});
+            ProcessOptions{.environment = {{"HOME", directory()}}, .directory = directory()});
         const auto line = broker_->read_line();
         const auto begin = line.find("http://");
         REQUIRE_MESSAGE(begin != line.npos, line);
-        auto id = read_file(home() / "broker/identity/secret_id");
+        auto id = read_file(directory() / "broker/identity/secret_id");
         id.pop_back();
-        options_.environment["CMQ_ENDPOINT"] = line.substr(begin, line.find('\'', begin) - begin);
-        options_.environment["CMQ_SECRET_ID"] = id;
-        options_.environment["CMQ_SECRET_KEY_FILE"] = home() / "broker/identity/secret_key";
+        environment()["CMQ_ENDPOINT"] = line.substr(begin, line.find('\'', begin) - begin);
+        environment()["CMQ_SECRET_ID"] = id;
+        environment()["CMQ_SECRET_KEY_FILE"] = directory() / "broker/identity/secret_key";
     }
 
-    TemporaryDirectory home_;
-    ProcessOptions options_;
     std::unique_ptr<Process> broker_;
 };
 
-struct Steered {
-    Broker broker;
-
-    std::string cmq(const std::vector<std::string>& words, const std::string& input = {}) const {
-        return good(broker.cmq(words, input)).out;
-    }
+struct Steered : Broker {
     std::string show(const std::string& name, const std::string& pattern) const {
-        return cmq(
+        return out(
             {has(name, ".") ? "subscription" : "queue", "show", name, "-o", "template=" + pattern});
     }
     std::string top() const {
-        return cmq({"top", "--count", "1", "--interval", "100ms", "-o", "table"});
+        return out({"top", "--count", "1", "--interval", "100ms", "-o", "table"});
     }
     std::string take(const std::string& name) const {
-        return broker.cmq({"receive", name, "--count", "9"}).out;
+        return cmq({"receive", name, "--count", "9"}).out;
     }
 };
 
@@ -118,91 +102,91 @@ TEST_SUITE("cli") {
 
     SCENARIO("a paused queue takes sends, says that it is paused, and lets receives wait") {
         Steered site;
-        site.cmq({"queue", "create", "q"});
-        CHECK(site.cmq({"queue", "pause", "q"}) == "paused q\n");
-        site.cmq({"send", "q", "--lines"}, numbered_lines(2));
-        site.broker.kill();
-        site.broker.restart();
-        CHECK(site.broker.cmq({"receive", "q"}).status == 4);
-        CHECK(has(site.broker.cmq({"receive", "q", "--drain"}).err, "the queue is paused"));
+        site.out({"queue", "create", "q"});
+        CHECK(site.out({"queue", "pause", "q"}) == "paused q\n");
+        site.out({"send", "q", "--lines"}, numbered_lines(2));
+        site.kill();
+        site.restart();
+        CHECK(site.cmq({"receive", "q"}).status == 4);
+        CHECK(has(site.cmq({"receive", "q", "--drain"}).err, "the queue is paused"));
         CHECK(site.show("q", "{paused} {resumes_in} {ready}") == "true - 2\n");
-        CHECK(has(site.cmq({"queue", "list", "-o", "table"}), "paused"));
+        CHECK(has(site.out({"queue", "list", "-o", "table"}), "paused"));
         CHECK(has(site.top(), "paused"));
-        CHECK(has(site.broker.cmq({"doctor", "--idle", "0s"}).out, "cmq queue resume q"));
-        auto waiting = site.broker.start_cmq({"receive", "q", "--wait", "10m"});
-        site.cmq({"queue", "resume", "q"});
+        CHECK(has(site.cmq({"doctor", "--idle", "0s"}).out, "cmq queue resume q"));
+        auto waiting = site.start_cmq({"receive", "q", "--wait", "10m"});
+        site.out({"queue", "resume", "q"});
         CHECK(good(waiting->finish()).out == "1\n");
 
-        site.cmq({"clock", "freeze"});
-        site.cmq({"queue", "pause", "q", "--for", "10m"});
-        waiting = site.broker.start_cmq({"receive", "q", "--until-empty"});
-        site.cmq({"clock", "advance", "9m"});
+        site.out({"clock", "freeze"});
+        site.out({"queue", "pause", "q", "--for", "10m"});
+        waiting = site.start_cmq({"receive", "q", "--until-empty"});
+        site.out({"clock", "advance", "9m"});
         CHECK(site.show("q", "{resumes_in} {ready}") == "1m 1\n");
-        site.cmq({"clock", "advance", "1m"});
+        site.out({"clock", "advance", "1m"});
         CHECK(good(waiting->finish()).out == "2\n");
-        CHECK_FALSE(has(site.cmq({"queue", "list", "-o", "table"}), "paused"));
-        CHECK(site.broker.cmq({"queue", "pause", "missing"}).status == 3);
+        CHECK_FALSE(has(site.out({"queue", "list", "-o", "table"}), "paused"));
+        CHECK(site.cmq({"queue", "pause", "missing"}).status == 3);
     }
 
     SCENARIO("a queue's limits are shown, exported and removed, and a drain waits for them") {
         const Steered site;
-        site.cmq({"queue", "create", "q", "--rate", "1200/m", "--max-in-flight", "2",
+        site.out({"queue", "create", "q", "--rate", "1200/m", "--max-in-flight", "2",
                   "--visibility-timeout", "1h"});
         CHECK(site.show("q", "{rate} {max_in_flight}") == "20/s 2\n");
-        CHECK(has(site.cmq({"apply", "--export"}), "    max_in_flight: 2\n    rate: 20/s\n"));
-        CHECK(site.broker.cmq({"queue", "set", "q", "--rate", "1000001"}).status == 2);
-        site.cmq({"send", "q", "--lines"}, numbered_lines(26));
-        CHECK(site.cmq({"receive", "q", "--drain"}) == numbered_lines(26));
+        CHECK(has(site.out({"apply", "--export"}), "    max_in_flight: 2\n    rate: 20/s\n"));
+        CHECK(site.cmq({"queue", "set", "q", "--rate", "1000001"}).status == 2);
+        site.out({"send", "q", "--lines"}, numbered_lines(26));
+        CHECK(site.out({"receive", "q", "--drain"}) == numbered_lines(26));
 
-        site.cmq({"queue", "set", "q", "--rate", "0"});
-        site.cmq({"send", "q", "--lines"}, numbered_lines(3));
-        site.cmq({"receive", "q", "--count", "2", "--no-ack"});
-        CHECK(site.broker.cmq({"receive", "q"}).status == 4);
-        site.cmq({"queue", "set", "q", "--max-in-flight", "0"});
+        site.out({"queue", "set", "q", "--rate", "0"});
+        site.out({"send", "q", "--lines"}, numbered_lines(3));
+        site.out({"receive", "q", "--count", "2", "--no-ack"});
+        CHECK(site.cmq({"receive", "q"}).status == 4);
+        site.out({"queue", "set", "q", "--max-in-flight", "0"});
         CHECK(site.take("q") == "3\n");
         CHECK(site.show("q", "{rate} {max_in_flight}") == "- -\n");
 
-        site.cmq({"queue", "create", "other"});
-        site.cmq({"send", "other", "the last one is not followed by an hour's wait"});
-        site.cmq({"queue", "drain", "other", "q", "--rate", "1/h"});
+        site.out({"queue", "create", "other"});
+        site.out({"send", "other", "the last one is not followed by an hour's wait"});
+        site.out({"queue", "drain", "other", "q", "--rate", "1/h"});
     }
 
     SCENARIO("--burst says how many deliveries a rate allows at once") {
         Steered site;
-        site.cmq({"clock", "freeze"});
-        site.cmq({"queue", "create", "q", "--rate", "4", "--burst", "1"});
-        site.cmq({"topic", "create", "t"});
-        site.cmq({"subscribe", "t", "s", "--rate", "1/h", "--burst", "3"});
-        site.cmq({"send", "q", "--lines"}, numbered_lines(9));
-        site.cmq({"publish", "t", "--lines"}, numbered_lines(9));
+        site.out({"clock", "freeze"});
+        site.out({"queue", "create", "q", "--rate", "4", "--burst", "1"});
+        site.out({"topic", "create", "t"});
+        site.out({"subscribe", "t", "s", "--rate", "1/h", "--burst", "3"});
+        site.out({"send", "q", "--lines"}, numbered_lines(9));
+        site.out({"publish", "t", "--lines"}, numbered_lines(9));
         CHECK(site.take("q") == "1\n");
         CHECK(site.take("t.s") == "1\n2\n3\n");
-        site.cmq({"clock", "advance", "5h"});
+        site.out({"clock", "advance", "5h"});
         CHECK(site.take("q") == "2\n");
         CHECK(site.take("t.s") == "4\n5\n6\n");
-        site.cmq({"queue", "set", "q", "--burst", "0"});
+        site.out({"queue", "set", "q", "--burst", "0"});
         CHECK(site.take("q") == "3\n4\n5\n");
 
-        site.cmq({"queue", "set", "q", "--burst", "2"});
-        site.broker.stop();
-        site.broker.restart();
+        site.out({"queue", "set", "q", "--burst", "2"});
+        site.stop();
+        site.restart();
         CHECK(site.take("t.s").empty());
-        const auto exported = site.cmq({"apply", "--export"});
+        const auto exported = site.out({"apply", "--export"});
         for (const std::string name : {"q", "t.s"}) {
             const auto* noun = name == "q" ? "queue" : "subscription";
-            site.cmq({noun, "set", name, "--rate", "0"});
-            const auto refused = site.broker.cmq({noun, "set", name, "--burst", "2"});
+            site.out({noun, "set", name, "--rate", "0"});
+            const auto refused = site.cmq({noun, "set", name, "--burst", "2"});
             CHECK(refused.status == 2);
             CHECK_MESSAGE(has(refused.err, "--burst needs --rate"), refused.err);
             CHECK(site.show(name, "{burst}") == "-\n");
         }
         for (const auto* seed :
              {"queues: {a: {}, b: {burst: 2}}", "topics: {u: {subscriptions: {s: {burst: 2}}}}"}) {
-            const auto refused = site.broker.cmq({"apply", "-"}, seed);
+            const auto refused = site.cmq({"apply", "-"}, seed);
             CHECK_MESSAGE(has(refused.err, "burst needs rate"), refused.err);
             CHECK(refused.out.empty());
         }
-        site.cmq({"apply", "-"}, exported);
+        site.out({"apply", "-"}, exported);
         CHECK(site.show("q", "{burst}") + site.show("t.s", "{burst}") == "2\n3\n");
     }
 
@@ -210,48 +194,48 @@ TEST_SUITE("cli") {
         const Steered site;
         Process hook({python(), "tests/cli/hook.py"});
         const auto url = "http://127.0.0.1:" + hook.read_line() + "/good";
-        const auto& settings = site.broker.environment();
-        const auto key = site.broker.directory() / "key";
+        const auto& settings = site.environment();
+        const auto key = site.directory() / "key";
         std::ofstream(key) << settings.at("CMQ_SECRET_ID") << ':'
                            << read_file(settings.at("CMQ_SECRET_KEY_FILE"));
-        for (const auto* queue : {"near", "far"}) site.cmq({"queue", "create", queue});
-        site.cmq({"topic", "create", "t"});
-        site.cmq({"clock", "freeze"});
+        for (const auto* queue : {"near", "far"}) site.out({"queue", "create", queue});
+        site.out({"topic", "create", "t"});
+        site.out({"clock", "freeze"});
         const std::vector<std::vector<std::string>> kinds{
             {"pull"},
             {"queue", "--to", "queue:near"},
             {"web", "--to", url},
             {"function", "--to", "function:" + url, "--parallel", "4"},
-            {"stream", "--to", "cmq+" + site.broker.http() + "/far", "--secret-file", key}};
+            {"stream", "--to", "cmq+" + site.http() + "/far", "--secret-file", key}};
         for (auto words : kinds) {
             const auto name = words.front();
             words.insert(words.begin(), {"subscribe", "t", "--rate", "2"});
-            site.cmq(words);
-            site.cmq({"subscription", "pause", "t", name, "--for", "1h"});
+            site.out(words);
+            site.out({"subscription", "pause", "t", name, "--for", "1h"});
         }
         const auto await_delivered = [&](int each) {
             site.take("t.pull");
             await(std::to_string(each) + " delivered", [&] {
-                return count(site.cmq({"subscription", "list", "t", "-o", "template={delivered}"}),
+                return count(site.out({"subscription", "list", "t", "-o", "template={delivered}"}),
                              std::to_string(each)) == kinds.size();
             });
         };
-        site.cmq({"publish", "t", "--lines"}, numbered_lines(7));
-        CHECK(count(site.cmq({"subscription", "list", "t", "-o", "table"}), "paused") ==
+        site.out({"publish", "t", "--lines"}, numbered_lines(7));
+        CHECK(count(site.out({"subscription", "list", "t", "-o", "table"}), "paused") ==
               kinds.size());
         CHECK(count(site.top(), "paused") == kinds.size());
         CHECK(site.show("t.web", "{paused} {resumes_in} {rate}") == "true 1h 2/s\n");
         await_delivered(0);
-        site.cmq({"clock", "advance", "1h"});
+        site.out({"clock", "advance", "1h"});
         await_delivered(2);
-        site.cmq({"clock", "advance", "1s"});
+        site.out({"clock", "advance", "1s"});
         await_delivered(4);
         for (const auto& words : kinds) {
-            site.cmq({"queue", "pause", "t." + words.front()});
-            site.cmq({"subscription", "set", "t", words.front(), "--rate", "0"});
+            site.out({"queue", "pause", "t." + words.front()});
+            site.out({"subscription", "set", "t", words.front(), "--rate", "0"});
         }
         await_delivered(4);
-        for (const auto& words : kinds) site.cmq({"subscription", "resume", "t." + words.front()});
+        for (const auto& words : kinds) site.out({"subscription", "resume", "t." + words.front()});
         await_delivered(7);
         for (const auto* queue : {"near", "far"}) CHECK(site.take(queue) == numbered_lines(7));
     }
@@ -267,7 +251,7 @@ TEST_SUITE("cli") {
     SCENARIO("--follow says that nothing reads its output, and leaves the rest to others") {
         const LimitedBroker broker(20, 50);
         auto options = broker.options();
-        options.error_file = broker.home() / "errors";
+        options.error_file = broker.directory() / "errors";
         Process follower({cmq_binary(), "receive", "q", "--follow"}, options);
         await("the warning about unread output",
               [&] { return !read_file(*options.error_file).empty(); });

@@ -12,19 +12,10 @@ namespace {
 
 using Texts = std::vector<std::string>;
 
-struct Seeded {
-    TemporaryDirectory home;
-    Broker broker;
-
+struct Seeded : Broker {
     Outcome apply(const std::string& text, Texts options = {}) const {
-        options.insert(options.begin(), {"apply", home.write("seed.yaml", text).string()});
-        return broker.cmq(options);
-    }
-    /// Returns the output of a command that must succeed.
-    std::string out(const Texts& words) const {
-        const auto outcome = broker.cmq(words);
-        REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
-        return outcome.out;
+        options.insert(options.begin(), {"apply", home().write("seed.yaml", text).string()});
+        return cmq(options);
     }
 };
 
@@ -67,7 +58,7 @@ TEST_SUITE("cli") {
         CHECK(own.apply(text, variables).out == "created q\nsent 2 messages to q\n");
         const auto bodies = value + "\n${V} $V ${} ${1} q${Q\n";
         CHECK(own.out({"receive", "q", "--drain"}) == bodies);
-        Texts with{"with", "--seed", (own.home.path() / "seed.yaml").string()};
+        Texts with{"with", "--seed", (own.directory() / "seed.yaml").string()};
         with.insert(with.end(), variables.begin(), variables.end());
         with.insert(with.end(), {"--", cmq_binary(), "receive", "q", "--drain"});
         CHECK(own.out(with) == bodies);
@@ -91,7 +82,7 @@ TEST_SUITE("cli") {
 
     TEST_CASE("--defaults gives what a new broker would get from the file, and a hint names it") {
         const Seeded own, fresh;
-        const auto header = own.home.write("header", "X-Key: 1\n").string();
+        const auto header = own.home().write("header", "X-Key: 1\n").string();
         const std::string full = R"(
 queues:
   failed: {retention: 1m, max_message_size: 1KiB, trace: on, rate: 5/s, burst: 2, max_in_flight: 2}
@@ -112,7 +103,7 @@ topics:
   keys: {by_routing_key: true, subscriptions: {s: {}}}
   news: {subscriptions: {queued: {to: 'queue:b'}, web: {to: '${URL}'}}}
 schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
-        const auto url = "--var=URL=" + own.broker.http();
+        const auto url = "--var=URL=" + own.http();
         CHECK(own.apply(full, {url, "--var=F=" + header}).err == "");
         CHECK(own.apply(full, {url, "--var=F=" + header, "--defaults", "--diff"}).status == 0);
         CHECK(has(own.apply(bare, {url}).err, "--defaults resets"));
@@ -138,7 +129,7 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
         const auto before = own.out({"apply", "--export"});
         std::string crowd = "topics:\n  news:\n    subscriptions:\n";
         for (int at = 0; at <= 500; ++at) crowd += "      s" + std::to_string(at) + ": {}\n";
-        const auto key = own.home.write("key", "ID:SECRET\n").string();
+        const auto key = own.home().write("key", "ID:SECRET\n").string();
         struct Case {
             std::string text, said;
             int status = 2;
@@ -207,8 +198,8 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
 
         other.out({"queue", "set", "orders", "--max-queries", "3"});
         CHECK(other.apply(file, {"--diff"}).out == "~ queue orders\n    max_queries: 3 -> 2\n");
-        CHECK(other.broker.cmq({"queue", "create", "orders", "--max-queries", "2"}).status == 7);
-        CHECK(other.broker.cmq({"queue", "create", "q.fifo", "--max-queries", "2"}).status == 2);
+        CHECK(other.cmq({"queue", "create", "orders", "--max-queries", "2"}).status == 7);
+        CHECK(other.cmq({"queue", "create", "q.fifo", "--max-queries", "2"}).status == 2);
         REQUIRE(other.apply("schedules: {night: {every: 2d}}").status == 0);
         CHECK(has(other.out(list), "night orders every 2d go\n"));
         REQUIRE(other.apply(file).status == 0);
@@ -238,13 +229,11 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
     }
 
     TEST_CASE("an endpoint that the broker does not push to is found before anything is applied") {
-        const TemporaryDirectory home;
-        const ProcessOptions options{{{"HOME", home.path()}}, home.path()};
-        REQUIRE(run({cmq_binary(), "init", "."}, options).status == 0);
-        home.write("cmq.yaml", "http_port: 0\nkeys: keys.yaml\nlimits: {disk_reserve: 0}\n");
-        home.write("seed.yaml", with_subscription("to: 'http://127.0.0.1:1/hook'"));
-        const auto refused =
-            run({cmq_binary(), "serve", "--config", "cmq.yaml", "--seed", "seed.yaml"}, options);
+        const Command user;
+        REQUIRE(user.cmq({"init", "."}).status == 0);
+        user.home().write("cmq.yaml", "http_port: 0\nkeys: keys.yaml\nlimits: {disk_reserve: 0}\n");
+        user.home().write("seed.yaml", with_subscription("to: 'http://127.0.0.1:1/hook'"));
+        const auto refused = user.cmq({"serve", "--config", "cmq.yaml", "--seed", "seed.yaml"});
         CHECK(refused.status == 6);
         CHECK_MESSAGE(has(refused.err, "seed.yaml:2:33: this broker does not push"), refused.err);
         CHECK_FALSE(has(refused.err, "created fresh"));
@@ -259,7 +248,7 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
         own.out({"topic", "create", "last"});
         std::string page;
         await("a new metrics page", [&] {
-            page = run({tool("curl"), "-sf", own.broker.http() + "/metrics"}).out;
+            page = run({tool("curl"), "-sf", own.http() + "/metrics"}).out;
             REQUIRE(has(page, "{action=\"CreateTopic\",result=\"ok\"} "));
             return has(page, "{action=\"CreateTopic\",result=\"ok\"} 1\n");
         });

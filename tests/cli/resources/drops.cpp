@@ -21,18 +21,13 @@ using Words = std::vector<std::string>;
 
 namespace {
 
-struct Site {
-    Broker broker;
-
-    std::string cmq(const Words& words, const std::string& input = {}) const {
-        return good(broker.cmq(words, input)).out;
-    }
+struct Site : Broker {
     Json show(const std::string& name) const {
         const auto* noun = has(name, ".") ? "subscription" : "queue";
-        return Json::parse(cmq({noun, "show", name, "-o", "json"}));
+        return json({noun, "show", name});
     }
     std::string metrics() const {
-        return good(run({tool("curl"), "-sf", broker.http() + "/metrics"})).out;
+        return good(run({tool("curl"), "-sf", http() + "/metrics"})).out;
     }
 
     void expect_drops(const std::string& name, const std::string& reason, int count) const {
@@ -42,8 +37,7 @@ struct Site {
         const auto shown = show(name);
         CHECK(shown["dropped"] == count);
         CHECK(shown["dropped_by_reason"] == Json{{reason, count}});
-        CHECK(
-            has(broker.log(), "messages_dropped namespace=1 queue=" + name + " reason=" + reason));
+        CHECK(has(log(), "messages_dropped namespace=1 queue=" + name + " reason=" + reason));
     }
 };
 
@@ -52,23 +46,23 @@ struct Site {
 TEST_SUITE("cli") {
     SCENARIO("expired messages are counted, but deleted and purged ones are no drops") {
         Site site;
-        site.cmq({"queue", "create", "jobs", "--retention", "1h"});
-        site.cmq({"send", "jobs", "purged"});
-        site.cmq({"queue", "purge", "jobs", "--yes"});
-        site.cmq({"send", "jobs", "--lines"}, "deleted\na\nb\n");
-        site.cmq({"receive", "jobs"});
-        site.cmq({"topic", "create", "news"});
-        site.cmq({"subscribe", "news", "idle"});
-        site.cmq({"publish", "news", "unread"});
+        site.out({"queue", "create", "jobs", "--retention", "1h"});
+        site.out({"send", "jobs", "purged"});
+        site.out({"queue", "purge", "jobs", "--yes"});
+        site.out({"send", "jobs", "--lines"}, "deleted\na\nb\n");
+        site.out({"receive", "jobs"});
+        site.out({"topic", "create", "news"});
+        site.out({"subscribe", "news", "idle"});
+        site.out({"publish", "news", "unread"});
         CHECK(site.show("jobs")["dropped"] == 0);
         CHECK(has(site.metrics(), "cmq_messages_dropped_total{reason=\"retention\"} 0\n"));
 
-        auto options = site.broker.options();
-        const auto notes = site.broker.directory() / "events.err";
+        auto options = site.options();
+        const auto notes = site.directory() / "events.err";
         options.error_file = notes;
         Process events({cmq_binary(), "events", "--interval", "100ms", "-o", "ndjson"}, options);
         await("the first poll", [&] { return has(read_file(notes), "watching"); });
-        site.cmq({"clock", "advance", "25h"});
+        site.out({"clock", "advance", "25h"});
         std::set<std::string> seen;
         await("two drop events", [&] {
             if (const auto event = Json::parse(events.read_line()); event["event"] == "dropped")
@@ -81,45 +75,45 @@ TEST_SUITE("cli") {
         site.expect_drops("news.idle", "retention", 1);
         CHECK(has(site.metrics(), "cmq_messages_dropped_total{reason=\"retention\"} 3\n"));
 
-        site.broker.stop();
-        site.broker.restart();
+        site.stop();
+        site.restart();
         CHECK(site.show("jobs")["dropped_by_reason"] == Json{{"retention", 2}});
     }
 
     SCENARIO("each drop has its reason") {
         const Site site;
         RawServer server;
-        site.cmq({"queue", "create", "small", "--max-message-size", "1024"});
-        site.cmq({"topic", "create", "shop"});
-        site.cmq({"subscribe", "shop", "small", "--to", "queue:small"});
-        site.cmq({"subscribe", "shop", "web", "--to", server.url(), "--final-4xx", "on"});
-        site.cmq({"publish", "shop", std::string(2'000, 'x')});
+        site.out({"queue", "create", "small", "--max-message-size", "1024"});
+        site.out({"topic", "create", "shop"});
+        site.out({"subscribe", "shop", "small", "--to", "queue:small"});
+        site.out({"subscribe", "shop", "web", "--to", server.url(), "--final-4xx", "on"});
+        site.out({"publish", "shop", std::string(2'000, 'x')});
         auto connection = server.accept();
         CHECK(has(connection.read_request(), "xxx"));
         connection.write("HTTP/1.1 422 X\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
         site.expect_drops("shop.small", "size", 1);
         site.expect_drops("shop.web", "final_answer", 1);
 
-        site.cmq({"send", "small", "undecided", "--transaction"});
-        site.cmq({"clock", "advance", "8d"});
-        site.cmq({"clock", "advance", "8d"});
+        site.out({"send", "small", "undecided", "--transaction"});
+        site.out({"clock", "advance", "8d"});
+        site.out({"clock", "advance", "8d"});
         site.expect_drops("small", "undecided_transaction", 1);
     }
 
     SCENARIO("what SNS cannot deliver to a deleted queue is counted") {
         const Site site;
-        site.cmq({"queue", "create", "gone"});
-        site.cmq({"topic", "create", "shop"});
-        good(run({tool("curl"), "-sf", site.broker.http(), "-d", "Action=Subscribe&Protocol=sqs",
-                  "-d", "TopicArn=arn:aws:sns:us-east-1:000000000000:shop", "-d",
+        site.out({"queue", "create", "gone"});
+        site.out({"topic", "create", "shop"});
+        good(run({tool("curl"), "-sf", site.http(), "-d", "Action=Subscribe&Protocol=sqs", "-d",
+                  "TopicArn=arn:aws:sns:us-east-1:000000000000:shop", "-d",
                   "Endpoint=arn:aws:sqs:us-east-1:000000000000:gone"}));
         const auto subscriptions = [&] {
             return Json::parse(
-                site.cmq({"subscription", "list", "shop", "-o", "json"}))["subscriptions"];
+                site.out({"subscription", "list", "shop", "-o", "json"}))["subscriptions"];
         };
         const auto name = "shop." + subscriptions().at(0).value("subscription", "");
-        site.cmq({"queue", "delete", "gone", "--yes"});
-        site.cmq({"publish", "shop", "lost"});
+        site.out({"queue", "delete", "gone", "--yes"});
+        site.out({"publish", "shop", "lost"});
         site.expect_drops(name, "missing_target", 1);
     }
 

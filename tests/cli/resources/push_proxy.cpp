@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "net/tls/certificates.h"
 #include "tests/support/await.h"
+#include "tests/support/command.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/raw_server.h"
@@ -22,17 +23,15 @@ using Words = std::vector<std::string>;
 constexpr auto proxy_login = "me:hunter2";
 
 /// A broker with a configuration file, and a topic "t".
-class ProxiedBroker {
+class ProxiedBroker : public Command {
 public:
     ProxiedBroker() {
-        options_.environment["HOME"] = home.path();
-        options_.directory = home.path();
         good(cmq({"init", "broker"}));
-        home.write("broker/login", std::string(proxy_login) + '\n');
+        home().write("broker/login", std::string(proxy_login) + '\n');
     }
 
     void configure(const std::string& push) const {
-        home.write("broker/cmq.yaml", "http_port: 0\nkeys: keys.yaml\npush: {" + push + "}\n");
+        home().write("broker/cmq.yaml", "http_port: 0\nkeys: keys.yaml\npush: {" + push + "}\n");
     }
     /// Stops the broker first, if it runs.
     void start(const std::string& push) {
@@ -44,29 +43,21 @@ public:
         process_ = std::make_unique<Process>(
             Words{cmq_binary(), "serve", "--config", "broker/cmq.yaml", "--verbose", "--port-file",
                   "ports.json", "--ready-fd", std::to_string(ready.descriptor())},
-            ProcessOptions{.environment = {{"HOME", home.path()}},
-                           .directory = home.path(),
-                           .error_file = home.path() / "log",
+            ProcessOptions{.environment = {{"HOME", directory()}},
+                           .directory = directory(),
+                           .error_file = directory() / "log",
                            .inherited = ready.descriptor()});
         REQUIRE_MESSAGE(ready.wait(), log());
-        const auto ports = Json::parse(read_file(home.path() / "ports.json"));
-        options_.environment["CMQ_ENDPOINT"] = ports.at("endpoint");
-        options_.environment["CMQ_SECRET_ID"] = ports.at("secret_id");
-        options_.environment["CMQ_SECRET_KEY_FILE"] = ports.at("secret_key_file");
+        const auto ports = Json::parse(read_file(directory() / "ports.json"));
+        environment()["CMQ_ENDPOINT"] = ports.at("endpoint");
+        environment()["CMQ_SECRET_ID"] = ports.at("secret_id");
+        environment()["CMQ_SECRET_KEY_FILE"] = ports.at("secret_key_file");
         if (is_first) good(cmq({"topic", "create", "t"}));
     }
 
-    std::unique_ptr<Process> start_cmq(Words words) const {
-        words.insert(words.begin(), cmq_binary());
-        return std::make_unique<Process>(words, options_);
-    }
-    Outcome cmq(const Words& words) const { return start_cmq(words)->finish(); }
-    std::string log() const { return read_file(home.path() / "log"); }
-
-    TemporaryDirectory home;
+    std::string log() const { return read_file(directory() / "log"); }
 
 private:
-    ProcessOptions options_;
     std::unique_ptr<Process> process_;
 };
 
@@ -138,9 +129,9 @@ TEST_SUITE("cli") {
         REQUIRE(authority);
         const auto issued = cmq::net::issue_certificate(*authority, {"localhost"}, now);
         REQUIRE(issued);
-        const auto chain = broker.home.write("chain.pem", issued->certificate).string();
+        const auto chain = broker.home().write("chain.pem", issued->certificate).string();
         Process server(
-            {python(), "tests/cli/hook.py", chain, broker.home.write("key.pem", issued->key)});
+            {python(), "tests/cli/hook.py", chain, broker.home().write("key.pem", issued->key)});
         Process proxy({python(), "tests/cli/proxy.py"});
         const auto port = server.read_line();
         broker.start("private_networks: true, ca: " + chain +
@@ -165,7 +156,7 @@ TEST_SUITE("cli") {
     SCENARIO("proxy: a bad setting keeps the broker from starting, and is not quoted") {
         const ProxiedBroker broker;
         const RawServer proxy;
-        broker.home.write("broker/bare", "hunter2\n");
+        broker.home().write("broker/bare", "hunter2\n");
         const auto address = "127.0.0.1:" + std::to_string(proxy.port());
         const std::vector<std::pair<std::string, std::string>> cases{
             {"proxy: 'http://me:hunter2@" + address + "'", "belong in push.proxy_credentials_file"},

@@ -18,16 +18,11 @@ using Words = std::vector<std::string>;
 
 namespace {
 
-Json json_from(Words words) {
-    words.insert(words.end(), {"-o", "json"});
-    return Json::parse(good(words).out);
-}
-
 /// Returns what `subscription show` says once the value of `key` is `wanted`.
 Json shown_when(const std::string& subscription, const char* key, int wanted) {
     Json shown;
     await(subscription + ' ' + key, [&] {
-        shown = json_from({"subscription", "show", subscription});
+        shown = broker().json({"subscription", "show", subscription});
         return shown[key] == wanted;
     });
     return shown;
@@ -79,7 +74,7 @@ TEST_SUITE("cli") {
         CHECK(shown_when("shop.web", "delivered", 2)["waiting"] == 0);
 
         good({"subscription", "set", "shop.web", "--dead-letter", ""});
-        CHECK(json_from({"subscription", "show", "shop.web"})["max_receives"].is_null());
+        CHECK(broker().json({"subscription", "show", "shop.web"})["max_receives"].is_null());
         good({"queue", "delete", "rejected", "--yes"});
     }
 
@@ -119,7 +114,7 @@ TEST_SUITE("cli") {
         CHECK(first_dead_letter("unread")["dead_letter_from"] == "pulled.jobs");
         good({"queue", "redrive", "unread"});
         CHECK(good({"receive", "pulled.jobs"}).out == "job\n");
-        CHECK(json_from({"subscription", "show", "pulled.jobs"})["delivered"] == 1);
+        CHECK(broker().json({"subscription", "show", "pulled.jobs"})["delivered"] == 1);
     }
 
     SCENARIO("Retry-After postpones the next attempt, even if the response stalls after it") {
@@ -156,10 +151,10 @@ TEST_SUITE("cli") {
         answer_push(server, 503);
         shown_when("listed.web", "delivered", 1);
         await("the failure", [] {
-            return !json_from({"subscription", "show", "listed.web"})["failure"].is_null();
+            return !broker().json({"subscription", "show", "listed.web"})["failure"].is_null();
         });
 
-        const auto rows = json_from({"subscription", "list", "listed"})["subscriptions"];
+        const auto rows = broker().json({"subscription", "list", "listed"})["subscriptions"];
         CHECK(rows[0]["delivered"] == 3);
         CHECK(rows[0]["failure"].is_null());
         CHECK(rows[1]["waiting"] == 2);

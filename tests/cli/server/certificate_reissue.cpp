@@ -6,6 +6,7 @@
 #include "net/tls/certificates.h"
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
+#include "tests/support/command.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/text.h"
@@ -19,26 +20,22 @@ namespace {
 using Words = std::vector<std::string>;
 
 /// A home directory with a broker in `broker`.
-class Site {
+class Site : public Command {
 public:
-    fs::path file(const std::string& name) const { return home_.path() / "broker" / name; }
+    fs::path file(const std::string& name) const { return directory() / "broker" / name; }
 
-    Outcome cmq(Words words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, options());
-    }
     Outcome reissue(Words more) const {
         more.insert(more.begin(), {"certificate", "reissue", "broker"});
         return cmq(more);
     }
 
     void start(Words words) {
-        words.insert(words.begin(), {cmq_binary(), "serve", "--port", "0", "--print-env"});
-        broker_ = std::make_unique<Process>(words, options());
+        words.insert(words.begin(), {"serve", "--port", "0", "--print-env"});
+        broker_ = start_cmq(words);
         const auto line = broker_->read_line();
         REQUIRE_MESSAGE(has(line, "https://"), line);
         port_ = std::to_string(std::stoi(line.substr(line.rfind(':') + 1)));
-        fs::copy_file(file("identity/ca.pem"), home_.path() / "trusted.pem",
+        fs::copy_file(file("identity/ca.pem"), directory() / "trusted.pem",
                       fs::copy_options::skip_existing);
     }
     void stop() {
@@ -71,11 +68,6 @@ public:
     }
 
 private:
-    ProcessOptions options() const {
-        return {.environment = {{"HOME", home_.path()}}, .directory = home_.path()};
-    }
-
-    TemporaryDirectory home_;
     std::unique_ptr<Process> broker_;
     std::string port_;
 };

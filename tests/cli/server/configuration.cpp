@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "tests/support/broker.h"
+#include "tests/support/command.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/needs.h"
 #include "tests/support/sanitized.h"
@@ -18,26 +19,13 @@ namespace fs = std::filesystem;
 
 namespace {
 
-struct Home {
-    TemporaryDirectory directory;
-    std::map<std::string, std::string> environment{{"HOME", directory.path()}};
-
-    Outcome cmq(std::vector<std::string> words, const std::string& input = {}) const {
-        words.insert(words.begin(), cmq_binary());
-        ProcessOptions options;
-        options.environment = environment;
-        options.directory = directory.path();
-        return run(words, options, input);
-    }
-};
-
 bool is_private(const fs::path& file) {
     return (fs::status(file).permissions() & fs::perms{077}) == fs::perms::none;
 }
 
 /// A batch takes what many seconds allow: only a machine that is slower than that between two
 /// commands needs more than two of them.
-bool is_refused_at_last(const Home& home) {
+bool is_refused_at_last(const Command& home) {
     constexpr int tries_max = 20;
     for (int tries = 0; tries < tries_max; ++tries) {
         const auto sent =
@@ -50,7 +38,7 @@ bool is_refused_at_last(const Home& home) {
 }
 
 /// As a shell does with the lines that `serve --print-env` prints.
-void take_environment(Home& home, Process& broker, int lines) {
+void take_environment(Command& home, Process& broker, int lines) {
     const std::string begin = "export ";
     for (; lines > 0; --lines) {
         const auto line = broker.read_line();
@@ -58,7 +46,7 @@ void take_environment(Home& home, Process& broker, int lines) {
         const auto equals = line.find("='");
         REQUIRE(line.rfind(begin, 0) == 0);
         REQUIRE(equals != std::string::npos);
-        home.environment[line.substr(begin.size(), equals - begin.size())] =
+        home.environment()[line.substr(begin.size(), equals - begin.size())] =
             line.substr(equals + 2, line.size() - equals - 3);
     }
 }
@@ -68,14 +56,14 @@ void take_environment(Home& home, Process& broker, int lines) {
 TEST_SUITE("cli") {
     TEST_CASE("a context is remembered, used, shown without its secret, and checked") {
         Broker broker;
-        Home home;
+        Command home;
         auto added = broker.options();
-        added.environment["HOME"] = home.directory.path();
+        added.environment["HOME"] = home.directory();
         added.environment.erase("CMQ_SECRET_KEY_FILE");
         const auto key = read_file(broker.environment().at("CMQ_SECRET_KEY_FILE"));
         added.environment["CMQ_SECRET_KEY"] = key.substr(0, key.find('\n'));
         REQUIRE(run({cmq_binary(), "context", "add", "local"}, added).status == 0);
-        CHECK(is_private(home.directory.path() / ".config/cmq/contexts.yaml"));
+        CHECK(is_private(home.directory() / ".config/cmq/contexts.yaml"));
         CHECK(home.cmq({"queue", "create", "q"}).status == 0);
         CHECK(home.cmq({"context", "check"}).out.find("ok: https://") == 0);
         const auto secret = added.environment["CMQ_SECRET_KEY"];
@@ -84,7 +72,7 @@ TEST_SUITE("cli") {
         CHECK(home.cmq({"context", "show", "--reveal"}).out.find(secret) != std::string::npos);
         CHECK(home.cmq({"context", "list", "-o", "json"}).out.find("\"in_use\":true") !=
               std::string::npos);
-        home.environment["CMQ_SECRET_KEY"] = "of another broker";
+        home.environment()["CMQ_SECRET_KEY"] = "of another broker";
         const auto mixed = home.cmq({"queue", "list"});
         CHECK(mixed.status == 6);
         CHECK_MESSAGE(
@@ -93,8 +81,8 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("a new context takes nothing from the one in use, unless it is named") {
-        Home home;
-        const auto key = home.directory.write("key", "secret\n");
+        Command home;
+        const auto key = home.home().write("key", "secret\n");
         REQUIRE(home.cmq({"context", "add", "dev", "--endpoint", "https://dev:7800", "--ca-file",
                           "ca.pem", "--secret-id", "dev-id", "--secret-key-file", key.string()})
                     .status == 0);
@@ -107,7 +95,7 @@ TEST_SUITE("cli") {
         for (const auto& word : {std::string("--secret-id"), std::string("prod-id"),
                                  std::string("--secret-key-file"), key.string()})
             whole.push_back(word);
-        home.environment["CMQ_CONTEXT"] = "dev";
+        home.environment()["CMQ_CONTEXT"] = "dev";
         REQUIRE(home.cmq(whole).status == 0);
         CHECK(home.cmq({"context", "show", "prod", "-o", "template={endpoint} <{ca_file}>"}).out ==
               "https://x:7800 <>\n");
@@ -117,11 +105,9 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("health waits for a broker that has not said yet where it is") {
-        Home home;
-        Process waiting({cmq_binary(), "health", "--wait", "60s"},
-                        {.environment = home.environment, .directory = home.directory.path()});
-        Process broker({cmq_binary(), "serve", "--dev", "--port", "0"},
-                       {.environment = home.environment, .directory = home.directory.path()});
+        Command home;
+        Process waiting({cmq_binary(), "health", "--wait", "60s"}, home.options());
+        Process broker({cmq_binary(), "serve", "--dev", "--port", "0"}, home.options());
         CHECK(waiting.finish().status == 0);
         broker.signal(SIGTERM);
         CHECK(broker.finish().status == 0);
@@ -129,10 +115,10 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("a folder from elsewhere gets no message that the user's key signed") {
-        Home home;
+        Command home;
         FakeBroker stranger;
-        home.directory.write(".cmq.yaml", "endpoint: " + stranger.url() + "\n");
-        const auto key = home.directory.write("key", "secret\n");
+        home.home().write(".cmq.yaml", "endpoint: " + stranger.url() + "\n");
+        const auto key = home.home().write("key", "secret\n");
         REQUIRE(home.cmq({"context", "add", "mine", "--endpoint", "https://mine", "--secret-id",
                           "id", "--secret-key-file", key.string()})
                     .status == 0);
@@ -143,19 +129,19 @@ TEST_SUITE("cli") {
             CHECK(home.cmq({"context", "add", "new"}).status == 2);
         };
         refused();
-        home.environment["CMQ_SECRET_ID"] = "id";
-        home.environment["CMQ_SECRET_KEY"] = "secret";
+        home.environment()["CMQ_SECRET_ID"] = "id";
+        home.environment()["CMQ_SECRET_KEY"] = "secret";
         refused();
         CHECK(stranger.requests().empty());
         CHECK(home.cmq({"version"}).status == 0);
-        home.environment["CMQ_ENDPOINT"] = stranger.url();
+        home.environment()["CMQ_ENDPOINT"] = stranger.url();
         CHECK(home.cmq({"send", "q", "hello"}).err.find("10430") != std::string::npos);
         CHECK(stranger.requests().size() == 1);
     }
 
     TEST_CASE("a broker takes no keys from a directory that others may write, or that is theirs") {
-        Home home;
-        const auto data = home.directory.path() / "data";
+        Command home;
+        const auto data = home.directory() / "data";
         const auto serve = [&] {
             const auto refused =
                 home.cmq({"serve", "--dev", "--port", "0", "--data", data.string()});
@@ -172,26 +158,26 @@ TEST_SUITE("cli") {
         fs::permissions(data, fs::perms{0700});
         REQUIRE(::chown(data.c_str(), other, other) == 0);
         CHECK(serve().find("belongs to user 54321") != std::string::npos);
-        const auto contexts = home.directory.write(".config/cmq/contexts.yaml", "current: x\n");
+        const auto contexts = home.home().write(".config/cmq/contexts.yaml", "current: x\n");
         REQUIRE(::chown(contexts.c_str(), other, other) == 0);
         CHECK(home.cmq({"context", "list"}).err.find("belongs to user 54321") != std::string::npos);
     }
 
     TEST_CASE("under sudo root writes nothing into the home of the calling user") {
         need_root();
-        Home home;
-        REQUIRE(::chown(home.directory.path().c_str(), 54321, 54321) == 0);
-        home.environment["SUDO_UID"] = "54321";
+        Command home;
+        REQUIRE(::chown(home.directory().c_str(), 54321, 54321) == 0);
+        home.environment()["SUDO_UID"] = "54321";
         const auto serve = home.cmq({"serve", "--dev", "--port", "0"});
         CHECK(serve.status == 2);
         CHECK(serve.err.find("sudo -H") != std::string::npos);
-        CHECK(fs::is_empty(home.directory.path()));
+        CHECK(fs::is_empty(home.directory()));
     }
 
     TEST_CASE("explain says where each value comes from") {
-        Home home;
-        home.directory.write(".cmq.yaml", "endpoint: http://project\nsecret_id: from-project\n");
-        home.environment["CMQ_ENDPOINT"] = "http://variable";
+        Command home;
+        home.home().write(".cmq.yaml", "endpoint: http://project\nsecret_id: from-project\n");
+        home.environment()["CMQ_ENDPOINT"] = "http://variable";
         const auto explained = home.cmq({"config", "explain", "--ca-file", "ca.pem", "-o", "json"});
         REQUIRE(explained.status == 0);
         const auto settings = Json::parse(explained.out)["settings"];
@@ -199,30 +185,29 @@ TEST_SUITE("cli") {
         CHECK(settings[0]["value"] == "http://variable");
         CHECK(settings[0]["origin"] == "variable CMQ_ENDPOINT");
         CHECK(settings[1]["origin"] == "flag --ca-file");
-        CHECK(settings[2]["origin"] ==
-              (fs::canonical(home.directory.path()) / ".cmq.yaml:2").string());
+        CHECK(settings[2]["origin"] == (fs::canonical(home.directory()) / ".cmq.yaml:2").string());
         CHECK(settings[3]["origin"] == "flag --output");
         CHECK(settings[4]["origin"] == "default");
     }
 
     TEST_CASE("explain says what holds when nobody said anything") {
-        CHECK(Home().cmq({"config", "explain"}).out ==
+        CHECK(Command().cmq({"config", "explain"}).out ==
               "output\tplain\tdefault\ncolor\tauto\tdefault\n");
     }
 
     TEST_CASE("a form or color that there is not is an error that says where it stands") {
-        Home home;
-        home.environment["CMQ_OUTPUT"] = "xml";
+        Command home;
+        home.environment()["CMQ_OUTPUT"] = "xml";
         const auto variable = home.cmq({"version"});
         CHECK(variable.status == 2);
         CHECK(variable.out.empty());
         CHECK(variable.err.find("variable CMQ_OUTPUT: \"xml\"") != std::string::npos);
         CHECK(home.cmq({"version", "-o", "json"}).status == 0);
-        home.environment.erase("CMQ_OUTPUT");
-        home.environment["CMQ_COLOR"] = "xx";
+        home.environment().erase("CMQ_OUTPUT");
+        home.environment()["CMQ_COLOR"] = "xx";
         CHECK(home.cmq({"version"}).err.find("variable CMQ_COLOR: \"xx\"") != std::string::npos);
-        home.environment.erase("CMQ_COLOR");
-        home.directory.write(".cmq.yaml", "\noutput: jsno\n");
+        home.environment().erase("CMQ_COLOR");
+        home.home().write(".cmq.yaml", "\noutput: jsno\n");
         const auto file = home.cmq({"version"});
         CHECK(file.status == 2);
         CHECK(file.err.find(".cmq.yaml:2: \"jsno\"") != std::string::npos);
@@ -230,25 +215,25 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("a form from further away becomes the nearest that the command has") {
-        Home home;
-        home.environment["CMQ_OUTPUT"] = "ndjson";
+        Command home;
+        home.environment()["CMQ_OUTPUT"] = "ndjson";
         CHECK(home.cmq({"config", "explain"}).out.find("{\"version\":1,\"settings\":[") == 0);
-        home.environment["CMQ_OUTPUT"] = "raw";
+        home.environment()["CMQ_OUTPUT"] = "raw";
         CHECK(home.cmq({"help", "exit-codes"}).out.find("0\tdone\n") == 0);
         CHECK(home.cmq({"config", "explain", "-o", "ndjson"}).status == 2);
     }
 
     TEST_CASE("a wrong project file is named with line and column") {
-        Home home;
-        home.directory.write(".cmq.yaml", "endpoint: http://a\nendpoint: http://b\n");
+        Command home;
+        home.home().write(".cmq.yaml", "endpoint: http://a\nendpoint: http://b\n");
         const auto wrong = home.cmq({"queue", "list"});
         CHECK(wrong.status == 2);
         CHECK(wrong.err.find(".cmq.yaml:2:1: ") != std::string::npos);
     }
 
     TEST_CASE("contexts that are added at the same moment are all kept, and a link stays one") {
-        Home home;
-        const auto folder = home.directory.path() / ".config/cmq";
+        Command home;
+        const auto folder = home.directory() / ".config/cmq";
         std::filesystem::create_directories(folder);
         std::filesystem::create_symlink("real.yaml", folder / "contexts.yaml");
         std::vector<std::unique_ptr<Process>> all;
@@ -257,7 +242,7 @@ TEST_SUITE("cli") {
                 std::vector<std::string>{cmq_binary(), "context", "add",
                                          "c" + std::to_string(number), "--endpoint", "http://a",
                                          "--secret-id", "AKID", "--secret-key-file", "/key"},
-                ProcessOptions{.environment = home.environment}));
+                ProcessOptions{.environment = home.environment()}));
         for (const auto& one : all) CHECK(one->finish().status == 0);
         const auto listed = home.cmq({"context", "list", "-o", "plain"}).out;
         CHECK(std::ranges::count(listed, '\n') == 12);
@@ -267,25 +252,24 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("a working directory that was removed is no reason to abort") {
-        Home home;
-        const auto added =
-            run({"/bin/sh", "-c",
-                 "mkdir gone && cd gone && rmdir ../gone && " + cmq_binary() +
-                     " context add a --endpoint http://a --secret-id AKID "
-                     "--secret-key-file key"},
-                {.environment = home.environment, .directory = home.directory.path()});
+        Command home;
+        const auto added = run({"/bin/sh", "-c",
+                                "mkdir gone && cd gone && rmdir ../gone && " + cmq_binary() +
+                                    " context add a --endpoint http://a --secret-id AKID "
+                                    "--secret-key-file key"},
+                               home.options());
         CHECK_MESSAGE(added.status == 0, added.err);
     }
 
     TEST_CASE("where init listens is a name in its certificate") {
-        Home home;
+        Command home;
         REQUIRE(home.cmq({"init", "broker", "--listen", "127.0.0.2"}).status == 0);
         Process broker(
-            {cmq_binary(), "serve", "--config",
-             (home.directory.path() / "broker/cmq.yaml").string(), "--port", "0", "--print-env"},
-            {.environment = home.environment});
+            {cmq_binary(), "serve", "--config", (home.directory() / "broker/cmq.yaml").string(),
+             "--port", "0", "--print-env"},
+            {.environment = home.environment()});
         take_environment(home, broker, 4);
-        CHECK(home.environment.at("CMQ_ENDPOINT").find("https://127.0.0.2:") == 0);
+        CHECK(home.environment().at("CMQ_ENDPOINT").find("https://127.0.0.2:") == 0);
         CHECK(home.cmq({"health", "--wait", "10s"}).status == 0);
         broker.signal(SIGTERM);
         CHECK(broker.finish().status == 0);
@@ -301,7 +285,7 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("init writes a configuration that serves, and obeys what is added to it") {
-        Home home;
+        Command home;
         const auto made = home.cmq({"init", "broker", "--name", "cmq.example.org"});
         REQUIRE(made.status == 0);
         CHECK(home.cmq({"init", "broker"}).status == 7);
@@ -310,10 +294,10 @@ TEST_SUITE("cli") {
         REQUIRE(command != std::string::npos);
         const auto begin = command + std::string("cmq").size();
         const auto words = made.err.substr(begin, made.err.find('\n', begin) - begin);
-        CHECK(run({"/bin/sh", "-c", cmq_binary() + words}, {.environment = home.environment})
+        CHECK(run({"/bin/sh", "-c", cmq_binary() + words}, {.environment = home.environment()})
                   .status == 0);
         CHECK(home.cmq({"context", "list"}).out.find("broker") != std::string::npos);
-        const auto folder = home.directory.path() / "broker";
+        const auto folder = home.directory() / "broker";
         for (const auto* secret : {"cmq.yaml", "keys.yaml", "identity/key.pem",
                                    "identity/ca_key.pem", "identity/secret_key"}) {
             CAPTURE(secret);
@@ -325,7 +309,7 @@ TEST_SUITE("cli") {
         std::ofstream(folder / "cmq.yaml") << text;
         Process broker({cmq_binary(), "serve", "--config", (folder / "cmq.yaml").string(), "--port",
                         "0", "--print-env"},
-                       {.environment = home.environment});
+                       {.environment = home.environment()});
         take_environment(home, broker, 4);
         CHECK(home.cmq({"health", "--wait", "10s"}).status == 0);
         CHECK(home.cmq({"queue", "create", "q"}).status == 0);
@@ -335,18 +319,18 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("serve with a relative configuration tells its clients whole paths and the key") {
-        Home home;
+        Command home;
         REQUIRE(home.cmq({"init", "broker"}).status == 0);
-        const auto folder = fs::canonical(home.directory.path()) / "broker";
+        const auto folder = fs::canonical(home.directory()) / "broker";
         Process broker({cmq_binary(), "serve", "--config", "broker/cmq.yaml", "--port", "0",
                         "--print-env", "--port-file", "ports.json"},
-                       {.environment = home.environment, .directory = home.directory.path()});
+                       home.options());
         take_environment(home, broker, 4);
-        CHECK(home.environment["CMQ_SECRET_KEY_FILE"] == folder / "identity/secret_key");
-        const auto ports = Json::parse(read_file(home.directory.path() / "ports.json"));
+        CHECK(home.environment()["CMQ_SECRET_KEY_FILE"] == folder / "identity/secret_key");
+        const auto ports = Json::parse(read_file(home.directory() / "ports.json"));
         CHECK(ports["ca_file"] == (folder / "identity/ca.pem").string());
         CHECK(ports["secret_key_file"] == (folder / "identity/secret_key").string());
-        CHECK(ports["secret_id"] == home.environment["CMQ_SECRET_ID"]);
+        CHECK(ports["secret_id"] == home.environment()["CMQ_SECRET_ID"]);
         CHECK_FALSE(ports.contains("http"));  // the configuration has it off
         CHECK(home.cmq({"health", "--wait", "10s"}).status == 0);
         CHECK(home.cmq({"queue", "create", "q"}).status == 0);
@@ -355,28 +339,28 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("serve with free ports creates a data directory that does not exist") {
-        Home home;
+        Command home;
         REQUIRE(home.cmq({"init", "broker"}).status == 0);
         Process broker({cmq_binary(), "serve", "--config", "broker/cmq.yaml", "--port", "0",
                         "--data", "new/data", "--print-env"},
-                       {.environment = home.environment, .directory = home.directory.path()});
+                       home.options());
         take_environment(home, broker, 4);
         CHECK(home.cmq({"queue", "create", "q"}).status == 0);
-        CHECK(is_private(home.directory.path() / "new/data"));
+        CHECK(is_private(home.directory() / "new/data"));
         broker.signal(SIGTERM);
         CHECK(broker.finish().status == 0);
     }
 
     TEST_CASE("a secret that is in no file of its own is not told, and its variable not printed") {
-        Home home;
+        Command home;
         REQUIRE(home.cmq({"init", "broker"}).status == 0);
-        const auto folder = home.directory.path() / "broker";
+        const auto folder = home.directory() / "broker";
         std::ofstream(folder / "keys.yaml") << "keys:\n  - {id: one, secret_key: hidden-word}\n";
         Process broker(
             {cmq_binary(), "serve", "--config", "broker/cmq.yaml", "--port", "0", "--print-env"},
-            {.environment = home.environment, .directory = home.directory.path()});
+            home.options());
         take_environment(home, broker, 3);
-        CHECK(home.environment["CMQ_SECRET_ID"] == "one");
+        CHECK(home.environment()["CMQ_SECRET_ID"] == "one");
         broker.signal(SIGTERM);
         const auto ended = broker.finish();
         CHECK(ended.out.empty());
@@ -384,9 +368,9 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("a wrong cmq.yaml does not serve, and says where it is wrong") {
-        Home home;
+        Command home;
         REQUIRE(home.cmq({"init", "broker"}).status == 0);
-        const auto file = home.directory.path() / "broker/cmq.yaml";
+        const auto file = home.directory() / "broker/cmq.yaml";
         std::ofstream(file, std::ios::app) << "\nloopz: 3\n";
         const auto refused = home.cmq({"serve", "--config", file.string()});
         CHECK(refused.status == 2);
@@ -410,9 +394,9 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("no context is removed or used by an empty name") {
-        Home home;
-        home.directory.write(".config/cmq/contexts.yaml",
-                             "current: dev\ncontexts:\n  dev: {endpoint: \"https://mine\"}\n");
+        Command home;
+        home.home().write(".config/cmq/contexts.yaml",
+                          "current: dev\ncontexts:\n  dev: {endpoint: \"https://mine\"}\n");
         for (const auto* verb : {"remove", "use"}) {
             const auto refused = home.cmq({"context", verb, ""});
             CHECK(refused.status == 3);
@@ -423,9 +407,9 @@ TEST_SUITE("cli") {
 
     TEST_CASE("a context that cannot be written leaves nothing behind") {
         skip_if(is_sanitized, "a sanitizer may write a file at the start; run make test-all");
-        Home home;
-        const auto folder = home.directory.write(".config/cmq/contexts.yaml", "").parent_path();
-        auto options = ProcessOptions{.environment = home.environment};
+        Command home;
+        const auto folder = home.home().write(".config/cmq/contexts.yaml", "").parent_path();
+        auto options = ProcessOptions{.environment = home.environment()};
         const auto added = run({"/bin/sh", "-c",
                                 "ulimit -f 0; CMQ_SECRET_KEY=key exec \"$0\" context add one "
                                 "--endpoint https://mine --secret-id me",

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "tests/support/await.h"
+#include "tests/support/command.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
@@ -23,14 +24,13 @@ using Environment = std::map<std::string, std::string>;
 constexpr unsigned user = 54321;  // has no account
 
 /// A volume, and what a container is told.
-struct Container {
-    TemporaryDirectory directory;
-    fs::path data = directory.path() / "data";
-    Environment environment{{"CMQ_DEV", "true"}, {"CMQ_DATA", data}, {"CMQ_PORT", "0"}};
+struct Container : Command {
+    fs::path data = directory() / "data";
 
-    Container() {
+    Container() : Command(ProcessOptions{}) {
+        environment() = {{"CMQ_DEV", "true"}, {"CMQ_DATA", data}, {"CMQ_PORT", "0"}};
         fs::create_directory(data);
-        fs::permissions(directory.path(), fs::perms{0755});
+        fs::permissions(directory(), fs::perms{0755});
     }
 
     /// Without privileges; only root can make itself another user.
@@ -51,11 +51,6 @@ struct Container {
                   "-ec",           prepare + "\nexec \"$0\" \"$@\""};
         all.insert(all.end(), words.begin(), words.end());
         return all;
-    }
-
-    Outcome cmq(Words words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, {.environment = environment});
     }
 };
 
@@ -85,11 +80,11 @@ TEST_SUITE("cli") {
     SCENARIO("an ordinary user without a home directory gets a broker, and is told how to use it") {
         Container container;
         if (::geteuid() == 0) REQUIRE(::chown(container.data.c_str(), user, user) == 0);
-        WHEN("HOME is the root directory") { container.environment["HOME"] = "/"; }
+        WHEN("HOME is the root directory") { container.environment()["HOME"] = "/"; }
         WHEN("HOME is not set") {}
         Process broker(Container::as_user({cmq_binary(), "serve", "--print-env"}),
-                       {.environment = container.environment});
-        take_environment(container.environment, broker);
+                       container.options());
+        take_environment(container.environment(), broker);
         CHECK(container.cmq({"queue", "create", "orders"}).status == 0);
         broker.signal(SIGTERM);
         const auto ended = broker.finish();
@@ -105,8 +100,7 @@ TEST_SUITE("cli") {
     SCENARIO("a data directory of somebody else is named with its owner and what to do") {
         need_root();  // nobody else can give files away
         const Container container;
-        const auto refused = run(Container::as_user({cmq_binary(), "serve"}),
-                                 {.environment = container.environment});
+        const auto refused = run(Container::as_user({cmq_binary(), "serve"}), container.options());
         CHECK(refused.status == 1);
         CHECK_MESSAGE(
             has(refused.err, container.data.string() + " belongs to root and this runs as "
@@ -121,7 +115,7 @@ TEST_SUITE("cli") {
                  0,
              "user and mount namespaces");
         Container container;
-        container.environment["HOME"] = "/new";
+        container.environment()["HOME"] = "/new";
         const auto volume = container.data.string();
         Process broker(
             Container::apart("hostname first\n"
@@ -129,15 +123,15 @@ TEST_SUITE("cli") {
                              "mount --bind " +
                                  volume + ' ' + volume + "\n" + "mount -o remount,ro,bind /",
                              {cmq_binary(), "serve", "--print-env"}),
-            {.environment = container.environment});
-        auto clients = container.environment;
+            container.options());
+        auto clients = container.environment();
         take_environment(clients, broker);
         const auto created =
             run({cmq_binary(), "queue", "create", "orders"}, {.environment = clients});
         CHECK_MESSAGE(created.status == 0, created.err);
 
-        const auto second = run(Container::apart("hostname second", {cmq_binary(), "serve"}),
-                                {.environment = container.environment});
+        const auto second =
+            run(Container::apart("hostname second", {cmq_binary(), "serve"}), container.options());
         CHECK(second.status == 9);
         CHECK_MESSAGE(has(second.err, "in use by process 1 of first"), second.err);
 
@@ -157,21 +151,21 @@ TEST_SUITE("cli") {
                                                      {"CMQ_PORT_7800_TCP", "tcp://10.0.0.1:7800"},
                                                      {"CMQ_SERVICE_HOST", "10.0.0.1"},
                                                      {"CMQ_SERVICE_PORT", "7800"}})
-            container.environment[name] = value;
-        container.environment["CMQ_LISTEN"] = "nowhere";  // so that the ports do not matter
+            container.environment()[name] = value;
+        container.environment()["CMQ_LISTEN"] = "nowhere";  // so that the ports do not matter
         const auto refused = container.cmq({"serve"});
         CHECK(refused.status == 2);
         CHECK_MESSAGE(has(refused.err, "\"nowhere\" is not an address to listen on"), refused.err);
-        container.environment["CMQ_PORT"] = "http";
+        container.environment()["CMQ_PORT"] = "http";
         CHECK(has(container.cmq({"serve"}).err, "CMQ_PORT: "));
     }
 
     SCENARIO("keys are read as Kubernetes mounts them") {
         Container container;
-        const auto folder = container.directory.path() / "broker";
+        const auto folder = container.directory() / "broker";
         REQUIRE(container.cmq({"init", folder.string()}).status == 0);
         // Versions of a secret are directories; links point into the present one.
-        const auto mounted = container.directory.path() / "secret";
+        const auto mounted = container.directory() / "secret";
         fs::create_directories(mounted / "..version");
         fs::create_symlink("..version", mounted / "..data");
         fs::copy(folder / "identity/secret_key", mounted / "..version/key");
@@ -194,10 +188,10 @@ TEST_SUITE("cli") {
         auto words = Container::as_user({cmq_binary(), "serve", "--print-env"});
         const auto groups = std::ranges::find(words, "--clear-groups");
         if (groups != words.end()) *groups = "--groups=" + std::to_string(user);
-        container.environment = {{"CMQ_CONFIG", folder / "cmq.yaml"}, {"CMQ_PORT", "0"}};
-        Process broker(words, {.environment = container.environment});
-        take_environment(container.environment, broker);
-        CHECK(container.environment["CMQ_SECRET_ID"] == "mounted");
+        container.environment() = {{"CMQ_CONFIG", folder / "cmq.yaml"}, {"CMQ_PORT", "0"}};
+        Process broker(words, container.options());
+        take_environment(container.environment(), broker);
+        CHECK(container.environment()["CMQ_SECRET_ID"] == "mounted");
         const auto created = container.cmq({"queue", "create", "orders"});
         CHECK_MESSAGE(created.status == 0, created.err);
         broker.signal(SIGTERM);

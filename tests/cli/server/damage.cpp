@@ -539,9 +539,8 @@ TEST_SUITE("cli") {
     SCENARIO("a second broker on the same directory names the first") {
         Broker broker;
         const auto second =
-            run({cmq_binary(), "serve", "--dev", "--data", (broker.directory() / "data").string(),
-                 "--port", "0", "--port-file", (broker.directory() / "p").string()},
-                broker.options());
+            broker.cmq({"serve", "--dev", "--data", (broker.directory() / "data").string(),
+                        "--port", "0", "--port-file", (broker.directory() / "p").string()});
         CHECK(second.status == 9);
         CHECK_MESSAGE(second.err.find("in use by process") != std::string::npos, second.err);
         const auto advice = "cmq stop --data " + broker.data().string() + ")";

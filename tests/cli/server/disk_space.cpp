@@ -61,7 +61,7 @@ std::string repeated(const std::string& line, int times) {
 struct Unequal {
     explicit Unequal(std::size_t large, const std::string& copies = "in-sync")
         : nodes(places(large, copies)) {
-        good(command({"queue", "create", "orders", "--rewind", "0"}));
+        good(nodes.cmq({"queue", "create", "orders", "--rewind", "0"}));
     }
     std::vector<cmq::chaos::Place> places(std::size_t large, const std::string& copies) const {
         auto all = cmq::chaos::steady_places();
@@ -70,13 +70,9 @@ struct Unequal {
         all[2].data = third.path() / "data";
         return all;
     }
-    Outcome command(std::vector<std::string> words, const std::string& input = {}) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, {.environment = nodes.environment()}, input);
-    }
     Outcome send(int megabytes) const {
-        return command({"send", "orders", "--lines"},
-                       repeated(std::string(50'000, 'x'), 20 * megabytes));
+        return nodes.cmq({"send", "orders", "--lines"},
+                         repeated(std::string(50'000, 'x'), 20 * megabytes));
     }
 
     SmallDisk second{small_megabytes}, third{small_megabytes};
@@ -209,12 +205,12 @@ TEST_SUITE("cli") {
         nodes.start(2);
         const OnCall person{{.environment = nodes.environment()}};
         person.follow("node-behind");
-        good(cluster.command({"queue", "purge", "orders", "--yes"}));
+        good(cluster.nodes.cmq({"queue", "purge", "orders", "--yes"}));
         person.await_end("node-behind");
         nodes.await("free space", [&] { return free_megabytes(cluster.third) >= 16; });
         nodes.await_in_sync();
         nodes.stop(2);
-        good(cluster.command({"verify", nodes.data(2).string()}));
+        good(cluster.nodes.cmq({"verify", nodes.data(2).string()}));
     }
 
     SCENARIO("a follower that fetches more than its disk holds keeps room for a start") {
@@ -293,7 +289,7 @@ TEST_SUITE("cli") {
               },
               {.pause_max = {}});
         CHECK_MESSAGE(says(sent, "too few replicas have disk space"), sent.err);
-        good(cluster.command({"queue", "purge", "orders", "--yes"}));
+        good(cluster.nodes.cmq({"queue", "purge", "orders", "--yes"}));
         cluster.nodes.await("a send", [&] { return cluster.send(1).status == 0; });
     }
 
@@ -370,14 +366,11 @@ TEST_SUITE("cli") {
         cmq::chaos::Place place;
         place.environment = disk.environment();
         const cmq::chaos::Nodes lone({place});
-        ProcessOptions options;
-        options.environment = lone.environment();
         const std::string body(900'000, 'x');
-        const auto send = [&] { return run({cmq_binary(), "send", "orders", "-"}, options, body); };
-        REQUIRE(run({cmq_binary(), "queue", "create", "orders", "--max-message-size", "1MiB",
-                     "--rewind", "0"},
-                    options)
-                    .status == 0);
+        const auto send = [&] { return lone.cmq({"send", "orders", "-"}, body); };
+        REQUIRE(
+            lone.cmq({"queue", "create", "orders", "--max-message-size", "1MiB", "--rewind", "0"})
+                .status == 0);
         disk.fill();
         auto patient = lone.broker();
         patient.answer_time = 60s;

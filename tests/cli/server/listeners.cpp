@@ -96,15 +96,15 @@ private:
 };
 
 /// A broker that may have few files open.
-class PoorBroker {
+class PoorBroker : public Command {
 public:
-    explicit PoorBroker(int files) {
+    explicit PoorBroker(int files) : Command(ProcessOptions{}) {
         Readiness ready;
-        const auto data = (home_.path() / "data").string();
-        const auto ports = home_.path() / "ports.json";
-        ProcessOptions options{.environment = {{"HOME", home_.path()}}};
+        const auto data = (directory() / "data").string();
+        const auto ports = directory() / "ports.json";
+        ProcessOptions options{.environment = {{"HOME", directory()}}};
         options.inherited = ready.descriptor();
-        options.error_file = home_.path() / "log";
+        options.error_file = directory() / "log";
         process_ = std::make_unique<Process>(
             std::vector<std::string>{
                 "/bin/sh", "-c", "ulimit -n " + std::to_string(files) + "; exec \"$0\" \"$@\"",
@@ -114,22 +114,16 @@ public:
         REQUIRE_MESSAGE(ready.wait(), log());
         const auto said = nlohmann::json::parse(read_file(ports));
         http_ = said.at("http").get<std::uint16_t>();
-        clients_.environment = {{"HOME", home_.path()},
-                                {"CMQ_ENDPOINT", said.at("endpoint").get<std::string>()},
-                                {"CMQ_CA_FILE", said.at("ca_file").get<std::string>()},
-                                {"CMQ_SECRET_ID", said.at("secret_id").get<std::string>()},
-                                {"CMQ_SECRET_KEY_FILE", said.at("secret_key_file")}};
+        environment() = {{"HOME", directory()},
+                         {"CMQ_ENDPOINT", said.at("endpoint").get<std::string>()},
+                         {"CMQ_CA_FILE", said.at("ca_file").get<std::string>()},
+                         {"CMQ_SECRET_ID", said.at("secret_id").get<std::string>()},
+                         {"CMQ_SECRET_KEY_FILE", said.at("secret_key_file")}};
     }
-    Outcome cmq(std::vector<std::string> words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, clients_);
-    }
-    std::string log() const { return read_file(home_.path() / "log"); }
+    std::string log() const { return read_file(directory() / "log"); }
     RawClient knock() const { return RawClient(http_); }
 
 private:
-    TemporaryDirectory home_;
-    ProcessOptions clients_;
     std::uint16_t http_ = 0;
     std::unique_ptr<Process> process_;
 };

@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "tests/support/await.h"
+#include "tests/support/command.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/temporary.h"
@@ -17,10 +18,8 @@ namespace fs = std::filesystem;
 namespace {
 
 /// A home directory with a broker from `cmq init` in `broker`, and its context.
-class ProductionSite {
+class ProductionSite : public Command {
 public:
-    using Words = std::vector<std::string>;
-
     ProductionSite() { set_up(); }
 
     void set_up() {
@@ -30,23 +29,17 @@ public:
         start("broker");
     }
 
-    fs::path path(const std::string& name) const { return home_.path() / name; }
+    fs::path path(const std::string& name) const { return directory() / name; }
     std::string text(const std::string& name) const {
         std::ostringstream all;
         all << std::ifstream(path(name)).rdbuf();
         return all.str();
     }
 
-    Outcome cmq(Words words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, options());
-    }
-    Outcome shell(const std::string& line) const { return run({"/bin/sh", "-c", line}, options()); }
-    std::unique_ptr<Process> spawn(Words words, const std::string& log) const {
-        words.insert(words.begin(), cmq_binary());
+    std::unique_ptr<Process> spawn(const Words& words, const std::string& log) const {
         auto its = options();
         fs::remove(*(its.error_file = path(log)));
-        return std::make_unique<Process>(words, its);
+        return Command(its).start_cmq(words);
     }
 
     /// With `saves_context`, it takes the ports of its last start, and becomes the current context.
@@ -74,8 +67,7 @@ public:
         start(directory, false);
         const auto at = restored.err.find("cmq context add");
         REQUIRE(at != std::string::npos);
-        good(shell(cmq_binary() +
-                   restored.err.substr(at + 3, restored.err.find('\n', at) - at - 3)));
+        good(shell(restored.err.substr(at, restored.err.find('\n', at) - at)));
         good(cmq({"health", "--wait", "60s"}));
     }
 
@@ -89,11 +81,6 @@ public:
     }
 
 private:
-    ProcessOptions options() const {
-        return {.environment = {{"HOME", home_.path()}}, .directory = home_.path()};
-    }
-
-    TemporaryDirectory home_;
     std::unique_ptr<Process> broker_;
 };
 
@@ -191,8 +178,8 @@ TEST_SUITE("cli") {
         site.start("broker");
         auto id = site.text("broker/identity/secret_id");
         id.pop_back();
-        const auto as_owner = "export $(" + cmq_binary() +
-                              " key owner broker/data/identity/secrets.pem); " + cmq_binary();
+        const std::string as_owner =
+            "export $(cmq key owner broker/data/identity/secrets.pem); cmq";
         good(site.shell(as_owner + " key disable --yes " + id));
         const auto disabled = good(site.shell("date -u +%Y-%m-%dT%H:%M:%S.%3NZ")).out;
         await("a current copy", [&] { return site.text("copy/following") > disabled; });

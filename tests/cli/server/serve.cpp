@@ -18,6 +18,7 @@
 #include "net/tls/certificates.h"
 #include "net/tls/openssl.h"
 #include "tests/support/await.h"
+#include "tests/support/command.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
@@ -44,23 +45,16 @@ std::jthread knock_at(std::uint16_t port, const std::filesystem::path& ca_file) 
 using Words = std::vector<std::string>;
 
 /// A home directory, and development brokers that run there.
-struct Home {
-    TemporaryDirectory directory;
-    std::map<std::string, std::string> environment{{"HOME", directory.path()}};
-
-    std::string place(const std::string& name) const { return (directory.path() / name).string(); }
-    Outcome cmq(Words words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, {.environment = environment, .directory = directory.path()});
-    }
+struct Home : Command {
+    std::string place(const std::string& name) const { return (directory() / name).string(); }
     /// Ready when it returns; ends when it is destroyed. Its log is the file `data`.log.
     std::unique_ptr<Process> serve(const std::string& data, Words more = {}) const {
         Words words{cmq_binary(), "serve", "--dev",      "--data", place(data),
                     "--port",     "0",     "--ready-fd", "1"};
         words.insert(words.end(), more.begin(), more.end());
         auto broker =
-            std::make_unique<Process>(words, ProcessOptions{.environment = environment,
-                                                            .directory = directory.path(),
+            std::make_unique<Process>(words, ProcessOptions{.environment = environment(),
+                                                            .directory = directory(),
                                                             .error_file = place(data + ".log")});
         REQUIRE_MESSAGE(has(broker->read_line(), "READY"), log(data));
         return broker;
@@ -149,7 +143,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("a broker starts although the killed one before it has not quite ended") {
         const Home home;
-        const int lock = ::open(home.directory.write("data/lock", "").c_str(), O_RDWR | O_CLOEXEC);
+        const int lock = ::open(home.home().write("data/lock", "").c_str(), O_RDWR | O_CLOEXEC);
         REQUIRE(::flock(lock, LOCK_EX) == 0);
         const std::jthread ending([lock] {
             std::this_thread::sleep_for(50ms);
@@ -161,7 +155,7 @@ TEST_SUITE("cli") {
     SCENARIO("probes of the data directory's lock are not taken for its owner") {
         using Lock = cmq::cluster::DirectoryLock;
         const Home home;
-        const int probe = ::open(home.directory.write("data/lock", "").c_str(), O_RDWR | O_CLOEXEC);
+        const int probe = ::open(home.home().write("data/lock", "").c_str(), O_RDWR | O_CLOEXEC);
         REQUIRE(::flock(probe, LOCK_SH) == 0);
         CHECK(home.cmq({"stop", "--data", "data"}).status == 3);
         ::close(probe);
@@ -203,13 +197,13 @@ TEST_SUITE("cli") {
 
     SCENARIO("a chosen key signs requests") {
         Home home;
-        home.directory.write("key", "my-secret\n");
+        home.home().write("key", "my-secret\n");
         const auto broker = home.serve("data", {"--secret-id", "me", "--secret-key-file", "key"});
         CHECK(home.current("secret_id") == "me\n");
-        home.environment["CMQ_SECRET_ID"] = "me";
-        home.environment["CMQ_SECRET_KEY"] = "my-secret";
+        home.environment()["CMQ_SECRET_ID"] = "me";
+        home.environment()["CMQ_SECRET_KEY"] = "my-secret";
         CHECK(home.cmq({"queue", "create", "orders"}).status == 0);
-        home.environment["CMQ_SECRET_KEY"] = "another";
+        home.environment()["CMQ_SECRET_KEY"] = "another";
         CHECK(home.cmq({"queue", "list"}).status == 6);
         home.await_log("data", "detail=\"wrong signature or token");
         end(*broker);
@@ -235,8 +229,8 @@ TEST_SUITE("cli") {
         end(*second);
         end(*third);
 
-        home.directory.write(".config/cmq/contexts.yaml",
-                             "current: dev\ncontexts:\n  dev: {endpoint: \"https://mine\"}\n");
+        home.home().write(".config/cmq/contexts.yaml",
+                          "current: dev\ncontexts:\n  dev: {endpoint: \"https://mine\"}\n");
         end(*home.serve("three"));
         CHECK(home.current("endpoint") == "https://mine\n");
     }
@@ -307,16 +301,15 @@ TEST_SUITE("cli") {
             "mkfifo pipe; cat pipe & $0 serve --dev --data data --port 0 --background "
             "--port-file pipe && wait && test -p pipe && $0 stop --data data";
         const auto outcome =
-            run({"/bin/sh", "-c", script, std::filesystem::absolute(cmq_binary())},
-                {.environment = home.environment, .directory = home.directory.path()});
+            run({"/bin/sh", "-c", script, std::filesystem::absolute(cmq_binary())}, home.options());
         CHECK_MESSAGE(outcome.status == 0, outcome.err);
         CHECK_MESSAGE(has(outcome.out, "\"endpoint\":\"https://127.0.0.1:"), outcome.out);
     }
 
     SCENARIO("a port file is gone before a start, and a port is kept for the next one") {
         const Home home;
-        const auto ports = home.directory.write("ports.json", "{}");
-        home.directory.write("key", "");
+        const auto ports = home.home().write("ports.json", "{}");
+        home.home().write("key", "");
         CHECK(home.cmq({"serve", "--dev", "--data", "data", "--port-file", "ports.json",
                         "--secret-key-file", "key"})
                   .status == 2);
@@ -326,8 +319,7 @@ TEST_SUITE("cli") {
         for (const Words& more : {Words{"--port", port}, Words{}}) {
             Words words{cmq_binary(), "serve", "--dev", "--data", "data", "--print-env"};
             words.insert(words.end(), more.begin(), more.end());
-            Process broker(words,
-                           {.environment = home.environment, .directory = home.directory.path()});
+            Process broker(words, home.options());
             CHECK(has(broker.read_line(), "https://127.0.0.1:" + port));
             end(broker);
         }
@@ -336,11 +328,11 @@ TEST_SUITE("cli") {
     SCENARIO("a directory whose last start had no TLS port for TCP gets the usual one") {
         const Home home;
         const auto port = [](int more) { return std::to_string(given_port + more); };
-        std::filesystem::create_directory(home.directory.path() / "data");
+        std::filesystem::create_directory(home.directory() / "data");
         const auto four = port(0) + ' ' + port(1) + ' ' + port(3) + ' ' + port(2) + ' ';
-        const auto ports = home.directory.write("data/ports", four + "0\n");
+        const auto ports = home.home().write("data/ports", four + "0\n");
         Process broker({cmq_binary(), "serve", "--dev", "--data", "data", "--print-env"},
-                       {.environment = home.environment, .directory = home.directory.path()});
+                       home.options());
         CHECK(has(broker.read_line(), "https://127.0.0.1:" + port(0)));
         end(broker);
         CHECK(read_file(ports) == four + port(4) + '\n');
@@ -432,7 +424,7 @@ TEST_SUITE("cli") {
         const std::string show = "x509 -in certificate.pem -noout -subject -ext subjectAltName";
         const auto before = openssl(show);
         Process broker({cmq_binary(), "serve", "--config", home.place("cmq.yaml"), "--port", "0"},
-                       {.environment = home.environment, .error_file = home.place("broker.log")});
+                       {.environment = home.environment(), .error_file = home.place("broker.log")});
         home.await_log("broker", "certificate_renewed certificate=listener");
         CHECK(openssl(show) == before);
     }
@@ -440,10 +432,10 @@ TEST_SUITE("cli") {
     SCENARIO("SIGHUP says which changes wait for a restart") {
         const Home home;
         REQUIRE(home.cmq({"init", "broker"}).status == 0);
-        const auto file = home.directory.path() / "broker/cmq.yaml";
+        const auto file = home.directory() / "broker/cmq.yaml";
         Process broker(
             {cmq_binary(), "serve", "--config", file.string(), "--port", "0", "--print-env"},
-            {.environment = home.environment, .error_file = home.place("broker.log")});
+            {.environment = home.environment(), .error_file = home.place("broker.log")});
         for (int lines = 0; lines < 4; ++lines) broker.read_line();
         const auto before = read_file(file);
         std::ofstream(file) << before << "\nlops: 3\n";
@@ -508,8 +500,7 @@ TEST_SUITE("cli") {
         const auto script = "eval \"$(" + cmq_binary() +
                             " serve --dev --background --print-env --data ci --port 0)\" && " +
                             cmq_binary() + " stop";
-        const auto outcome = run({"/bin/sh", "-c", script}, {.environment = home.environment,
-                                                             .directory = home.directory.path()});
+        const auto outcome = run({"/bin/sh", "-c", script}, home.options());
         CHECK_MESSAGE(outcome.out == "stopped " + home.place("ci") + '\n',
                       outcome.out << outcome.err);
     }
@@ -519,7 +510,7 @@ TEST_SUITE("cli") {
         const Process stranger({"/bin/sleep", "1000"});
         const auto number = std::to_string(stranger.id());
         for (const auto& text : {number + '\n', std::string(), std::string("0\n"), "-" + number}) {
-            const auto file = home.directory.write("data/lock", text);
+            const auto file = home.home().write("data/lock", text);
             const int lock = ::open(file.c_str(), O_RDWR | O_CLOEXEC);
             REQUIRE(::flock(lock, LOCK_EX) == 0);  // as `cmq verify` does
             // In a group of its own: number 0 would stand for all of ours.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "tests/support/command.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
 #include "tests/support/text.h"
@@ -17,9 +18,9 @@ namespace {
 using Words = std::vector<std::string>;
 
 /// A user with a home directory, and a directory from mktemp. Stops the brokers in the end.
-struct User {
-    TemporaryDirectory home, temporary;
-    std::string lasting = home.path() / "data";
+struct User : Command {
+    TemporaryDirectory temporary;
+    std::string lasting = directory() / "data";
 
     User() = default;
     User(const User&) = delete;
@@ -33,13 +34,6 @@ struct User {
         }
     }
 
-    ProcessOptions options() const {
-        return {.environment = {{"HOME", home.path()}}, .directory = home.path()};
-    }
-    Outcome cmq(Words words) const {
-        words.insert(words.begin(), cmq_binary());
-        return run(words, options());
-    }
     static Words serving(const std::string& data, Words more) {
         more.insert(more.begin(), {cmq_binary(), "serve", "--dev", "--background", "--port", "0",
                                    "--data", data});
@@ -54,7 +48,7 @@ struct User {
         return cmq({"context", "list", "-o", "template={context} {in_use}"}).out;
     }
     std::string contexts_file() const {
-        return read_file(home.path() / ".config/cmq/contexts.yaml");
+        return read_file(directory() / ".config/cmq/contexts.yaml");
     }
 };
 
@@ -72,7 +66,7 @@ TEST_SUITE("cli") {
         CHECK(refused.status == 9);
         CHECK_MESSAGE(has(refused.err, "--if-not-running"), refused.err);
 
-        user.home.write("seed.yaml", "queues: {seeded: {messages: [once]}}\n");
+        user.home().write("seed.yaml", "queues: {seeded: {messages: [once]}}\n");
         for (int times = 0; times < 2; ++times) {
             const auto again =
                 user.serve(user.lasting, {"--if-not-running", "--print-env", "--queue", "orders",
@@ -83,7 +77,7 @@ TEST_SUITE("cli") {
         }
         CHECK(user.cmq({"queue", "list", "-o", "template={queue} {ready}"}).out ==
               "orders 0\nseeded 1\n");
-        CHECK(nlohmann::json::parse(read_file(user.home.path() / "ports.json"))["pid"] == broker);
+        CHECK(nlohmann::json::parse(read_file(user.directory() / "ports.json"))["pid"] == broker);
 
         const auto other = user.serve(user.lasting, {"--if-not-running", "--secret-id", "you"});
         CHECK_MESSAGE(has(other.err, "warning: --secret-id takes effect only"), other.err);
@@ -155,7 +149,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("a remote broker that is called dev stays while its files are not mounted") {
         const User user;
-        const auto away = user.home.path() / "share/identity";
+        const auto away = user.directory() / "share/identity";
         const auto added =
             user.cmq({"context", "add", "dev", "--use", "--endpoint", "https://cmq.example:7800",
                       "--ca-file", away / "ca.pem", "--secret-id", "me", "--secret-key-file",
