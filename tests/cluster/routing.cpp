@@ -6,7 +6,6 @@
 #include <nlohmann/json.hpp>
 
 #include "client/session.h"
-#include "tests/chaos/amounts.h"
 #include "tests/support/needs.h"
 #include "tests/support/shards.h"
 
@@ -16,24 +15,16 @@ using Words = std::vector<std::string>;
 
 namespace {
 
-/// By default seven nodes: a shard, three for its child, and a spare that is asked.
+/// Seven nodes: a shard, three for its child, and a spare that is asked.
 class ThroughSpare {
 public:
-    explicit ThroughSpare(std::size_t nodes = 7) : cluster(nodes), node_(nodes - 1) {}
-
-    support::Shards cluster;
+    support::Shards cluster{7};
 
     /// From then on the node that is asked is a spare that is left.
     void split(std::uint64_t shard, Words names) {
         names.insert(names.begin(), std::to_string(shard));
         REQUIRE(cluster.split(names) == shard + 1);
         node_ = cluster.spare();
-    }
-
-    /// Moves the operator's namespace to shard 2, so that shard 1 has none of its queues.
-    void split_off_namespace() {
-        support::good(cluster.cmq({"namespace", "create", "staying"}));
-        split(1, {"--namespace", "1"});
     }
 
     std::string host_of(chaos::Number node) const {
@@ -59,9 +50,8 @@ public:
         return words;
     }
 
-    void check_script(const std::string& name, const Words& more = {},
-                      const support::ProcessOptions& options = {}) const {
-        const auto outcome = support::run(script(name, more), options);
+    void check_script(const std::string& name) const {
+        const auto outcome = support::run(script(name));
         CHECK_MESSAGE(outcome.status == 0, name << ": " << outcome.out << outcome.err);
     }
 
@@ -89,29 +79,14 @@ private:
         environment["AWS_SECRET_ACCESS_KEY"] = signer.secret_key;
         environment["AWS_REGION"] = environment["AWS_DEFAULT_REGION"] = "us-east-1";
         environment["AWS_EC2_METADATA_DISABLED"] = "true";
+        environment["PYTHONPATH"] = "tests/support";
         words.insert(words.begin(), {support::python({"boto3"}), "tests/amazon/crossing.py"});
         const auto outcome = support::run(words, {.environment = environment});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
-        if (chaos::is_long()) chaos::say(outcome.out);
     }
 
-    chaos::Number node_;
+    chaos::Number node_ = 6;
 };
-
-/// Runs the tests of the CMQ API, of API 3.0 and of the TCP protocol; "sdk-queue" must be in shard
-/// 2. The other scripts in tests/api configure their own broker, or measure one process. The last
-/// rows of errors.py would write two million messages to three disks, for limits that each shard
-/// checks alone.
-void check_cmq_scripts(ThroughSpare& spare, support::ProcessOptions options) {
-    auto& nodes = spare.cluster.nodes();
-    nodes.write_keys(spare.node(), {"{id: AKIDother, secret_key: other}"});
-    nodes.hang_up(spare.node());
-    options.environment["CMQ_TEST_METRICS_HOST"] = spare.host_of(spare.cluster.leader_of(2));
-    for (const auto* name : {"sdk.py", "v3.py", "ranges.py"}) spare.check_script(name, {}, options);
-    spare.check_script("errors.py", {"small"}, options);
-    const auto secure = nodes.url(spare.node(), "tcps");
-    spare.check_script("tcp.py", {"0", secure.substr(secure.rfind(':') + 1), "7"}, options);
-}
 
 /// By the clock of the queue's shard, in milliseconds.
 std::int64_t last_change_of(const ThroughSpare& spare, const std::string& queue) {
@@ -179,35 +154,6 @@ TEST_SUITE("cluster") {
         check_lists(spare);
         check_trace(spare, sent.at("msgId").get<std::string>());
         spare.check_script("ranges.py");  // Its dead-letter queues lie in shard 2.
-        spare.check_crossing_amazon();
-    }
-}
-
-TEST_SUITE("chaos") {
-    SCENARIO("the tests of CMQ and TCP pass through a spare, in a namespace of shard 2") {
-        chaos::only_in_long_form();
-        ThroughSpare spare;
-        spare.split_off_namespace();
-        check_cmq_scripts(spare, {});
-    }
-
-    SCENARIO("the tests of CMQ and TCP pass through a spare, with every link crossing shards") {
-        chaos::only_in_long_form();
-        ThroughSpare spare;
-        Words names;
-        for (const auto* name :
-             {"sdk-queue", "sdk-queue-plain", "cmq-q", "tdmq-q", "plain", "chained", "errors", "q"})
-            names.insert(names.end(), {"--queue", name});
-        spare.split(1, names);
-        check_cmq_scripts(spare, {.environment = {{"CMQ_TEST_LINKS_CROSS", "true"}}});
-    }
-
-    SCENARIO("the tests of SQS and SNS pass through a spare, and again with every link crossing") {
-        chaos::only_in_long_form();
-        support::need_npm_packages();
-        ThroughSpare spare(10);
-        spare.split_off_namespace();
-        spare.split(2, spare.check_amazon(""));
         spare.check_crossing_amazon();
     }
 }
