@@ -1,8 +1,9 @@
-# `make test` and `make test-all`. tests/README.md says what they check, and long.mk has the checks that take hours.
-.PHONY: test test-all test-rest test-flavour run-test run-test-rest run-test-flavour test-objects
-brokers   := $(BUILD)/cmq $(BUILD)/cmq_previous
-for_tests := CMQ_BINARY=$(BUILD)/cmq CMQ_PREVIOUS_BINARY=$(BUILD)/cmq_previous CMQ_TEST_OPTIMIZED=$(if $(filter -O0,$(cold_flags)),0,1)
-run_tests  = $(for_tests) MAKE='$(MAKE)' $(PYTHON) -B tests/run.py $(SUITE:%=--suite %)
+# The programs that test and lint, and how they are started. tests/README.md says what they check.
+brokers     := $(BUILD)/cmq $(BUILD)/cmq_previous
+for_tests   := CMQ_BINARY=$(BUILD)/cmq CMQ_PREVIOUS_BINARY=$(BUILD)/cmq_previous CMQ_TEST_OPTIMIZED=$(if $(filter -O0,$(cold_flags)),0,1)
+own_network := tests/support/own_network.sh
+pytest       = $(PYTHON) -B -m pytest -q
+run_tests    = $(for_tests) $(PYTHON) -B tests/run.py $(SUITE:%=--suite %)
 # The files of `make test`, and those that only `make test-long` has time for.
 first_files      = $(shell sed 's/\#.*//' tests/first.txt)
 exhaustive_files = tests/simulation/*_planted.cpp tests/simulation/every_call.cpp tests/simulation/raft_orders.cpp
@@ -19,27 +20,32 @@ $(BUILD)/cmq_test: $(SRC) $(computing) $(cases)
 	$(link_all)
 $(BUILD)/test-rest: $(SRC) $(patsubst $(BUILD)/%,build/quick/%,$(call helpers_in,simulation) $(computing) $(cases))
 	$(link_all)
+$(BUILD)/test-objects: $(TESTS)
 
-# The tools are looked for when make begins: so a second one, after they are installed.
-test: test-deps
-	@$(MAKE) --no-print-directory $(unless_chosen_quick) run-test
-run-test: all $(brokers)
-	+@HOURS=$${HOURS:-1} $(run_tests) --make $(if $(SUITE),,--only '$(first_files)' --rest 'make test-all') $(stages)
+# The unit tests of MODULES. Unless the product is built in large units, only the modules that modules.txt allows them
+# are compiled and linked.
+allowed_to = $(if $(large),$(SRC),$(call under,$(call folders_of,$(shell tests/tidy/allowed.sh $(1))),$(SRC)))
+unit_parts = $(allowed_to) $(call tests_in,$(1:%=unit/%) support) $(BUILD)/tests/main.o
+$(BUILD)/unit: $(if $(MODULES),$(call unit_parts,$(MODULES)))
+	$(if $(MODULES),,$(error name the modules: make unit MODULES="base broker"))
+	$(link_all)
 
-test-all: deps
-	$(if $(SUITE),$(error make test-all takes no SUITE; run: make deps && make test SUITE=$(SUITE)))
-	@$(MAKE) --no-print-directory test
-	@$(MAKE) --no-print-directory test-rest
-	@$(MAKE) --no-print-directory run-test-console-short
-test-rest: deps
-	@$(MAKE) --no-print-directory FLAVOUR=quick BUILD=build/quick test-objects
-	@$(MAKE) --no-print-directory run-test-rest
-test-objects: $(TESTS)
-run-test-rest: all $(brokers) $(BUILD)/test-rest
-	+@HOURS=$${HOURS:-1} TEST_EXCLUDE="$$TEST_EXCLUDE $(exhaustive_files)" $(run_tests) --without '$(first_files)' $(BUILD)/test-rest
-
-# Every file, with the tests compiled like the product, and ten simulated hours.
-test-flavour: deps
-	@$(MAKE) --no-print-directory run-test-flavour
-run-test-flavour: all $(brokers) $(BUILD)/cmq_test
-	+@TEST_TIMEOUT=$${TEST_TIMEOUT:-14400} $(run_tests) $(BUILD)/cmq_test
+lint_flags = -std=c++20 $(CPPFLAGS:-M%=) $(library_flags)
+$(BUILD)/tidy: $(BUILD)/tests/main.o $(call tests_in,tidy)
+	$(say) link $@
+	$(quiet)$(link) $^ -o $@
+$(BUILD)/style.checked:
+	@tests/tidy/style.sh
+# Shows the compiler what no test needs, so that it keeps up with the code.
+checked := $(patsubst %.cpp,$(BUILD)/%.checked,$(call sources,tests/fuzz tests/bench))
+$(checked): $(BUILD)/%.checked: %.cpp $(BUILD)/precompiled/standard.h.gch
+	$(say) check $<
+	$(quiet)$(CXX) $(CPPFLAGS:-M%=) $(library_flags) $(CXXFLAGS) -include $(basename $(word 2,$^)) -fsyntax-only $<
+# Shows that g++ accepts the product, too. In a large unit, a variable may shadow one that it cannot see in its folder.
+less_garbage_collection := --param ggc-min-heapsize=1500000
+gcc_checked := $(product:.o=.gcc-checked)
+$(gcc_checked): $(BUILD)/%.gcc-checked: $(BUILD)/src/daemon/console/files.cpp $(libraries).cflags
+	$(say) check $* with g++
+	$(quiet)$(huge_pages) g++ $(CPPFLAGS:-M%=) $(library_flags) $(flags.any) $(flags.gcc) -Wno-shadow -fsyntax-only \
+	    $(less_garbage_collection) $(if $(filter $*.cpp,$(alone)),,$(BUILD)/)$*.cpp
+.PHONY: $(BUILD)/unit $(BUILD)/test-objects $(BUILD)/style.checked $(checked) $(gcc_checked)

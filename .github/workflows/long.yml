@@ -1,4 +1,4 @@
-# Runs `make test-long` every week, and on request, with one job for each part. tests/README.md describes the parts.
+# Runs `make test-long` every week, and on request, with one job for each part. tests/long.txt describes the parts.
 name: long
 on:
   schedule:
@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [amazon, amazon-tools, upgrade, programs, pipeline, streams, shop, console, simulation, gcc, newest, dockerfile, costs, analyzer, chaos, asan, tsan]
+        part: [programs, upgrade, asan, tsan, chaos, amazon, amazon-tools, pipeline, streams, shop, console, simulation, gcc, newest, dockerfile, costs, analyzer]
     runs-on: ubuntu-24.04
     container:
       image: debian:12

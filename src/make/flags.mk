@@ -1,4 +1,4 @@
-# The compiler and the libraries: the system's, or conda-forge's once install.sh has put them into build/conda.
+# The compiler, the libraries and the flags. The first two are the system's, or conda-forge's from build/conda.
 # CROSS=arm64 builds with Debian's cross compiler, against Debian's libraries as fetch.sh unpacks them.
 conda := $(if $(CROSS),,$(patsubst %/conda-meta,%,$(wildcard $(CURDIR)/build/conda/conda-meta)))
 ifdef conda
@@ -58,6 +58,43 @@ $(libraries).test: $(libraries).cflags
 
 # These two matter where cpp-httplib is a header only: TLS, and no extra round trip before a large body.
 CPPFLAGS += -DCPPHTTPLIB_OPENSSL_SUPPORT -DCPPHTTPLIB_EXPECT_100_THRESHOLD=0
+
+hardened_link := -pie -Wl,-z,relro,-z,now
+hardened      := -fPIE -fstack-protector-strong -fstack-clash-protection \
+                 $(if $(filter x86_64%,$(machine)),-fcf-protection) $(if $(filter aarch64%,$(machine)),-mbranch-protection=standard)
+LINE_TABLES   ?= -g1
+flags.release := -O2 $(LINE_TABLES) -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 $(hardened)
+flags.optimized = $(flags.release)
+flags.debug   := -O0 -g $(hardened)
+flags.quick   := -O0
+flags.asan    := -O1 -g1 -Wno-maybe-uninitialized -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
+# clang reports that RapidJSON adds to a null pointer.
+flags.asan    += $(if $(is_clang),-fno-sanitize=pointer-overflow)
+flags.tsan    := -O1 -g1 -Wno-maybe-uninitialized -fsanitize=thread -DBOOST_ASIO_DISABLE_FENCED_BLOCK -Wno-tsan
+
+# What ccache needs to know about precompiled headers; and a clone in another folder gets hits, too.
+export CCACHE_SLOPPINESS := pch_defines,time_macros
+export CCACHE_NOHASHDIR  := 1
+# g++ 12 warns of strings that it inlined from a precompiled header, wrongly, and takes joined sources for headers.
+flags.gcc   := -Wshadow -Wno-subobject-linkage -Wno-array-bounds -Wno-restrict -Wno-stringop-overflow -Wno-stringop-overread
+# Valgrind 3.19 cannot read the DWARF 5 of clang.
+flags.clang := -Wno-sign-conversion -Wno-unknown-warning-option -Xclang -fno-pch-timestamp -fdebug-default-version=4
+# Newer ones fill pages with false alarms about moved std::variants.
+flags.gcc   += $(if $(WERROR),,-Wno-maybe-uninitialized)
+# Warnings are errors with WERROR=1, as in CI. A char is signed on every architecture, so that replicas agree.
+flags.any := -std=c++20 -fsigned-char -pthread -Wall -Wextra -Wpedantic -Wconversion $(if $(WERROR),-Werror)
+CXXFLAGS += $(flags.any) $(if $(is_clang),$(flags.clang),$(flags.gcc)) $(flags.$(FLAVOUR))
+include_roots := src/common src/toolkit src/daemon src
+CPPFLAGS += $(include_roots:%=-I%) -I. -MMD -MP
+# Code that never runs is left out, and mold puts code that rarely runs elsewhere, as GNU ld always does.
+LDFLAGS  += -Wl,--gc-sections -Wl,--as-needed $(if $(filter release optimized debug,$(FLAVOUR)),$(hardened_link))
+# Relocating the tables of ASan and UBSan would take a quarter of a second at each start.
+LDFLAGS  += $(if $(filter asan,$(FLAVOUR)),-no-pie)
+link      = $(CXX) $(CXXFLAGS) $(if $(has_mold),-fuse-ld=mold -z keep-text-section-prefix) $(LDFLAGS)
+
+# `make V=1` shows whole commands.
+quiet := $(if $(V),,@)
+say   := @$(if $(V),:,echo)
 
 # The binary of the packages has its libraries inside, except glibc. Debian has no archive of cpp-httplib, so the one
 # source that uses it is compiled with the header of its source package. Without poll() that cannot use descriptors

@@ -41,7 +41,7 @@ def checkout(project):
     need_tools("make")
     for folder in ("cmd", "src", "third_party", "tests/unit/raft"):
         shutil.copytree(ROOT / folder, project.directory / folder)
-    for name in ("Makefile", "tests/test.mk", "tests/long.mk", "tests/main.cpp"):
+    for name in ("Makefile", "tests/test.mk", "tests/checks.mk", "tests/main.cpp"):
         shutil.copy(ROOT / name, project.directory / name)
     project.write_program("clang++", COMPILER)
     return project

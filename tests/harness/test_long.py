@@ -1,6 +1,7 @@
 """tests/long.py, which runs `make test-long`, resumes, and fails when it should."""
 
 import re
+import runpy
 import sys
 
 import pytest
@@ -9,10 +10,17 @@ from needs import need_tools
 from process import ROOT
 from scratch import Project
 
-PARTS = """long-good: ; test -d $$TEST_RESUME
-long-bad: ; false
-long-lacks: ; touch $$TEST_RESUME/incomplete
-long-stops: ; kill $$(cat ../pid); exec sleep 600
+TABLE = """# A comment.
+good   Has a directory for its records.
+       sh -c 'test -d "$TEST_RESUME"'
+bad    Fails in the second of three commands.
+       true
+       make fails
+       true
+lacks  Skips a case.
+       sh -c 'touch "$TEST_RESUME/incomplete"'
+stops  Is interrupted.
+       sh -c 'kill $(cat ../pid); exec sleep 600'
 """
 
 
@@ -21,7 +29,8 @@ def project(cmq):
     need_tools("git", "make")
     project = Project(cmq)
     project.write(".gitignore", "records\n")
-    project.write("Makefile", PARTS)
+    project.write("Makefile", "fails: ; false\n")
+    project.write("table", TABLE)
     project.execute("git", "init")
     return project
 
@@ -29,7 +38,7 @@ def project(cmq):
 def run_parts(project, *parts, **variables):
     """Returns the exit status and the verdicts."""
     done = project.execute("sh", "-c", 'echo $$ >../pid; exec "$@"', "sh", sys.executable, ROOT / "tests/long.py",
-                           "records", *parts, status=None, **variables)
+                           "table", "records", *parts, status=None, **variables)
     return done.returncode, re.findall(r"(?m)^test-long: (\w+: .*?)(?: in \d+ min)?$", done.stdout)
 
 
@@ -59,6 +68,15 @@ def test_an_interrupted_run_names_what_did_not_run(project):
         143, ["good: passed", "stops: interrupted", "bad: did not run"])
 
 
+def test_all_parts_run_if_none_is_named(project):
+    project.write("table", TABLE.partition("lacks")[0])
+    assert run_parts(project) == (1, ["good: passed", "bad: FAILED"])
+
+
+def test_a_misspelt_part_fails_before_any_runs(project):
+    assert run_parts(project, "good", "misspelt") == (1, [])
+
+
 def test_the_workflow_has_a_job_for_every_part():
-    parts = re.search(r"(?m)^long_parts := (.*)", (ROOT / "tests/long.mk").read_text())[1].split()
+    parts = runpy.run_path(str(ROOT / "tests/long.py"))["read_table"](ROOT / "tests/long.txt")
     assert f"part: [{', '.join(parts)}]" in (ROOT / ".github/workflows/long.yml").read_text()
