@@ -66,13 +66,17 @@ def pytest_pyfunc_call(pyfuncitem):
 def pytest_collection_modifyitems(config, items):
     is_chosen = config.option.keyword or any("::" in word for word in config.args)
     parts = os.environ.get("TEST_LONG", "").split()
+    left = {item: mark.args[0] for item in items
+            if (mark := item.get_closest_marker("long")) and not is_chosen and mark.args[0] not in parts}
+    running_files = {item.path for item in items if item not in left}
     kept = []
     for item in items:
-        mark = item.get_closest_marker("long")
-        if mark and not is_chosen and mark.args[0] not in parts:
-            REPORT.left[mark.args[0]] += 1
+        if item in left and item.path in running_files:
+            REPORT.left[left[item]] += 1
             continue
-        if item.get_closest_marker("concurrent"):
+        if item in left:  # run.py would not know of a file without cases.
+            item.add_marker(pytest.mark.skip(f"run make test-long PARTS={left[item]}"))
+        elif item.get_closest_marker("concurrent"):
             item.fixturenames.append("_concurrent_results")
         kept.append(item)
     items[:] = kept
@@ -97,7 +101,7 @@ class Report:
             self.failures.setdefault(report.nodeid, where.replace("\n", "\n    "))
 
     def pytest_unconfigure(self, config):
-        if config.option.collectonly or not (self.ended or self.left):
+        if config.option.collectonly or not self.ended:
             return
         skips = {case: why for case, why in self.skips.items() if case not in self.failures}
         for part, count in self.left.items():

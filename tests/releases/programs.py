@@ -33,7 +33,7 @@ sys.path.insert(0, str(ROOT / "tests"))
 os.environ.setdefault("TEST_TIMEOUT", "14400")  # All of Amazon's cases with all clients are one file.
 import run  # noqa: E402
 
-SUITES = ["cli", "api", "amazon"]
+SUITES = ["cli", "api", "amazon", "manual/test_follow"]
 EXCEPTIONS = FOLDER / "exceptions.toml"
 KINDS = {"correction": "for an ordered correction", "text": "for a changed text for people",
          "insides": "for the release's insides"}

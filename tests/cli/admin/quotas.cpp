@@ -98,7 +98,7 @@ TEST_SUITE("cli") {
         CHECK(noisy("key create --role admin").status == 8);
         good(quiet("key create --role admin"));
 
-        // Commands retry what is throttled, so tests/api/quotas.py has those refusals.
+        // Commands retry what is throttled, so api/test_request_quotas.py has those refusals.
         good(boss("namespace set noisy --messages-per-second 0 --control-per-second 0"));
         CHECK(has(good(noisy("key list")).out, runaway));
         good(noisy("key disable " + runaway));

@@ -121,7 +121,7 @@ TEST_SUITE("unit/cluster") {
             return by(second, {broker::Command{second, broker::SetKey{.enabled = on}}});
         };
         CHECK(passed(limit, switching(true), 20) == 0);
-        CHECK(passed(limit, switching(false), 20) == 10);  // repeats; see tests/api/quotas.py
+        CHECK(passed(limit, switching(false), 20) == 10);  // repeats; see test_request_quotas.py
     }
 
     SCENARIO("runs of schedules share the quota of messages, ahead of sends") {
