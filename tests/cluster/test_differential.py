@@ -3,8 +3,8 @@
 Every answer must be equal, and so must all messages and counts once the outboxes have settled. Both clocks stand
 still, so a slow machine changes no result. SEEDS=n runs more seeds, and SEED=n replays one.
 
-A comment that begins with "Differs:" allows for an item of "Differences from a single broker" in
-man/shard-reference.md.
+A comment that begins with "Differs:" allows for an exception under "Links between shards" in
+man/scaling.md.
 """
 
 import base64
