@@ -211,6 +211,8 @@ void Connection::end_when_idle(const SessionFilter& only) {
 }
 
 void Connection::read() {
+    // A full connection is not read, so a disconnect may show only when the next response is
+    // written. Any messages in that response return when their visibility timeout expires.
     if (reading_ || closed_ || full()) return;
     reading_ = true;
     begin_read();

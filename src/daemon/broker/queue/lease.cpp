@@ -358,6 +358,7 @@ void requeue(Store& store, Queue& queue, Held& held, Stamp ready_at, bool has_la
     auto after = queue.next - 1;
     if (has_lapsed && attempts <= prompt_retries) {
         if (!its.fifo) return;
+        // The group gives way to other groups, but only to a few messages: its retry stays prompt.
         after = std::min(after, held.sequence() + overtakers_max);
     }
     held.requeued = std::make_unique<const LinePosition>(
