@@ -19,6 +19,8 @@ void OwnTimeouts::forget(const std::string& handle) {
     watched_.erase(handle);
 }
 
+/// A change of less than two seconds is missed, because times have whole seconds. So is one that
+/// coincides with our renewal, whose result we cannot tell from the handler's.
 std::optional<seconds> OwnTimeouts::left(client::Client& client, const std::string& handle) {
     std::unique_lock lock(mutex_);
     if (!watched_.contains(handle)) return {};
