@@ -265,7 +265,7 @@ struct Expect final : Command {
             "messages present at the start and all that arrive later, even if a consumer deletes "
             "them immediately. The queue is not changed unless --consume is given. If the "
             "expectation is not met, it reports what arrived instead and exits with 11. If "
-            "messages were missed, it exits with 12; see cmq-testing-reference(7).");
+            "messages were missed, it exits with 12; see cmq-testing(7).");
         arguments.about(
             "With --topic, the command watches messages published from now on. A program after -- "
             "runs once watching has started, and --within counts from its exit; if the program "

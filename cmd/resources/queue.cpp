@@ -576,7 +576,7 @@ struct Tail final : Looking {
             "Prints the messages in the queue, then follows new ones until interrupted. Consumers "
             "are not affected. A message that was deleted before it could be printed has the phase "
             "\"deleted\". If messages were missed, the exit status is 12; see "
-            "cmq-testing-reference(7). To watch a topic, use cmq subscribe TOPIC.");
+            "cmq-testing(7). To watch a topic, use cmq subscribe TOPIC.");
         arguments.about(
             "With a --phase other than all, the queue is sampled ten times per second, and only "
             "messages found in that phase are printed.");

@@ -67,7 +67,7 @@ struct Init final : Command {
         arguments.about(
             "With --secrets instead of a directory, the command only creates new cluster secrets "
             "(a CA and a root key) for the setting cluster.secrets. It prints the CA's "
-            "certificate, which clients need. See cmq-security-reference(7).");
+            "certificate, which clients need. See cmq-security(7).");
         arguments
             .optional("directory", directory,
                       "where to write the files; created if it does not exist")

@@ -54,7 +54,7 @@ struct Backup final : Command, BackupOptions {
         arguments.about(
             "A backup contains the cluster secrets, and so all keys; only its owner can read it "
             "(mode 0700). With --without-secrets, the backup holds keys and subscription secrets "
-            "only in encrypted form; messages are never encrypted. See cmq-recovery-reference(7).");
+            "only in encrypted form; messages are never encrypted. See cmq-recovery(7).");
         arguments.required("dir", directory, "directory for backups; created if it does not exist")
             .offers(Offer::directory);
         describe_address(arguments);

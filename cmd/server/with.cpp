@@ -311,7 +311,7 @@ struct With final : Command {
         arguments.about(
             "CMQ_WITH names a directory with one data directory per node: 1, 2 and so on. `cmq "
             "stop --data $CMQ_WITH/2` stops a node, and `kill -9 $(head -1 $CMQ_WITH/2/lock)` "
-            "kills it. See cmq-test-faults(7).");
+            "kills it. See cmq-testing(7).");
     }
 
     void describe(Arguments& arguments) override {

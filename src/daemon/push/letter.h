@@ -1,6 +1,6 @@
 // push/letter.h: the HTTP request that carries a message to its endpoint. Pure.
 //
-// Source: the CMQ API, section "HTTP push"; functions: cmq-topic-reference(7).
+// Source: the CMQ API, section "HTTP push"; functions: cmq-topics(7).
 #pragma once
 
 #include <chrono>

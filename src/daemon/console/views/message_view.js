@@ -16,7 +16,7 @@ import { card, commandLine, empty, heading, link, loading } from "./widgets.js";
 const eventsMax = 1000;
 
 /**
- * The events of man/queue-reference.md, "Trace events".
+ * The events of man/replay.md, "Trace events".
  * @type {Record<string, [string, Tone]>}
  */
 const events = {

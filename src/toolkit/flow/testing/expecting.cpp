@@ -398,7 +398,7 @@ std::vector<std::string> Expecting::doubts() {
         if (phases && std::ranges::any_of(*phases, is_delayed))
             all.push_back(testing::name_of(entry.expectation) +
                           ": counted a message that is still delayed; to test a delay, check the "
-                          "queue that the consumer writes to, as in cmq-test-faults(7)");
+                          "queue that the consumer writes to, as in cmq-testing(7)");
     }
     const auto forbids_ahead = [](const testing::Entry& one) {
         return one.listens_to_end && one.expectation.is_none && one.expectation.advance.count() > 0;
