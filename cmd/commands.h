@@ -123,6 +123,7 @@ MadeCommand make_bench();
 MadeCommand make_health();
 MadeCommand make_version();
 MadeCommand make_help();
+MadeCommand make_help_connection();
 MadeCommand make_help_exit_codes();
 MadeCommand make_help_output();
 MadeCommand make_docs_man();

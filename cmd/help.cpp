@@ -128,6 +128,28 @@ struct HelpOutput final : Command {
     }
 };
 
+constexpr auto about_connection = R"(
+All but --namespace can also be set by a variable such as CMQ_ENDPOINT, or in
+.cmq.yaml. `cmq config explain` shows each setting and where it comes from.
+Some commands, such as `cmq health`, work only with https or http.
+)";
+
+struct HelpConnection final : Command {
+    HelpConnection() : Command("help connection", "Describe the options that select a broker") {}
+
+    void describe(Arguments& arguments) override {
+        arguments.example("cmq help connection", "explain --endpoint, --timeout and the others");
+    }
+
+    Status run(Context& context) override {
+        Arguments shared;
+        shared.connects_to_namespace();
+        context.out << "Options of the commands that connect to a broker:\n\n"
+                    << rows_of(shared.options(Argument::Group::connection)) << about_connection;
+        return {};
+    }
+};
+
 Record version_record() {
     return {{{{"cmq", "cmq"}, std::string(version())},
              {{"commit", "commit"}, std::string(build_commit())},
@@ -159,6 +181,7 @@ struct Version final : Command {
 }  // namespace
 
 MadeCommand make_help() { return std::make_unique<Help>(); }
+MadeCommand make_help_connection() { return std::make_unique<HelpConnection>(); }
 MadeCommand make_help_exit_codes() { return std::make_unique<HelpExitCodes>(); }
 MadeCommand make_help_output() { return std::make_unique<HelpOutput>(); }
 MadeCommand make_version() { return std::make_unique<Version>(); }

@@ -43,7 +43,7 @@ _cmq() {
         config) verbs='explain';;
         context) verbs='add use remove list show check';;
         docs) verbs='man completions';;
-        help) verbs='exit-codes output';;
+        help) verbs='connection exit-codes output';;
         key) verbs='create list show set rotate disable enable delete import owner';;
         namespace) verbs='create list show set suspend resume defaults delete';;
         queue) verbs='create list show set pause resume delete purge peek consumers redrive drain copy';;
@@ -2164,6 +2164,13 @@ _cmq() {
                 _cmq_words '--color --help -h'
             else
                 COMPREPLY=()
+            fi;;
+        'help connection')
+            case "$before" in
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--color --help -h'
             fi;;
         'help exit-codes')
             case "$before" in

@@ -401,15 +401,18 @@ struct Receive final : Taking {
 
     static void describe_headings(Arguments& arguments) {
         arguments.heading("Receiving", {"--count", "--wait", "--follow", "--drain", "--until-empty",
-                                        "--until-idle", "--no-ack", "--visibility-timeout"});
+                                        "--until-idle", "--retry-for"});
+        arguments.heading("Redelivery", {"--no-ack", "--visibility-timeout"});
         arguments.heading("Printing",
                           {"--output", "--null", "--base64", "--exact", "--await-reader"});
         arguments.heading("Running a program",
-                          {"--parallel", "--arg", "--replace", "--colsep", "--csv", "--job-timeout",
-                           "--dead-letter-exit", "--name", "--exec"});
+                          {"--parallel", "--job-timeout", "--dead-letter-exit", "--name", "--arg",
+                           "--replace", "--colsep", "--csv", "--exec"});
         arguments.heading("Program output", {"--keep-together", "--log", "--output-to"});
-        arguments.heading("Serverless functions", {"--runtime", "--lambda-event", "--sns-event",
-                                                   "--lambda-timing", "--batch-size"});
+        arguments.heading(
+            "Serverless functions",
+            {"--runtime", "--lambda-event", "--sns-event", "--lambda-timing", "--batch-size"},
+            "man cmq-receive");
         arguments.show_defaults(
             {{"--wait", "all of --timeout if given, else the queue's --polling-wait"},
              {"--job-timeout", "no limit"}});

@@ -45,6 +45,7 @@ TEST_SUITE("cli") {
             check_width(help.out);
         }
         check_width(run({cmq_binary(), "help", "output"}).out);
+        check_width(run({cmq_binary(), "help", "connection"}).out);
     }
 
     TEST_CASE("a long help begins with examples, and leaves the details to the man page") {
@@ -63,6 +64,38 @@ TEST_SUITE("cli") {
                 if (line.empty()) options = 0;
                 if (line.starts_with("  -")) CHECK_MESSAGE(++options <= 8, line);
             }
+        }
+    }
+
+    TEST_CASE("help names the options of the connection, and one topic explains them") {
+        const std::string named =
+            "\nConnection (see cmq help connection):\n"
+            "  --context, --endpoint, --ca-file, --secret-id, --secret-key-file, --timeout";
+        CHECK(help_of("send").find(named + ",\n  --namespace\n\n") != std::string::npos);
+        CHECK(help_of("health").find(named + "\n\n") != std::string::npos);
+        CHECK(help_of("version").find("Connection") == std::string::npos);
+        const auto topic = help_of("connection");
+        for (const std::string label :
+             {"--context NAME", "--endpoint URL", "--ca-file PATH", "--secret-id ID",
+              "--secret-key-file PATH", "--timeout DURATION", "--namespace NAMESPACE"}) {
+            CAPTURE(label);
+            CHECK(topic.find("\n  " + label + "  ") != std::string::npos);
+            CHECK(help_of("send").find(label) == std::string::npos);
+        }
+    }
+
+    TEST_CASE("options that help only names are described in the man page and the completions") {
+        const auto help = help_of("receive");
+        CHECK(help.find(
+                  "\nServerless functions (see man cmq-receive):\n"
+                  "  --runtime, --lambda-event, --sns-event, --lambda-timing, --batch-size\n\n") !=
+              std::string::npos);
+        for (const auto* text : {"run the program as a function", "time limit for the whole"}) {
+            CAPTURE(text);
+            CHECK(help.find(text) == std::string::npos);
+            for (const auto* file :
+                 {"man/man1/cmq-receive.1", "completions/_cmq", "completions/cmq.fish"})
+                CHECK_MESSAGE(read_file(file).find(text) != std::string::npos, file);
         }
     }
 
@@ -131,6 +164,7 @@ TEST_SUITE("cli") {
         CHECK(complete("cmq queue peek x --ph") == "--phase\n");
         CHECK(complete("cmq queue peek x --phase del") == "delayed deleted\n");
         CHECK(complete("cmq ack q --end") == "--endpoint\n");
+        CHECK(complete("cmq receive q --runt") == "--runtime\n");
         CHECK(complete("cmq queue add q --fif") == "--fifo\n");
         CHECK(complete("cmq audit ret") == "retention\n");
         CHECK(complete("cmq audit --act") == "--action\n");

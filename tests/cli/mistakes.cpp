@@ -46,11 +46,15 @@ std::string texts_in(const std::string& source) {
     return texts;
 }
 
-/// Returns the options that have an entry in the --help of `command`.
+/// Returns the options that the --help of `command` has an entry for, or names in a list.
 std::set<std::string> options_shown_by(Words command) {
     command.insert(command.begin(), cmq_binary());
     command.emplace_back("--help");
-    return found_in(run(command).out, R"(\n +(?:-\w, )?--([a-z][a-z0-9-]*))");
+    const auto help = run(command).out;
+    auto shown = found_in(help, R"(\n +(?:-\w, )?--([a-z][a-z0-9-]*))");
+    for (const auto& list : found_in(help, R"(\(see [a-z -]+\):\n((?:  --.*\n)+))"))
+        shown.merge(found_in(list, "--([a-z0-9-]+)"));
+    return shown;
 }
 
 /// Returns what `text` advises in vain. An option belongs to the command before it in its clause.

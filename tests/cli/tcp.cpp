@@ -9,6 +9,7 @@
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
 #include "tests/support/raw_server.h"
+#include "tests/support/temporary.h"
 
 using namespace cmq::support;
 using namespace std::string_literals;
@@ -445,15 +446,20 @@ TEST_SUITE("cli") {
         }
     }
 
-    TEST_CASE("commands that need HTTP do not offer TCP in their help") {
+    TEST_CASE("commands that need HTTP do not offer TCP in their help or man page") {
+        const auto offers_tcp = [](const std::string& command) {
+            return read_file("man/man1/cmq-" + command + ".1").find("tcp") != std::string::npos;
+        };
         const TcpBroker tcp;
         for (const std::string command : {"health", "doctor", "events"}) {
             CAPTURE(command);
             const auto refused = tcp.cmq({command});
             CHECK((refused.out + refused.err).find("does not speak HTTP") != std::string::npos);
             CHECK(tcp.cmq({command, "--help"}).out.find("tcp") == std::string::npos);
+            CHECK_FALSE(offers_tcp(command));
         }
-        CHECK(tcp.cmq({"send", "--help"}).out.find("tcp") != std::string::npos);
+        CHECK(offers_tcp("send"));
+        CHECK(tcp.cmq({"help", "connection"}).out.find("tcp") != std::string::npos);
     }
 
     TEST_CASE("bench loads the port that the broker names") {

@@ -436,8 +436,8 @@ void Arguments::example(std::string line, std::string what) {
 
 void Arguments::about(std::string paragraph) { paragraphs_.push_back(std::move(paragraph)); }
 
-void Arguments::heading(std::string title, Words options) {
-    headings_.emplace_back(std::move(title), std::move(options));
+void Arguments::heading(std::string title, Words options, std::string see) {
+    headings_.emplace_back(OptionSection{std::move(title), {}, std::move(see)}, std::move(options));
 }
 
 void Arguments::show_defaults(const Pairs& defaults) {
@@ -446,14 +446,25 @@ void Arguments::show_defaults(const Pairs& defaults) {
             if (argument.name == option) argument.initial = value;
 }
 
+ArgumentList Arguments::positionals() const {
+    ArgumentList found;
+    for (const auto& one : all_)
+        if (one.kind == Argument::Kind::positional) found.push_back(&one);
+    return found;
+}
+
+ArgumentList Arguments::options(Argument::Group group) const {
+    ArgumentList found;
+    for (const auto& one : all_)
+        if (one.kind != Argument::Kind::positional && one.group == group) found.push_back(&one);
+    return found;
+}
+
 std::vector<OptionSection> Arguments::sections() const {
-    std::vector<const Argument*> others;
-    for (const auto& argument : all_)
-        if (argument.kind != Argument::Kind::positional && argument.group == Argument::Group::own)
-            others.push_back(&argument);
+    auto others = options(Argument::Group::own);
     std::vector<OptionSection> result;
-    for (const auto& [title, names] : headings_) {
-        result.push_back({title, {}});
+    for (const auto& [section, names] : headings_) {
+        result.push_back(section);
         for (const auto& name : names) {
             const auto found = std::ranges::find(others, name, &Argument::name);
             if (found == others.end()) continue;

@@ -229,10 +229,13 @@ struct Example {
     std::string what;
 };
 
+using ArgumentList = std::vector<const Argument*>;
+
 /// The options that --help and the man page list under one heading.
 struct OptionSection {
     std::string title;
-    std::vector<const Argument*> options;
+    ArgumentList options;
+    std::string see{};  // a command that explains the options; if set, --help only names them
 };
 
 /// Filled while parsing: connection settings and the output, by setting name.
@@ -294,11 +297,13 @@ public:
     void example(std::string line, std::string what);
     void about(std::string paragraph);
     /// Lists these options under `title`, in this order. Skips those that the command lacks.
-    void heading(std::string title, Words options);
+    void heading(std::string title, Words options, std::string see = {});
     /// Shows these defaults, by option, where the broker or the running command chooses the value.
     void show_defaults(const Pairs& defaults);
     /// The command's own options by heading. The last section has those without one.
     std::vector<OptionSection> sections() const;
+    ArgumentList positionals() const;
+    ArgumentList options(Argument::Group group) const;
 
     std::vector<Argument>& all() { return all_; }
     const std::vector<Argument>& all() const { return all_; }
@@ -324,7 +329,7 @@ private:
     Argument& setting(std::string name, std::string help);
 
     std::vector<Argument> all_;
-    std::vector<std::pair<std::string, Words>> headings_;
+    std::vector<std::pair<OptionSection, Words>> headings_;
     std::vector<Example> examples_;
     std::vector<std::string> paragraphs_;
     std::vector<std::string> keys_;

@@ -43,32 +43,20 @@ std::string row(std::string label, const std::string& text, std::size_t column) 
     return label + wrapped(text, column) + '\n';
 }
 
+std::string indented(const std::string& text) {
+    return text.empty() ? text : "  " + wrapped(text, 2) + '\n';
+}
+
 std::string section(std::string_view title, const std::string& text, Color color) {
     if (text.empty()) return text;
     return '\n' + tinted(Tint::bold, std::string(title) + ':', color) + '\n' + text;
 }
 
-template <class Wanted>
-std::string rows(const Arguments& arguments, Wanted wanted) {
-    std::string text;
-    for (const auto& argument : arguments.all())
-        if (wanted(argument))
-            text += row(label_of(argument), explanation_of(argument), option_column);
-    return text;
-}
-
-std::string rows(const Arguments& arguments, Argument::Group group) {
-    return rows(arguments, [group](const Argument& argument) {
-        return argument.kind != Argument::Kind::positional && argument.group == group;
-    });
-}
-
-std::string rows(const OptionSection& group) {
-    std::string text;
-    for (const auto* option : group.options)
-        if (option->is_in_help)
-            text += row(label_of(*option), explanation_of(*option), option_column);
-    return text;
+std::string section(const OptionSection& group, Color color) {
+    if (group.see.empty()) return section(group.title, rows_of(group.options), color);
+    std::string names;
+    for (const auto* option : group.options) names += (names.empty() ? "" : ", ") + option->name;
+    return section(group.title + " (see " + group.see + ')', indented(names), color);
 }
 
 /// Breaks a line that is too long with a backslash, so that it can still be pasted.
@@ -119,19 +107,24 @@ std::string explanation_of(const Argument& argument) {
     return text;
 }
 
+std::string rows_of(const ArgumentList& arguments) {
+    std::string text;
+    for (const auto* one : arguments)
+        if (one->is_in_help) text += row(label_of(*one), explanation_of(*one), option_column);
+    return text;
+}
+
 std::string usage_line(const Command& command, const Arguments& arguments) {
     auto line = "cmq " + command.path;
     std::string behind;
-    for (const auto& argument : arguments.all()) {
-        if (argument.kind != Argument::Kind::positional) continue;
-        const auto label = label_of(argument);
-        if (argument.is_required) line += ' ' + label;
-        if (argument.is_behind) behind = " [-- " + label + ']';
-        if (!argument.is_required && !argument.is_behind) line += " [" + label + ']';
+    const auto positionals = arguments.positionals();
+    for (const auto* argument : positionals) {
+        const auto label = label_of(*argument);
+        if (argument->is_required) line += ' ' + label;
+        if (argument->is_behind) behind = " [-- " + label + ']';
+        if (!argument->is_required && !argument->is_behind) line += " [" + label + ']';
     }
-    const bool has_options = std::any_of(
-        arguments.all().begin(), arguments.all().end(),
-        [](const auto& argument) { return argument.kind != Argument::Kind::positional; });
+    const bool has_options = positionals.size() < arguments.all().size();
     return (has_options ? line + " [OPTIONS]" : line) + behind;
 }
 
@@ -150,20 +143,14 @@ std::string help_text(const Command& command, const Arguments& arguments, Color 
     auto text = command.summary + ".\n\n" + tinted(Tint::bold, "Usage:", color) + ' ' +
                 usage_line(command, arguments) + '\n';
     if (!command.alias.empty()) text += "       (or: cmq " + command.alias + ")\n";
-    const auto add = [&](std::string_view title, const std::string& rows) {
-        text += section(title, rows, color);
-    };
-    add("Examples", example_rows(arguments));
+    text += section("Examples", example_rows(arguments), color);
     text += description_of(command, arguments);
-    add("Arguments", rows(arguments, [](const Argument& argument) {
-            return argument.kind == Argument::Kind::positional;
-        }));
-    for (const auto& group : arguments.sections()) add(group.title, rows(group));
-    const auto keys = keys_text(arguments);
-    add("Keys of -o template=", keys.empty() ? keys : "  " + wrapped(keys, 2) + '\n');
-    add("Broker", rows(arguments, Argument::Group::connection));
-    add("General", rows(arguments, Argument::Group::general));
-    return text;
+    text += section({"Arguments", arguments.positionals()}, color);
+    for (const auto& group : arguments.sections()) text += section(group, color);
+    text += section("Keys of -o template=", indented(keys_text(arguments)), color);
+    using enum Argument::Group;
+    text += section({"Connection", arguments.options(connection), "cmq help connection"}, color);
+    return text + section({"General", arguments.options(general)}, color);
 }
 
 std::string group_help(const Commands& commands, const std::string& group, Color color) {

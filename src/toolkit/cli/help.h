@@ -19,6 +19,8 @@ std::string usage_line(const Command& command, const Arguments& arguments);
 std::string label_of(const Argument& argument);
 /// The help of an argument with its default and its variable.
 std::string explanation_of(const Argument& argument);
+/// The label and the explanation of each argument, in two columns.
+std::string rows_of(const ArgumentList& arguments);
 /// "{id}, {body}"
 std::string keys_text(const Arguments& arguments);
 

@@ -44,18 +44,14 @@ std::string page_name(const std::string& path) {
     return name;
 }
 
-template <class Wanted>
-std::string tagged_arguments(const char* title, const Arguments& arguments, Wanted wanted) {
+std::string tagged(const ArgumentList& arguments) {
     std::string text;
-    for (const auto& argument : arguments.all())
-        if (wanted(argument)) text += tagged(label_of(argument), explanation_of(argument));
-    return text.empty() ? text : std::string(".SH ") + title + '\n' + text;
+    for (const auto* one : arguments) text += tagged(label_of(*one), explanation_of(*one));
+    return text;
 }
 
-std::string options(const char* title, const Arguments& arguments, Argument::Group group) {
-    return tagged_arguments(title, arguments, [group](const Argument& argument) {
-        return argument.kind != Argument::Kind::positional && argument.group == group;
-    });
+std::string section(const char* title, const std::string& text) {
+    return text.empty() ? text : std::string(".SH ") + title + '\n' + text;
 }
 
 std::string own_options(const Arguments& arguments) {
@@ -63,10 +59,9 @@ std::string own_options(const Arguments& arguments) {
     std::string text;
     for (const auto& group : groups) {
         if (groups.size() > 1 && !group.options.empty()) text += ".SS " + roff(group.title) + '\n';
-        for (const auto* option : group.options)
-            text += tagged(label_of(*option), explanation_of(*option));
+        text += tagged(group.options);
     }
-    return text.empty() ? text : ".SH OPTIONS\n" + text;
+    return section("OPTIONS", text);
 }
 
 std::string paragraphs(const Arguments& arguments) {
@@ -84,7 +79,7 @@ std::string examples(const Arguments& arguments) {
     std::string text;
     for (const auto& example : arguments.examples())
         text += ".TP\n.B " + roff(example.line) + '\n' + roff(example.what) + '\n';
-    return text.empty() ? text : ".SH EXAMPLES\n" + text;
+    return section("EXAMPLES", text);
 }
 
 Page command_page(const Described& described) {
@@ -94,14 +89,12 @@ Page command_page(const Described& described) {
     if (!command->alias.empty()) text += ".br\n.B " + roff("cmq " + command->alias) + '\n';
     const auto about = paragraphs(arguments);
     text += ".SH DESCRIPTION\n" + roff(command->summary) + ".\n" + about;
-    text += tagged_arguments("ARGUMENTS", arguments, [](const Argument& argument) {
-        return argument.kind == Argument::Kind::positional;
-    });
+    text += section("ARGUMENTS", tagged(arguments.positionals()));
     text += own_options(arguments);
     const auto keys = keys_text(arguments);
     if (!keys.empty()) text += ".SH KEYS OF TEMPLATES\n" + roff(keys) + '\n';
-    text += options("BROKER", arguments, Argument::Group::connection);
-    text += options("GENERAL", arguments, Argument::Group::general);
+    text += section("BROKER", tagged(arguments.options(Argument::Group::connection)));
+    text += section("GENERAL", tagged(arguments.options(Argument::Group::general)));
     text += examples(arguments);
     text += ".SH EXIT STATUS\nSee\n.BR cmq (1).\n.SH SEE ALSO\n.BR cmq (1)\n";
     return {page_name(command->path) + ".1", text};
