@@ -87,7 +87,7 @@ is set by -o, else by CMQ_OUTPUT, else by "output" in .cmq.yaml. The default is
 table on a terminal and plain in a pipe.
 
   table          columns with a header; unprintable characters are escaped
-  wide           like table, but with the columns that a terminal omits
+  wide           like table, but with the columns and rows that a terminal omits
   plain          one line per result, tab-separated; a newline after each body
   json           one versioned object; durations in seconds, times in UTC
   ndjson         one JSON object per line

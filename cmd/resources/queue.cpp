@@ -1,5 +1,6 @@
 // `cmq queue ...` creates, changes, shows and empties queues.
 #include <algorithm>
+#include <iomanip>
 #include <limits>
 #include <string>
 
@@ -262,11 +263,40 @@ Record queue_record(const client::QueueDetails& queue) {
     return record;
 }
 
+/// The headings of `queue show` on a terminal, with their keys. The last one takes all other keys.
+const std::vector<std::pair<std::string, Words>> queue_headings{
+    {"Queue:",
+     {"queue", "id", "fifo", "priorities", "fair", "created", "modified", "paused", "resumes_in"}},
+    {"Messages:",
+     {"ready", "in_flight", "delayed", "undecided", "deleted", "oldest", "dropped",
+      "dropped_by_reason"}},
+    {"Retries and dead letters:",
+     {"max_receives", "max_age", "retry_delay", "dead_letter", "dead_letter_sources",
+      "sqs_redrive"}},
+    {"Settings:", {}}};
+
+/// Prints the fields under their headings, except those that have no value or are false.
+void print_grouped(std::ostream& out, Record record, Color color) {
+    constexpr int title_width = 28;
+    for (const auto& [heading, keys] : queue_headings) {
+        auto before = (heading == queue_headings.front().first ? "" : "\n") +
+                      tinted(Tint::bold, heading, color) + '\n';
+        for (auto& [column, value] : record.fields) {
+            if (value == Value{} || value == Value{false}) continue;
+            if (!keys.empty() && std::ranges::count(keys, column.key) == 0) continue;
+            out << std::exchange(before, {}) << "  " << std::left << std::setw(title_width)
+                << column.title << "  " << to_table_text(value) << '\n';
+            value = {};  // so that the last heading does not repeat it
+        }
+    }
+}
+
 struct QueueShow final : Command {
     QueueShow() : Command("queue show", "Show a queue's attributes and message counts") {}
     std::string queue;
 
     void describe(Arguments& arguments) override {
+        arguments.about("On a terminal, what is unset or off is left out; -o wide shows it.");
         arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         arguments.output({Format::table, Format::plain, Format::json},
                          keys_of(queue_record(client::QueueDetails{})));
@@ -285,7 +315,11 @@ struct QueueShow final : Command {
         auto record = queue_record(details);
         if (form.format == Format::table)
             std::erase_if(record.fields, [](const auto& one) { return one.first.title.empty(); });
-        print(context.out, record, form);
+        if (form.format == Format::table && !form.is_wide) {
+            print_grouped(context.out, std::move(record), form.color);
+        } else {
+            print(context.out, record, form);
+        }
         return {};
     }
 };

@@ -1,6 +1,10 @@
 // The forms of results: templates, emphasis, progress.
 #include <doctest/doctest.h>
 
+#include <algorithm>
+#include <regex>
+#include <sstream>
+
 #include "tests/support/file_broker.h"
 
 using namespace cmq::support;
@@ -15,6 +19,13 @@ Outcome on_terminal(const std::map<std::string, std::string>& environment,
 }
 
 bool is_colored(const Outcome& outcome) { return outcome.out.find("\033[") != std::string::npos; }
+
+/// Returns what `queue show` prints on a terminal, with a star for the id and each time.
+std::string shown_on_terminal(const std::string& queue, const std::string& format = "table") {
+    const auto out = on_terminal({{"NO_COLOR", "1"}}, {"queue", "show", queue, "-o", format}).out;
+    return std::regex_replace(std::regex_replace(out, std::regex("\r"), ""),
+                              std::regex(R"(queue-\w+|\d{4}-\S+Z)"), "*");
+}
 
 }  // namespace
 
@@ -84,6 +95,64 @@ TEST_SUITE("cli") {
         const auto report = broker().cmq({"bench", "--count", "20", "--senders", "1", "-o",
                                           "template={sent} {config.senders} {verify.lost}"});
         CHECK(report.out == "20 1 -\n");
+    }
+
+    TEST_CASE("on a terminal, queue show groups its rows, and leaves out what is unset or off") {
+        REQUIRE(broker().cmq({"queue", "create", "bare"}).status == 0);
+        CHECK(shown_on_terminal("bare") == R"(Queue:
+  queue                         bare
+  id                            *
+  created                       *
+  modified                      *
+
+Messages:
+  ready                         0
+  in flight                     0
+  delayed                       0
+  undecided transactions        0
+  deleted, can be rewound       0
+  dropped                       0
+
+Settings:
+  visibility timeout            30s
+  polling wait                  0s
+  retention                     4d
+  rewind                        1h
+  maximum body size, bytes      65536
+  maximum messages              100000000
+  delay                         0s
+)");
+    }
+
+    TEST_CASE("on a terminal, queue show has each row that is set, once") {
+        REQUIRE(broker().cmq({"queue", "create", "failed.fifo"}).status == 0);
+        REQUIRE(broker()
+                    .cmq({"queue", "create", "rich.fifo", "--max-receives", "3", "--dead-letter",
+                          "failed.fifo", "--trace", "on"})
+                    .status == 0);
+        REQUIRE(broker().cmq({"queue", "pause", "rich.fifo"}).status == 0);
+        const auto shown = shown_on_terminal("rich.fifo");
+        CHECK(shown.find("\n\nRetries and dead letters:\n"
+                         "  maximum receives              3\n"
+                         "  dead letters go to            failed.fifo\n\n") != shown.npos);
+        CHECK(shown.find("  paused ") < shown.find("Messages:"));
+        std::istringstream rows(shown_on_terminal("rich.fifo", "wide"));
+        for (std::string row; std::getline(rows, row);) {
+            CAPTURE(row);
+            const bool is_set = !row.ends_with(" -") && !row.ends_with(" false");
+            CHECK((shown.find("  " + row) != shown.npos) == is_set);
+            CHECK(shown.find("  " + row) == shown.rfind("  " + row));
+        }
+    }
+
+    TEST_CASE("queue show has all rows, without headings, with -o wide and in a pipe") {
+        REQUIRE(broker().cmq({"queue", "create", "whole"}).status == 0);
+        const auto piped = broker().cmq({"queue", "show", "whole", "-o", "table"}).out;
+        CHECK(piped.starts_with("queue                         whole\nid  "));
+        CHECK(piped.ends_with("false\nresumes in                    -\n"));
+        const auto wide = shown_on_terminal("whole", "wide");
+        CHECK(std::ranges::count(wide, '\n') == std::ranges::count(piped, '\n'));
+        CHECK(shown_on_terminal("whole", "plain").find("\nmax_age\t-\n") != std::string::npos);
     }
 
     TEST_CASE("emphasis is for terminals, or on request") {
