@@ -209,8 +209,10 @@ class Run:
 
     def add(self, program):
         """Queues the files of a program, and names those that are excluded or have passed earlier."""
-        harness = (Pytest if Path(program).is_dir() else Doctest)(program, [self.options.suite])
-        for name, cases in sorted(Counter(file for file, _ in harness.cases()).items()):
+        suite = self.options.suite
+        folder = f"tests/{suite}" if suite.startswith("cli/") else ""  # The folders of cli are one suite.
+        harness = (Pytest if Path(program).is_dir() else Doctest)(program, ["cli" if folder else suite])
+        for name, cases in sorted(Counter(file for file, _ in harness.cases() if file.startswith(folder)).items()):
             if not matches(name, self.options.only) or matches(name, self.options.without):
                 self.unselected[name.split("/")[1]] += cases
                 continue

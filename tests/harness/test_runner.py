@@ -105,6 +105,11 @@ def test_a_program_that_cannot_be_built_fails_the_run(project):
     assert "could not build ./second" in done.stderr
 
 
+def test_a_folder_of_cli_is_selected_like_a_suite(project):
+    done = run_files(project, "tests/cli/plan/a.cpp tests/cli/admin/b.cpp", "--suite", "cli/plan")
+    assert re.findall(r"ok (\S+):", done.stdout) == ["tests/cli/plan/a.cpp"]
+
+
 def test_the_two_tiers_run_each_file_once(project):
     files = "tests/unit/a.cpp tests/cli/b.cpp tests/cli/c.cpp"
     first = run_files(project, files, "--only", "tests/* !*/cli/*", "--rest", "more").stdout

@@ -30,7 +30,7 @@ def need_modules(*names):
 
 def need_npm_packages():
     need_tools("node")
-    need((ROOT / "build/npm/installed").exists(), "the npm packages in build/npm")
+    need((ROOT / "build/npm/installed").exists(), "the npm packages of make deps")
 
 
 def need_to_run(probe, what):

@@ -1,4 +1,4 @@
-"""The one way in which Python tests poll for a condition. Each folder that uses it has a symbolic link to this file."""
+"""The one way in which Python tests poll for a condition. Scripts that run by themselves find it through links."""
 
 import asyncio
 import time
