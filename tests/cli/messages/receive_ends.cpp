@@ -63,6 +63,16 @@ TEST_SUITE("cli") {
         CHECK(counts_of(own) == "0 0 0\n");
     }
 
+    TEST_CASE("--count takes all its kept messages without waiting for the reader") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q", "--visibility-timeout=1h"}));
+        good(own.cmq({"send", "q", "--lines"}, numbered_lines(600)));
+        const auto taken = shell(own, R"sh("$0" receive q --count 600 --no-ack | { read -r _
+            ready() { "$0" queue show q -o 'template={ready}'; }
+            until [ "$(ready)" = 0 ] || [ $((n += 1)) -gt 900 ]; do sleep 0.1; done; ready; wc -l; })sh");
+        CHECK(good(taken).out == "0\n599\n");
+    }
+
     TEST_CASE("kept messages are neither released nor an error if their reader goes or stalls") {
         const Broker own;
         good(own.cmq({"queue", "create", "q", "--visibility-timeout=1h"}));
@@ -141,7 +151,7 @@ TEST_SUITE("cli") {
             numbered_lines(6));
     }
 
-    TEST_CASE("results count as read for --rerun only if their reader has taken them") {
+    TEST_CASE("results wait for their reader before they count for --rerun only if asked to") {
         const Broker own;
         good(own.cmq({"queue", "create", "q", "--results=on"}));
         const auto worker = own.start_cmq({"receive", "q", "--follow", "--", "cat"});
@@ -149,9 +159,11 @@ TEST_SUITE("cli") {
                                             "--ticket=n", "--rerun", "--detach"};
         good(own.cmq(send));
         good(own.cmq({"wait", "q"}));
-        shell(own, R"("$0" results q n | sleep 1)");
+        shell(own, R"("$0" results q n --await-reader | sleep 1)");
         CHECK(has(good(own.cmq(send)).err, "nothing ran"));
-        good(shell(own, R"("$0" results q n | cat)"));
+        const auto* late_reader = R"({ "$0" results q n; touch ended; } | {
+            until [ -e ended ] || [ $((n += 1)) -gt 900 ]; do sleep 0.1; done; ls ended; cat; })";
+        CHECK(good(shell(own, late_reader)).out == "ended\nx");
         CHECK_FALSE(has(good(own.cmq(send)).err, "nothing ran"));
     }
 

@@ -100,7 +100,9 @@ std::uint32_t room_in_output(const State& state, const Slot& slot) {
     constexpr std::uint64_t trust = 8;  // messages to print before one more goes ahead
     if (!has_reader(state)) return state.rules.batch;
     const auto unread = slot.count(Phase::passed);
-    if (state.rules.keeps) return unread < unread_max ? state.rules.batch : 0;
+    // Pacing a --count would let its first messages come again, in place of later ones.
+    if (state.rules.keeps)
+        return unread < unread_max || !state.rules.end.is_stream() ? state.rules.batch : 0;
     const auto step = std::clamp<std::uint64_t>(state.passed / trust, 1, batch_max);
     const auto most = std::clamp<std::uint64_t>(state.passed / (2 * trust), step, unread_max);
     return unread + step <= most ? static_cast<std::uint32_t>(step) : 0;

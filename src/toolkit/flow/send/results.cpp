@@ -199,13 +199,10 @@ ResultCollector::ResultCollector(Context& context, Form form, client::Client& cl
       deadline_(reader_deadline(context, clock), options.reader_time),
       reader_(*output_, clock, progress_, "result",
               options.awaits_reader ? ReaderWait::Exception::never
-              : is_named_           ? ReaderWait::Exception::also_after_stall
                                     : ReaderWait::Exception::until_first_read,
               deadline_) {
     if (is_named_)
-        reader_.explain(options.awaits_reader
-                            ? "of --await-reader"
-                            : "--rerun may discard the results once they were read");
+        reader_.explain(options.awaits_reader ? "of --await-reader" : "its pipe is full");
     output_->while_write_waits([this] { return reader_.keeps_writing(); });
     if (const auto settings = context.settings(); settings && context.has_given("output"))
         resume_command_ += " -o " + shell_word(settings->value("output"));
@@ -483,8 +480,6 @@ void ResultCollector::close_ticket() {
     const bool is_news = is_sender_ ? counts_.unchanged_for && !counts_.is_printed
                                     : is_named_ && counts_.is_read == false;
     if (!is_news || !context_.flush()) return;
-    // A mark lets --rerun discard the results, so a reader that has failed must not cause one.
-    if (!is_sender_ && !reader_.until_read() && !reader_.awaits_exit()) return;
     if (const auto marked = ticket_.mark_printed(printed_, is_sender_ ? sender : anybody); !marked)
         progress_.say("warning: --rerun may print these results again: " + marked.error().message);
 }
