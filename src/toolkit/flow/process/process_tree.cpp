@@ -54,6 +54,8 @@ std::vector<ProcessStatus> list_processes() {
     return all;
 }
 
+/// The mark is all that ties an orphan to us, so one that cleared its environment is missed. So is
+/// a process of another user, whose environment cannot be read.
 bool has_mark(pid_t id, std::string_view mark) {
     std::ifstream variables("/proc/" + std::to_string(id) + "/environ");
     for (std::string one; std::getline(variables, one, '\0');)

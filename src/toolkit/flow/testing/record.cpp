@@ -133,6 +133,8 @@ void Record::warn(const std::string& kind, const std::string& name, const std::s
     warnings.emplace(kind + ' ' + name, printable(name.empty() ? text : name + ": " + text));
 }
 
+/// Without strict mode the clock waits for no worker that has yet to start, so a schedule or a
+/// failing webhook can use up the advance before that worker has seen its messages.
 void Record::warn_of_unreceived() {
     if (const auto input = describe_activity(unreceived()); !input.empty())
         warn("unreceived", "",
