@@ -3,7 +3,7 @@
     backlog.py BINARY [--kind standard|fair|delayed|fifo] [--backlog MESSAGES]
 
 By default it counts instructions and checkpoint bytes behind 32,000, 320,000 and a million messages, in all four kinds
-of queue. It needs valgrind, and a few minutes for each row.
+of queue. Messages have 100 bytes, and are received in batches of 16. It needs valgrind, and a few minutes for each row.
 
 Each backlog is filled at full speed. The node then starts again under callgrind, which counts a short stretch of
 consuming, and then the checkpoint that follows it. If `checkpoints` is above 1, a busy machine has stretched the

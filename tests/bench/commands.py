@@ -6,7 +6,10 @@
 is the first table of man/performance.md.
 
 Both servers run on this machine, keep their data in TMPDIR, and sync each write before they answer. The two commands
-of a row take turns, and the table shows their medians.
+of a row take turns, and the table shows their medians: of 200 single commands, three streams and 21 starts.
+
+Lines have 100 bytes, and Valkey reads them with `--pipe`. Jobs run `echo`, and xargs records nothing about them.
+Unlike an SDK, cmq uses a Unix socket, sends bodies unescaped, and pipelines the sends of one FIFO group.
 """
 
 import argparse

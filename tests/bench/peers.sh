@@ -21,6 +21,8 @@
 #
 # Each system gets new nodes in each round, and no other nodes run meanwhile. Each run gets a new queue, and begins
 # when the nodes are idle. All listen on loopback. Compare only figures from the same run, on a quiet machine.
+# Round trips have as many connections again for consumers. Brokers without batches or rewind repeat their figures in
+# those rows. Latencies include up to 0.5 ms until a sender wakes up.
 # A failed run shows in the tables with its cause, and the script then exits with 1. Leaves nothing running.
 #
 # `peers_report.py build/bench-peers/results.jsonl` makes the tables and the chart again. To update man/performance.md,
