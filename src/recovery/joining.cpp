@@ -278,6 +278,7 @@ Result<AddressPlan> addresses_of(store::Files& files, const Joining& joining) {
 Result<cluster::JoinAnswer> ask_from_here(store::Files& files, Joining& joining,
                                           const Notify& notify, const AskCluster& ask) {
     const auto& own = joining.own;
+    // Over loopback the cluster is on this machine, so we do not check that it can connect back.
     if (own.empty()) return ask(joining);
     const bool is_detected = uses_detected_address(joining);
     const auto notice =

@@ -191,7 +191,7 @@ Result<bool> stop_at_damage(const client::PeekedMessage& message, Place& place) 
 }  // namespace
 
 std::uint32_t Rate::at_once(std::uint32_t most) const {
-    constexpr std::int64_t batches_per_hour = 36'000;
+    constexpr std::int64_t batches_per_hour = 36'000;  // each has a tenth of a second's messages
     if (!limit) return most;
     return static_cast<std::uint32_t>(
         std::clamp<std::int64_t>(limit->per_hour / batches_per_hour, 1, most));
