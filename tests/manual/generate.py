@@ -8,6 +8,7 @@ What the binary prints is taken from the binary. The APIs' errors and the limits
 
 import re
 import sys
+import textwrap
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -29,6 +30,8 @@ UNSAMPLED = {
     "cmq_shard_.*|cmq_outbox_messages": ["shard"],
     "cmq_spares": [],
 }
+# The errors whose text on the wire does not say enough. The table adds the sentence that commands print.
+EXPLAINED = {10020, 10030, 10080, 10094, 10240, 10250, 10450, 10461, 10490, 10590, 10620, 10630, 10670, 10691, 10720}
 
 
 def escaped(text):
@@ -76,9 +79,16 @@ def client_variables(pages):
 
 
 def serve_variables(pages):
+    """Returns a paragraph with the names. The page says that each is named after its option."""
+    names = []
     for label, text in tagged(sections(pages / "cmq-serve.1")["OPTIONS"]):
         for name in re.findall(r"\[(CMQ_\w+)\]$", text.strip()):
-            yield code(name), code(label.split()[0])
+            if name != "CMQ_" + label.split()[0].lstrip("-").replace("-", "_").upper():
+                sys.exit(f"{name} is not named after its option, as man/configuration.md says")
+            names.append(code(name))
+    if not names:
+        sys.exit("cmq serve has no variables")
+    return textwrap.fill(", ".join(names), 125) + "\n"
 
 
 def labels_of(name, page):
@@ -121,9 +131,9 @@ def error_rows():
 
 
 def cmq_errors():
-    for *numbers, text, sentence, remedy, _ in sorted(error_rows()):
-        cells = text.replace("%s", "NAME"), "; ".join(filter(None, [sentence, remedy]))
-        yield *numbers, *(escaped(re.sub(r"(?<=: )cmq .*", r"`\g<0>`", cell)) for cell in cells)
+    for *numbers, text, sentence, _, _ in sorted(error_rows()):
+        message = escaped(re.sub(r"(?<=: )cmq .*", r"`\g<0>`", text.replace("%s", "NAME")))
+        yield *numbers, f"{message} *({escaped(sentence)})*" if int(numbers[0]) in EXPLAINED else message
 
 
 def console_sentences():
@@ -156,12 +166,12 @@ def amazon_errors():
 def tables(cmq, pages):
     return {
         "exit-codes": exit_codes(cmq),
-        "cmq-errors": table(["Number", "Code", "Exit status", "Message", "What commands say instead"], cmq_errors()),
+        "cmq-errors": table(["Number", "Code", "Exit status", "Message"], cmq_errors()),
         "v3-errors": table(["Name", "Numbers"], v3_errors()),
         "amazon-errors": table(["Name", "HTTP status", "In the Query protocol", "In SNS"], amazon_errors()),
         "server-keys": table(["Key", "Value", "Default", "Meaning"], server_keys(pages)),
         "client-variables": table(["Variable", "Meaning"], client_variables(pages)),
-        "serve-variables": table(["Variable", "Option"], serve_variables(pages)),
+        "serve-variables": serve_variables(pages),
         "metrics": table(["Metric", "Type", "Labels", "Meaning"], metrics(cmq)),
         "alerts": table(["Alert", "Summary"], alerts()),
         "limits": limits(),

@@ -115,6 +115,7 @@ void warn_of_pasted_secret(std::string_view secret, std::string_view file, std::
 
 void warn_of_key_secret(std::string_view id, std::string_view secret, std::string_view file,
                         std::ostream& err) {
+    // A weak secret gets only a warning, because clients may already be using it.
     constexpr std::size_t bytes_min = 16, distinct_min = 8;
     warn_of_pasted_secret(secret, file, err);
     if (secret == id || secret.size() < bytes_min ||

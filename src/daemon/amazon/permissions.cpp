@@ -76,7 +76,8 @@ Checked<Json> editable_policy(const Talk& talk, const std::string& arn, const st
 }
 
 /// Adds a statement with a label that the policy does not have yet. If `added` is null, removes the
-/// statement with that label.
+/// statement with that label. The policy is read and then written, so one of two concurrent edits
+/// may be lost. That is tolerated, because no policy is enforced.
 Next edit_policy(Talk& talk, std::string_view label, const Json& added) {
     const auto name = CMQ_TRY(policy_owner_in(talk));
     CMQ_TRY(talk.permits(broker::SetQueueAttributes{name, {}}));
