@@ -95,6 +95,18 @@ TEST_SUITE("cli") {
             do sleep 0.1; done; sleep 2; head -1; })sh"));
     }
 
+    TEST_CASE("a failed job is said to be ready again only if its queue has no retry delay") {
+        const Broker own;
+        own.out({"queue", "create", "now"});
+        own.out({"queue", "create", "later", "--retry-delay=1h"});
+        const auto said = [&](const std::string& queue) {
+            own.out({"send", queue, "x"});
+            return own.cmq({"receive", queue, "--", "false"}).err;
+        };
+        CHECK(has(said("now"), "ready again after this command"));
+        CHECK(has(said("later"), "released after this command"));
+    }
+
     TEST_CASE("--until-empty forgives a failure that another worker mends, but not a purge") {
         const Broker current, older({}, {{"CMQ_PREVIOUS_FORMAT", "17"}}, cmq_previous_binary());
         for (const auto* broker : {&current, &older}) {

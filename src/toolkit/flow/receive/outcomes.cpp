@@ -64,7 +64,8 @@ void fail_job(State& state, Key key, const JobFailure& failure, std::optional<se
         // It stays hidden until the end, or we would receive it again. Only a last run needs its
         // output.
         if (told.report) told.report->is_cut = !std::exchange(told.report->output, {}).empty();
-        say(state, std::exchange(held.line, {}) + (is_last ? ", released" : ", ready again") +
+        const bool is_ready = !is_last && state.queue && state.queue->attributes.retry_delay == 0;
+        say(state, std::exchange(held.line, {}) + (is_ready ? ", ready again" : ", released") +
                        " after this command)");
         set_phase(state, held, Phase::failed);
         state.deferred.push_back({.key = key, .failure = std::move(told)});
