@@ -129,8 +129,10 @@ struct HelpOutput final : Command {
 };
 
 constexpr auto about_connection = R"(
-All but --namespace can also be set by a variable such as CMQ_ENDPOINT, or in
-.cmq.yaml. `cmq config explain` shows each setting and where it comes from.
+All but --namespace also have a variable, such as CMQ_ENDPOINT. CMQ_SECRET_KEY
+holds the key itself, and CMQ_INVITE an invitation. cmq.yaml(5) describes these
+variables, contexts, and a project's .cmq.yaml.
+`cmq config explain` shows each setting and where it comes from.
 Some commands, such as `cmq health`, work only with https or http.
 )";
 
