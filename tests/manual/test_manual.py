@@ -64,7 +64,9 @@ def page_problems(folder):
     subprocess.run([ROOT / "src/make/man_pages.sh", folder], check=True, timeout=600)
     installed = {page.name for page in folder.glob("man?/*")}
     for page in sorted(folder.glob("man[57]/*")):
-        shown = subprocess.run(["groff", "-k", "-t", "-man", "-ww", "-Tutf8", "-P-cbou", "-rLL=78n", page],
+        link = re.match(r"\.so (.*)", page.read_text())  # man follows it before it converts the encoding.
+        source = link[1] if link else page
+        shown = subprocess.run(["groff", "-k", "-t", "-man", "-ww", "-Tutf8", "-P-cbou", "-rLL=78n", source],
                                cwd=folder, capture_output=True, encoding="utf-8", timeout=TIMEOUT)
         if shown.returncode or shown.stderr:
             yield f"{page.name}: {shown.stderr}"
