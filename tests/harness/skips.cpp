@@ -9,7 +9,10 @@
 using namespace cmq::support;
 
 TEST_SUITE("harness") {
-    SCENARIO("a tool is found on the PATH") { CHECK(tool("sh").ends_with("/sh")); }
+    SCENARIO("a tool is found on the PATH") {
+        const auto path = tool("sh");  // Inside CHECK, a skip would be caught as an exception.
+        CHECK(path.ends_with("/sh"));
+    }
 
     SCENARIO("a case that lacks something is skipped by name, unless that is forbidden") {
         const auto without_tools = [](const std::string& skip) {
