@@ -112,18 +112,26 @@ private:
 /// Keeps the threads of a process that have these names from running, while it lives.
 class StoppedThreads {
 public:
-    StoppedThreads(pid_t process, const std::set<std::string>& names) {
-        for (const auto& task :
-             fs::directory_iterator("/proc/" + std::to_string(process) + "/task")) {
-            const auto name = read_file(task.path() / "comm");
-            if (!names.contains(name.substr(0, name.find('\n')))) continue;
-            const pid_t thread = std::stoi(task.path().filename());
+    /// It delegates, so that a failure in the middle still runs the destructor. Nobody could reap
+    /// a process whose threads stay traced.
+    StoppedThreads(pid_t process, const std::set<std::string>& names) : StoppedThreads() {
+        std::vector<pid_t> named;
+        await("the threads to name themselves", [&] {
+            named.clear();
+            for (const auto& task :
+                 fs::directory_iterator("/proc/" + std::to_string(process) + "/task")) {
+                const auto name = read_file(task.path() / "comm");
+                if (names.contains(name.substr(0, name.find('\n'))))
+                    named.push_back(std::stoi(task.path().filename()));
+            }
+            return named.size() == names.size();
+        });
+        for (const auto thread : named) {
             need(::ptrace(PTRACE_SEIZE, thread, nullptr, nullptr) == 0, "ptrace");
             threads_.push_back(thread);
             REQUIRE(::ptrace(PTRACE_INTERRUPT, thread, nullptr, nullptr) == 0);
             REQUIRE(::waitpid(thread, nullptr, __WALL) == thread);
         }
-        REQUIRE(threads_.size() == names.size());
     }
     StoppedThreads(const StoppedThreads&) = delete;
     StoppedThreads& operator=(const StoppedThreads&) = delete;
@@ -132,6 +140,8 @@ public:
     }
 
 private:
+    StoppedThreads() = default;
+
     std::vector<pid_t> threads_;
 };
 
