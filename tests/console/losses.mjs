@@ -66,7 +66,8 @@ export const always = {
       cmq queue create orders --retention 1h --retry-delay 10m
       cmq queue create ticks --retention 1h --accept messages-dropped; cmq send ticks stale
       cmq topic create events; cmq subscribe events mail --retention 1h
-      seq 300 | cmq send orders --lines; seq 7 | cmq publish events --lines`);
+      seq 300 | cmq send orders --lines; seq 7 | cmq publish events --lines
+      sleep 1 # A chart leaves out the leader's samples that are younger than this.`);
     const tab = await test.console(broker);
 
     test.step("a retrying message has its last error, without a dead-letter queue");
