@@ -399,7 +399,10 @@ refuses "port $port of --ready is already in use" --ready $port
 
     SCENARIO("a process that the command leaves behind is named, and keeps running") {
         Place().output_of(R"sh(
-cmq with -- sh -c 'sleep 600 & echo $! > pid' > log 2>&1
+# In the middle of exec, a process has no environment by which it could be recognized.
+cmq with -- sh -c 'sleep 600 & echo $! > pid
+    until grep -qx sleep /proc/$!/comm && grep -q CMQ_WITH /proc/$!/environ || [ $((n += 1)) -gt 900 ]
+    do sleep 0.1; done' > log 2>&1
 kill $(cat pid)
 grep "warning: the command left processes running: [a-z]* (pid $(cat pid)); .* --service" log
 )sh");

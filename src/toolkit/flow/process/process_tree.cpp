@@ -55,7 +55,8 @@ std::vector<ProcessStatus> list_processes() {
 }
 
 /// The mark is all that ties an orphan to us, so one that cleared its environment is missed. So is
-/// a process of another user, whose environment cannot be read.
+/// a process of another user, whose environment cannot be read, and for a moment one that is in
+/// the middle of exec.
 bool has_mark(pid_t id, std::string_view mark) {
     std::ifstream variables("/proc/" + std::to_string(id) + "/environ");
     for (std::string one; std::getline(variables, one, '\0');)
