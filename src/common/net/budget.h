@@ -29,9 +29,10 @@ public:
     /// More than half is in use: slow readers get in the way of others.
     bool is_short() const { return held_.load(std::memory_order_relaxed) > most_ / 2; }
 
-    /// Returns true once when less than an eighth is in use after more than a quarter was.
+    /// Returns true once when hardly anything is in use after more than a quarter was. What is
+    /// still in use then is not returned to the system before the next peak.
     bool has_drained() {
-        return held_.load(std::memory_order_relaxed) < most_ / 8 &&
+        return held_.load(std::memory_order_relaxed) < most_ / 64 &&
                had_peak_.load(std::memory_order_relaxed) && had_peak_.exchange(false);
     }
 

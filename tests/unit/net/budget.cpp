@@ -32,6 +32,8 @@ TEST_SUITE("unit/net") {
         Portion held(memory.strangers);
         REQUIRE(held.resize(15 << 20));
         CHECK_FALSE(memory.strangers->has_drained());
+        REQUIRE(held.resize(3 << 20));
+        CHECK_FALSE(memory.strangers->has_drained());
         REQUIRE(held.resize(0));
         CHECK(memory.strangers->has_drained());
         CHECK_FALSE(memory.strangers->has_drained());
