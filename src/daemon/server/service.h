@@ -34,6 +34,7 @@ using OwnCall = std::variant<broker::CreateJoinToken, broker::QueryTrack, broker
                              broker::DescribeCluster, broker::SurveyCluster, broker::Diagnose>;
 
 class AnswerPair;
+class CheckBacks;
 class Exchange;
 class Service;
 
@@ -59,6 +60,7 @@ struct Incoming : net::Request {
         claimed{};  // by a request with a denial; null: its id is unknown, and may be a secret
     std::chrono::seconds clock_off{0};  // of the client, if it was refused for that
     bool is_send = false;               // over TCP; or a publish, or the end of a transaction
+    CheckBacks* check_backs = nullptr;  // over TCP; here, so that a parked receive is smaller
     /// Serve the receives that came after this send, once it is answered.
     std::vector<std::function<void()>> followers{};
     std::unique_ptr<broker::RecordCall> record{};  // for the audit log, if the call succeeds

@@ -24,11 +24,11 @@ public:
              const tcp::Packet& its_packet, const char* read_from)
         : server::Exchange(api.service_, std::move(its_request), api.service_.clock.steady()),
           packet(its_packet),
-          api_(api),
           answer_(std::move(answer)) {
         if (packet.body)
             packet.body.emplace(request->body.data() + (packet.body->data() - read_from),
                                 its_packet.body->size());
+        request->check_backs = &api.check_backs_;
         is_admitted = session != nullptr;
         if (session) request->client = session->key;
     }
@@ -81,7 +81,7 @@ private:
         const auto* end = std::get_if<broker::EndTransactions>(&command.action);
         const auto* sent = std::get_if<broker::Sent>(&reply);
         const auto* ended = std::get_if<broker::Deleted>(&reply);
-        auto& check_backs = api_.check_backs_;
+        auto& check_backs = *request->check_backs;
         const auto space = session->key->space;
         if (send && sent && broker::kind_of(command.space) == broker::Kind::transaction)
             check_backs.know(space, send->queue, {answer_, session}, *sent);
@@ -93,7 +93,6 @@ private:
         return {200, {}, std::move(text), false, is_admitted};
     }
 
-    TcpApi& api_;
     const net::Responder answer_;
 };
 
