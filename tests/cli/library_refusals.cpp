@@ -8,6 +8,7 @@
 #include "tests/support/broker.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
+#include "tests/support/sanitized.h"
 #include "tests/support/text.h"
 
 using namespace cmq::support;
@@ -150,6 +151,7 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("library refusals: a command reports that it may open too few files") {
+        skip_if(is_sanitized, "UBSan needs free descriptors itself; run make test-all");
         const Broker own;
         check_fails_with(own.shell(R"(ulimit -n 5; exec "$0" receive missing)"),
                          "Too many open files");

@@ -443,6 +443,8 @@ TEST_SUITE("cli") {
             return own.broker.cmq({"queue", "list", "-o", "template={ready}"}).out;
         };
         {
+            // Otherwise the run could end before a slow machine has seen its first messages.
+            own.broker.out({"chaos", "--delay-next", "1000", "--action", "SendMessage"});
             const auto first = own.broker.start_cmq({"apply", own.write(file)});
             await("the first seeded messages",
                   [&] {
@@ -452,6 +454,7 @@ TEST_SUITE("cli") {
                   {.pause_max = {}});
             first->signal(SIGKILL);
             CHECK(first->finish().status == killed_status);
+            own.broker.out({"chaos", "--clear"});
         }
         CHECK(ready() != std::to_string(count) + '\n');
         const auto second = own.apply(file);

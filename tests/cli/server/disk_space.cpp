@@ -268,7 +268,10 @@ TEST_SUITE("cli") {
         good(person.shell(R"sh(cmq queue create q &&
             yes "$(printf %50000d 1)" | head -n 400 | cmq send q --lines &&
             cmq receive q --drain > /dev/null && cmq send q kept)sh"));
-        disk.fill(6 << 20);
+        await("a disk that stays full", [&] {
+            disk.fill(6 << 20);  // A slow broker may still free some space by itself.
+            return !person.finding("disk-full").empty();
+        });
         CHECK(has(person.await_finding("disk-full"), "cmq queue set q --rewind 0s"));
         CHECK(has(person.await_finding("not-ready"), "making room"));
         CHECK(has(broker.cmq({"send", "q", "refused"}).err, "what frees space: cmq doctor"));
