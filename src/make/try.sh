@@ -6,12 +6,13 @@
 set -eu
 case $1 in
 announce)
-    # The estimate is the CPU time in man/install.md, spread over the jobs, but no less than the longest unit takes.
+    # The estimate is the CPU time of the two machines in man/install.md, spread over the jobs, but no less than the
+    # longest unit takes.
     case ${2:-1} in
-    1) minutes=8 ;;
-    2) minutes=4 ;;
-    3 | 4) minutes=3 ;;
-    *) minutes=2 ;;
+    1) minutes='2 to 8' ;;
+    2) minutes='1 to 4' ;;
+    3 | 4) minutes='1 to 3' ;;
+    *) minutes='1 to 2' ;;
     esac
     [ -e build/quick/cmq ] || echo "Installing what is missing, then building cmq without optimization: about $minutes minutes."
     ;;
