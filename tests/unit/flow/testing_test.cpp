@@ -296,7 +296,8 @@ TEST_SUITE("unit/flow") {
         std::set<int> outcomes;
         const bool is_whole = for_each_seed([&](RandomTest& test) {
             const Script script{test.events(1h)};
-            auto minimum = entry_for(test.below(2) ? "out" : "dlq", test.below(5) * 10min);
+            const auto* queue = test.below(2) ? "out" : "dlq";  // g++ would draw in another order.
+            auto minimum = entry_for(queue, test.below(5) * 10min);
             const bool is_selective = test.below(2);
             if (is_selective) minimum.conditions.push_back(*expect::Condition::parse("== a"));
             auto exact = minimum;
