@@ -206,7 +206,16 @@ class Drain(Print):
         self.cmq("context add far --endpoint " + self.site.endpoints("https").replace("127.0.0.1", "localhost"))
 
     def hold(self):
-        self.process.send_signal(signal.SIGSTOP)
+        """Stops the command between two messages, or a node's outage could lose the answer to a receive."""
+        def stops_between_messages():
+            self.process.send_signal(signal.SIGSTOP)
+            ready = json.loads(self.cmq("queue show in -o json"))["ready"]
+            is_between = ready + len(self.arrived()) == len(self.all)
+            if not is_between:
+                self.process.send_signal(signal.SIGCONT)
+            return is_between
+
+        assert self.wait(stops_between_messages), "a message is always on its way"
 
     def offer(self, numbers):
         self.process.send_signal(signal.SIGCONT)
