@@ -120,10 +120,11 @@ struct Backup final : Command, BackupOptions {
         const BackupContext with{*files,    client,   options.endpoints,      deadline,
                                  interrupt, progress, notices_on(context.err)};
         if (follows) return follow(context, with, form);
-        const auto [path, moment, messages, lacking] = CMQ_TRY(back_up(*this, with));
+        const auto [written, moment, messages, lacking] = CMQ_TRY(back_up(*this, with));
         if (interrupt.happened()) context.status = exit_code::interrupted;
-        if (path.empty()) return {};
-        print(context.out, path.string(), backup_record(path, messages, bytes_in(path)), form);
+        if (written.empty()) return {};
+        print(context.out, written.string(), backup_record(written, messages, bytes_in(written)),
+              form);
         if (lacking.empty()) return write_backup_metrics(metrics_file, directory, moment);
         return fail(Code::partial, "the backup lacks " + joined(lacking, ", and "));
     }

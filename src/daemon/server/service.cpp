@@ -314,14 +314,14 @@ void Service::delete_and_receive(const Shared& deletion, std::uint32_t count,
                                  broker::WorkerId worker) {
     const auto call = deletion->call();
     const auto& command = std::get<broker::Command>(call->what);
-    const broker::Receive receive{.queue = std::get<broker::DeleteMessages>(command.action).queue,
-                                  .count = count,
-                                  .worker = {worker}};
+    broker::Receive receive{.queue = std::get<broker::DeleteMessages>(command.action).queue,
+                            .count = count,
+                            .worker = {worker}};
     const auto answers = std::make_shared<AnswerPair>();
     deletion->request->answers = answers;
     router.ask(deletion, deletion->session.get());
     if (answers->is_refused()) return answers->add(*deletion, AnswerPair::Received{});
-    begin(next_receive(deletion), {.what = broker::Command{command.space, receive},
+    begin(next_receive(deletion), {.what = broker::Command{command.space, std::move(receive)},
                                    .polling_wait = 0s,
                                    .label = call->label});
 }
