@@ -122,9 +122,10 @@ python.call("SendMessage", queueName=queue, msgBody="wake up")
 poll.join()
 check("a send wakes a long poll", woken.get("msgBody") == "wake up", woken)
 
+started = time.time()
 answer = python.call("SendMessage", queueName=queue, msgBody="later", delaySeconds=1)
-check("a delayed message is not there", python.call("ReceiveMessage", queueName=queue)["code"] == 7000)
-answer = python.call("ReceiveMessage", queueName=queue, pollingWaitSeconds=5)
+answer = python.call("ReceiveMessage", queueName=queue, pollingWaitSeconds=20)
+check("a delayed message is not there before its time", time.time() - started > 0.9, answer)
 check("and then it is", answer.get("msgBody") == "later", answer)
 
 answer = python.call("RewindQueue", queueName=queue, startConsumeTime=int(time.time()) - 600)
