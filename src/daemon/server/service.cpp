@@ -104,13 +104,14 @@ decltype(cluster::Call::what) routed(What& what) {
     return request;
 }
 
+/// Returns whether the state judges `call` by the caller's key, and so must know that key first.
 bool is_about_tenants(const cluster::Call& call) {
     using namespace broker;
     if (const auto* query = std::get_if<Query>(&call.what))
-        return holds<ListKeys, ListNamespaces>(query->question);
+        return holds<ListKeys, ListNamespaces, ListAudit>(query->question);
     const auto* command = std::get_if<Command>(&call.what);
     return command && holds<CreateKey, SetKey, RotateKey, DeleteKey, CreateNamespace, SetNamespace,
-                            DeleteNamespace>(command->action);
+                            DeleteNamespace, SetAuditRetention>(command->action);
 }
 
 }  // namespace
