@@ -56,8 +56,8 @@ async def parked(caller):
     return float(re.search(r"^cmq_parked_polls(?:{[^}]*})? (\S+)", await caller.text("/metrics"), re.M)[1])
 
 
-def memory():
+def memory(kind="VmRSS"):
     if pid == "0":
         return 0
     with open(f"/proc/{pid}/status") as status:
-        return int(re.search(r"VmRSS:\s+(\d+)", status.read())[1]) * 1024
+        return int(re.search(rf"{kind}:\s+(\d+)", status.read())[1]) * 1024

@@ -2,6 +2,8 @@
 
 Usage: idle.py HOST:PORT SECRET_ID SECRET_KEY PID http|tcp COUNT
 The first connections are not counted: they make each thread of the broker touch its buffers.
+Two things would change the result by up to 100 bytes from run to run, so they are kept out: the pages of the
+executable, and the buffers in which the broker writes its large page of metrics.
 """
 
 import asyncio
@@ -9,14 +11,14 @@ import resource
 import socket
 import sys
 
-from calls import Caller, host, memory, parked, pid, port, request
+from calls import Caller, host, memory, pid, port, request
 from tcp import introduction, message, packet
 from waiting import async_attempts
 
 # Under a sanitizer nothing is measured, and the first of so many polls would end before the last begins.
 protocol, count = sys.argv[5], 200 if pid == "0" else int(sys.argv[6])
 uncounted = 200
-step = max(20, count // 150)  # the metric changes ten times a second, and a poll ends after 30 s
+step = max(20, count // 150)  # few requests are read at once, and all are parked before the first poll ends
 
 
 def poll_over_http():
@@ -47,9 +49,10 @@ async def main():
             for _ in range(min(step, polls - len(connections))):
                 connections.append(poll_over_http() if protocol == "http" else poll_over_tcp(tcp_port))
             async for _ in async_attempts("all polls to be parked"):
-                if await parked(caller) >= len(connections):
+                listed = await caller.ask("ListQueue", searchWord="idle", withCounts="true")
+                if listed["queueList"][0]["waitingReceives"] >= len(connections):
                     break
-        return memory()
+        return memory("RssAnon")
 
     before = await memory_with(uncounted)
     each = (await memory_with(uncounted + count) - before) / count
