@@ -16,10 +16,8 @@
 namespace cmq::net {
 
 /// What a handler wants to remember about a connection. It sets one with a response, and gets it
-/// with each later request.
-struct ClientSession {
-    virtual ~ClientSession() = default;
-};
+/// with each later request. Always owned by a shared_ptr, which knows how to destroy it.
+struct ClientSession {};
 using SessionFilter = std::function<bool(const ClientSession&)>;
 
 /// In CMQ's TCP protocol a request has only a body: one packet.

@@ -61,6 +61,7 @@ struct Incoming : net::Request {
     std::chrono::seconds clock_off{0};  // of the client, if it was refused for that
     bool is_send = false;               // over TCP; or a publish, or the end of a transaction
     CheckBacks* check_backs = nullptr;  // over TCP; here, so that a parked receive is smaller
+    std::optional<std::string_view> packet_body{};  // the same; points into `body`
     /// Serve the receives that came after this send, once it is answered.
     std::vector<std::function<void()>> followers{};
     std::unique_ptr<broker::RecordCall> record{};  // for the audit log, if the call succeeds

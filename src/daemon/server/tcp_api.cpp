@@ -23,19 +23,15 @@ public:
     Exchange(TcpApi& api, net::Request&& its_request, net::Responder&& answer,
              const tcp::Packet& its_packet, const char* read_from)
         : server::Exchange(api.service_, std::move(its_request), api.service_.clock.steady()),
-          packet(its_packet),
+          number_(its_packet.number),
+          command_(its_packet.command),
           answer_(std::move(answer)) {
-        if (packet.body)
-            packet.body.emplace(request->body.data() + (packet.body->data() - read_from),
-                                its_packet.body->size());
+        if (const auto& body = its_packet.body)
+            request->packet_body.emplace(request->body.data() + (body->data() - read_from),
+                                         body->size());
         request->check_backs = &api.check_backs_;
         is_admitted = session != nullptr;
         if (session) request->client = session->key;
-    }
-
-    void release_request() override {
-        packet.body.reset();
-        server::Exchange::release_request();
     }
 
     void answered(broker::Answer&& answer) override {
@@ -44,18 +40,18 @@ public:
     }
 
     net::Response response(const broker::Answer& answer) const override {
-        auto encoded = tcp::encode(packet, answer);
+        auto encoded = tcp::encode(packet(), answer);
         auto response = packed(std::move(encoded.text));
         if (answer.bodies.empty()) return response;
         response.excerpts = std::move(encoded.excerpts);
         // Sent instead if the client has too many unread answers. The messages then go back.
         static const auto too_many = protocol::wire_error({broker::Reason::throttled, {}});
         static const auto message = too_many.message();
-        response.instead = tcp::encode_error(packet, too_many.module, message);
+        response.instead = tcp::encode_error(packet(), too_many.module, message);
         return response;
     }
     net::Response refusal(const protocol::WireError& error) const override {
-        return packed(tcp::encode_error(packet, error));
+        return packed(tcp::encode_error(packet(), error));
     }
     void send(Callback<net::Response()>&& make, Callback<void(bool)>&& written) override {
         answer_.send_made(std::move(make), std::move(written));
@@ -70,7 +66,10 @@ public:
         answer_.send(std::move(response));
     }
 
-    tcp::Packet packet;  // points into the request
+    /// Returns the packet, which points into the request. It has no body once that is released.
+    tcp::Packet packet() const {
+        return {number_, command_, request ? request->packet_body : std::nullopt};
+    }
 
 private:
     /// A producer that sends in a transaction, or ends one, can be asked later.
@@ -93,6 +92,8 @@ private:
         return {200, {}, std::move(text), false, is_admitted};
     }
 
+    const std::int64_t number_;
+    const std::int32_t command_;
     const net::Responder answer_;
 };
 
@@ -108,16 +109,16 @@ void TcpApi::on_request(net::Request&& request, net::Responder&& answer) {
         return exchange->reply(tcp::write({packet->number, packet->command}));
     if (packet->command == tcp::command::authenticate) return authenticate(exchange);
     if (!exchange->session) return service_.refuse(*exchange, not_authenticated);
-    exchange->action = tcp::action_name(exchange->packet);
-    auto call = tcp::decode(exchange->packet, exchange->session->key->space);
+    exchange->action = tcp::action_name(exchange->packet());
+    auto call = tcp::decode(exchange->packet(), exchange->session->key->space);
     if (!call)
         return service_.refuse(*exchange, call.error(), exchange->session->key->space,
-                               tcp::target_of(exchange->packet));
+                               tcp::target_of(exchange->packet()));
     service_.serve(std::move(exchange), *std::move(call));
 }
 
 void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {
-    const auto who = tcp::read_introduction(exchange->packet);
+    const auto who = tcp::read_introduction(exchange->packet());
     if (!who) return service_.refuse(*exchange, who.error());
     if (tcp::is_for_other_cluster(*who, cluster_)) return service_.refuse(*exchange, other_cluster);
     const auto verify = [&who](const auth::Credentials& keys) {
@@ -139,7 +140,7 @@ void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {
     // A client opens its connections in a row. They share a label, to save memory.
     thread_local broker::SharedLabel label;
     if (!label || label->program != who->client) label = broker::make_label(who->client);
-    exchange->reply(tcp::encode_done(exchange->packet),
+    exchange->reply(tcp::encode_done(exchange->packet()),
                     is_same ? nullptr : std::make_shared<const Session>(caller->key, label));
 }
 

@@ -53,10 +53,10 @@ struct Pending {
 
     const std::weak_ptr<Connection> connection;
     std::variant<Gone, Ready> state;
-    std::size_t place = 0;    // see Unanswered
+    std::uint32_t place = 0;  // see Unanswered
     std::uint32_t bytes = 0;  // of the request
-    int status = 0;           // of the response
     std::atomic<std::uint32_t> responders = 0;
+    std::uint16_t status = 0;           // of the response
     std::atomic<bool> is_sent = false;  // a Responder has used its right
     bool is_gone : 1 = false;
     bool keep_alive : 1 = true;
@@ -72,13 +72,13 @@ public:
     explicit Unanswered(Order order) : order_(order) {}
 
     void add(std::shared_ptr<Pending> pending) {
-        pending->place = erased_ + row_.size();
+        pending->place = erased_ + static_cast<std::uint32_t>(row_.size());
         asked_bytes_ += pending->bytes;
         row_.push_back(std::move(pending));
     }
     void answer(Pending& pending, Response&& response, Pending::Written&& written) {
         asked_bytes_ -= pending.bytes;
-        pending.status = response.status;
+        pending.status = static_cast<std::uint16_t>(response.status);
         ready_bytes_ +=
             pending.state.emplace<Pending::Ready>(std::move(response), std::move(written)).size();
         ++answered_;
@@ -119,8 +119,8 @@ private:
     //
     //     erased | taken | answered (of_answers only) | the others
     std::vector<std::shared_ptr<Pending>> row_;
-    std::size_t erased_ = 0;  // places count from the first request ever
     std::size_t asked_bytes_ = 0, ready_bytes_ = 0;
+    std::uint32_t erased_ = 0;  // places count from the first request ever, and wrap around
     std::uint32_t taken_ = 0, answered_ = 0;
     Order order_;
 };

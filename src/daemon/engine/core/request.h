@@ -64,10 +64,11 @@ struct Proposal {
 struct Poll {
     broker::Namespace space;
     std::string queue;
-    std::optional<std::chrono::seconds> wait;  // nothing: as the queue's attribute says
-    std::optional<Steady> asked{};             // when its client asked; nothing: now
-    std::string caller{};                      // as in broker::Command
-    std::int64_t visibility_timeout = 0;       // these five as in broker::Receive
+    /// In seconds, and small because every waiting receive has it. Nothing: the queue's attribute.
+    std::optional<std::chrono::duration<std::int32_t>> wait;
+    std::optional<Steady> asked{};        // when its client asked; nothing: now
+    std::string caller{};                 // as in broker::Command
+    std::int64_t visibility_timeout = 0;  // these five as in broker::Receive
     std::uint64_t attempt = 0;
     broker::WorkerId worker{};
     std::uint32_t count = 1;

@@ -59,7 +59,7 @@ void Receives::submit(Poll&& poll, Ticket ticket, Continuation&& done) {
     const auto queue = state.find(poll.space, poll.queue);
     if (!queue) return refuse(broker::Reason::queue_missing);
     const auto wait =
-        poll.wait ? *poll.wait
+        poll.wait ? std::chrono::seconds{*poll.wait}
                   : std::chrono::seconds{
                         state.attributes(*queue).value_or(broker::Attributes{}).polling_wait};
     const bool begins_anew = group_.options.planted == Planted::polls_begin_anew;
