@@ -88,17 +88,23 @@ TEST_SUITE("cli") {
         REQUIRE(
             broker.cmq({"queue", "create", "orders", "--max-message-size", "1MiB", "--rewind", "0"})
                 .status == 0);
+        const OnCall person{broker.options()};
         for (int times = 0; times < 2; ++times) {
             REQUIRE(broker.cmq({"send", "orders", "fits"}).status == 0);
-            const auto refused = send_until(broker, exit_throttled);
+            Outcome refused;
+            std::string remedy;
+            // After a refusal, compaction can still make room for a few more sends.
+            await("a full disk in doctor and health", [&] {
+                refused = send_until(broker, exit_throttled);
+                remedy = person.finding("disk-full");
+                return !remedy.empty() && says(broker.cmq({"health"}), "are free in");
+            });
             CHECK_MESSAGE(says(refused, "free in " + broker.data().string()), refused.err);
             CHECK_MESSAGE(says(refused, "8.0 MiB are kept in reserve"), refused.err);
             CHECK_MESSAGE(says(refused, "make room"), refused.err);
-            CHECK(says(broker.cmq({"health"}), "are free in"));
-            const OnCall person{broker.options()};
-            const auto remedy = person.await_finding("disk-full");
             CHECK((remedy.starts_with("df -h ") && has(remedy, "of queue \"orders\"")));
             good(person.shell("cmq queue purge orders --yes"));
+            await("free space", [&] { return free_megabytes(disk) >= 16; });
             person.await_end("disk-full");
             send_until(broker, 0);
         }
