@@ -91,12 +91,12 @@ TEST_SUITE("cli") {
         reasons.emplace_back("nobody", "Connection refused");
         reasons.emplace_back("certificate", "TLS");
         for (const auto& [name, why] : reasons) {
+            // The count is shown between two attempts only.
             const auto shown = await_shown(
-                "tempers", name, [](const Json& now) { return !now["failure"].is_null(); });
+                "tempers", name, [](const Json& now) { return now["failed_attempts"] >= 1; });
             CHECK_MESSAGE(shown["failure"].get<std::string>().find(why) != std::string::npos,
                           shown.dump());
             CHECK(shown["waiting"] == 1);
-            CHECK(shown["failed_attempts"] >= 1);
             CHECK(broker().log().find("push_fails subscription=tempers." + name) !=
                   std::string::npos);
         }
