@@ -115,6 +115,12 @@ def reported(verdict, output):
     return re.findall(rf"^{verdict}: +(.*)$", output, re.MULTILINE)
 
 
+def first_check(case: str, output: str) -> str:
+    """Returns the line of a case's first failed check. The summary repeats it, because CI may keep only the end."""
+    found = re.search(rf"^failed: +{re.escape(case)}(\n  .*)$", output, re.MULTILINE)
+    return found[1] if found else ""
+
+
 def and_skipped(count):
     return f", {count} skipped" if count else ""
 
@@ -269,7 +275,8 @@ class Run:
             end = f"still running after {TIMEOUT:g} s" if is_overdue else f"exit status {status}"
             running_case = [] if counts else reported("started", output)[-1:]
             names = reported("failed", output) or [": ".join([*running_case, end])]
-            self.failures += [f"failed: {file.name}: {name} (see {file.log})" for name in names]
+            self.failures += [f"failed: {file.name}: {name} (see {file.log}){first_check(name, output)}"
+                              for name in names]
         elif record_of(file.name):
             lacks_something = any(": needs " in case for case in reported("skipped", output))
             record_of("incomplete" if lacks_something else file.name).touch()

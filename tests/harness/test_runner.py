@@ -18,7 +18,7 @@ case "$*" in
     echo '<doctest>'
     for file in $FILES; do echo "<TestCase filename='$file'/><TestCase filename='$file'/>"; done
     echo '</doctest>' ;;
-*fails*) printf 'failed: a promise\\n1 passed, 1 failed\\n'; exit 1 ;;
+*fails*) printf 'failed: a promise\\n  fails.cpp:7: 1 == 2\\n1 passed, 1 failed\\n'; exit 1 ;;
 *hangs*) printf 'started: one\\nstarted: an endless case\\n'; exec sleep 600 ;;
 *network*) readlink /proc/self/ns/net >network; echo '2 passed, 0 failed' ;;
 *signals*) touch has-run; echo '2 passed, 0 failed' ;;
@@ -77,6 +77,11 @@ def test_any_bad_end_fails_the_run(project, name, failed):
     done = run_files(project, f"tests/good.cpp tests/{name}.cpp", status=1)
     assert f"failed: tests/{name}.cpp" in done.stdout
     assert done.stdout.endswith(f"\n{4 - failed} passed, {failed} failed\n"), done.stdout
+
+
+def test_the_summary_has_the_failed_check(project):
+    done = run_files(project, "tests/fails.cpp", status=1)
+    assert done.stdout.endswith("fails.cpp.log)\n  fails.cpp:7: 1 == 2\n1 passed, 1 failed\n"), done.stdout
 
 
 def test_a_skipped_case_is_named_and_counted(project):
