@@ -1,5 +1,4 @@
-// An earlier release, as far as other nodes can tell. It knows the format in CMQ_PREVIOUS_FORMAT,
-// or by default the last one without topics.
+// The previous release, as far as other nodes can tell. CMQ_PREVIOUS_FORMAT names an older one.
 #include <cstdlib>
 #include <string>
 
@@ -9,7 +8,7 @@ namespace cmq::broker {
 
 FormatVersion newest_format() {
     static const char* const given = std::getenv("CMQ_PREVIOUS_FORMAT");
-    return {given != nullptr ? std::stoull(given) : topic_format.value - 1};
+    return given != nullptr ? FormatVersion{std::stoull(given)} : oldest_served_format;
 }
 
 }  // namespace cmq::broker

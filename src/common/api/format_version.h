@@ -75,6 +75,7 @@
 //         the end of a watcher's subscription leaves no drop on its topic
 //         the question PeekDeclared
 //         a subscription may be made before its queue
+//     20  format_20: the rules of 19
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -99,7 +100,9 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{19};
+inline constexpr FormatVersion latest_format{20};
+/// Clients are served only in this version and the next. Older ones are replayed, and then raised.
+inline constexpr FormatVersion oldest_served_format{19};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
@@ -123,6 +126,7 @@ inline constexpr FormatVersion ledger_format{16};
 inline constexpr FormatVersion successor_format{17};
 inline constexpr FormatVersion outcome_format{18};
 inline constexpr FormatVersion format_19{19};
+inline constexpr FormatVersion format_20{20};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).
