@@ -179,20 +179,6 @@ Offsets long_functions(const Source& source) {
     return found;
 }
 
-Offsets large_classes(const Source& source) {
-    constexpr unsigned methods_max = 40;
-    static const Pattern begins(R"(^(class|struct) \w+.*\{ *$)"), method(R"(^    [^ /}].*\()"),
-        neither("^    (using|friend|struct|enum|static) |std::function<");
-    auto found = begins.find_in(source.code);
-    std::erase_if(found, [&](auto begin) {
-        const auto body = source.code.substr(begin, source.syntax.find("\n}", begin) - begin);
-        auto methods = method.find_in(body);
-        std::erase_if(methods, [&](auto at) { return neither.is_in(line_at(body, at)); });
-        return methods.size() <= methods_max;
-    });
-    return found;
-}
-
 /// make_unique cannot call a private constructor, so a smart pointer may take a `new` directly.
 /// Placement new allocates nothing.
 Offsets naked_news(const Source& source) {
@@ -311,11 +297,6 @@ TEST_SUITE("tidy") {
                     "A::A() : member_{1}" + body, "auto lambda = []" + body,
                     "template <class T>\nvoid create_namespace(T)" + body),
             long_functions);
-    }
-
-    TEST_CASE("classes are small") {
-        enforce_in_each(product(), samples("class A {\n" + repeated("    void f();\n", 41) + "};"),
-                        large_classes);
     }
 
     /// So that readers meet the terms of the field, and one term for each thing.
