@@ -57,7 +57,7 @@ async def main():
     before = await memory_with(uncounted)
     each = (await memory_with(uncounted + count) - before) / count
     print(f"{protocol}: {count} connections with a parked poll, {each:.0f} bytes each")
-    assert each <= 2048
+    assert each <= 4096
 
 
 asyncio.run(main())

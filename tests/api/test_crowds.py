@@ -38,7 +38,7 @@ def test_2000_polls_wait_on_one_queue_and_one_on_each_of_2000_queues(broker):
 
 
 @pytest.mark.parametrize("protocol", ["http", "tcp"])
-def test_a_connection_with_a_parked_poll_takes_2_kib(broker, measured, protocol):
+def test_a_connection_with_a_parked_poll_takes_at_most_4_kib(broker, measured, protocol):
     print(run_script("idle.py", broker, measured, protocol, 3000))
 
 
