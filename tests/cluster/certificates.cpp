@@ -156,7 +156,7 @@ TEST_SUITE("cluster") {
         cluster.running.pop_back();  // new connections verify the certificates of the other nodes
         cluster.start("2");
         cluster.check_serves();
-        CHECK_FALSE(has(cluster.cmq({"doctor", "-o", "json"}).out, "certificate-ends"));
+        CHECK_FALSE(has(good(cluster.cmq({"doctor", "-o", "json"})).out, "certificate-ends"));
 
         cluster.clock.move(days{0});  // as if the clocks had been wrong
         cluster.check_serves();
@@ -179,7 +179,7 @@ TEST_SUITE("cluster") {
         cluster.trust(extended + cluster.eventually({"cluster", "rotate", "start"}));
         cluster.trust(cluster.eventually({"cluster", "rotate", "finish"}));
         cluster.check_serves();
-        CHECK_FALSE(has(cluster.cmq({"doctor", "-o", "json"}).out, "certificate-ends"));
+        CHECK_FALSE(has(good(cluster.cmq({"doctor", "-o", "json"})).out, "certificate-ends"));
     }
 
     SCENARIO("the metric of the listener's certificate covers its CA") {

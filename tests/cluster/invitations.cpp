@@ -116,7 +116,9 @@ TEST_SUITE("cluster") {
         worker.environment()["CMQ_INVITE"] = good(admin.cmq(invite)).out;
         good(worker.cmq({"send", "jobs", "b"}));
         CHECK(has(admin.cmq({"doctor"}).out, "commands use the other endpoints"));
-        CHECK_FALSE(has(admin.cmq({"doctor", "-o", "json"}).out, "not-ready"));
+        const auto findings = admin.cmq({"doctor", "-o", "json"});
+        CHECK(findings.status == 1);
+        CHECK_FALSE(has(findings.out, "not-ready"));
         CHECK(older.cmq({"queue", "list"}).status == 9);
         CHECK(admin.cmq({"health"}).status == 9);
         CHECK(admin.cmq({"queue", "list", "--endpoint", first}).status == 9);

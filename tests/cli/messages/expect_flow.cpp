@@ -4,6 +4,7 @@
 #include <regex>
 
 #include "tests/support/broker.h"
+#include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/text.h"
 
@@ -156,7 +157,7 @@ TEST_SUITE("cli") {
                                           "cmq delete billing 12345 || true"),
                    {"queue billing 3 1 0 0 1 0 0 4 "});
         CHECK(has(test.failure("true"), "delete refused: a fault of cmq chaos"));
-        CHECK_FALSE(has(test.broker.cmq({"doctor"}).out, "refused"));
+        CHECK_FALSE(has(good(test.broker.cmq({"doctor"})).out, "refused"));
     }
 
     SCENARIO("a failure names the webhook that answered 404") {

@@ -358,7 +358,7 @@ TEST_SUITE("cli") {
                          cmq::parse_rfc3339(told.substr(told.rfind(' ') + 1, 24)).value();
         CHECK((age >= std::chrono::hours{11} && age < std::chrono::hours{38}));
         CHECK(has(good(own.cmq({"audit", "--since", "yesterday"})).out, "CreateQueue"));
-        CHECK_FALSE(has(own.cmq({"audit", "--since", "tomorrow 12:00"}).out, "CreateQueue"));
+        CHECK_FALSE(has(good(own.cmq({"audit", "--since", "tomorrow 12:00"})).out, "CreateQueue"));
         check_told(own.cmq({"trace", "--queue", "q", "--since", "tomorrow 12:00"}), 4,
                    "since tomorrow");
         check_told(
