@@ -5,8 +5,9 @@ test-long: deps
 	+@$(PYTHON) -B tests/long.py tests/long.txt build/long $(PARTS)
 long-%:
 	@$(MAKE) test-long PARTS=$*
-test-programs: $(if $(BINARY),,$(BUILD)/cmq)
-	+@set -f; $(PYTHON) -B tests/releases/programs.py $(or $(BINARY),$<) $(ARGS)
+test-programs: deps
+	+@$(MAKE) only FILES='$(addprefix tests/cli/,examples_folder.cpp help_examples.cpp manual_transcripts.cpp readme.cpp)' \
+	    RUNNER='$(own_network) $(PYTHON) -B tests/releases/examples.py'
 test-upgrade:
 	+@release=$$(tests/releases/build.sh $(RELEASE)) && CMQ_RELEASE_BINARY=$$release $(MAKE) only \
 	    FILES='tests/cluster/upgrade.cpp $(addprefix tests/chaos/,amounts.cpp load.cpp nodes.cpp)' ARGS='-tc="*the last release*"'

@@ -110,7 +110,7 @@ Kind kind_of(const std::string& line) {
     return has("cmq queue create") ? Kind::creates : Kind::plain;
 }
 
-/// With CMQ_EXAMPLES, returns those of an earlier release (tests/releases/programs.py).
+/// With CMQ_EXAMPLES, returns those of an earlier release (tests/releases/examples.py).
 std::vector<std::string> examples_for(const std::vector<std::string>& command) {
     const char* folder = std::getenv("CMQ_EXAMPLES");
     if (!folder) return listed_examples(command);

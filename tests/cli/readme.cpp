@@ -1,4 +1,5 @@
-// The README's examples, run as a reader would paste them.
+// The README's examples, run as a reader would paste them. `make test-programs` also runs these cases
+// with the README of the last release, so they must suit both.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -151,7 +152,7 @@ TEST_SUITE("cli") {
                            {"bash", "-ec", "ip link set lo up\n" + block_with("cmq expect")}),
                        at_home(home));
         };
-        // --strict adds a result. This case also runs with the README of the last release.
+        // --strict adds a result.
         const std::string tests =
             std::to_string(count(read_file(home.path() / "flow.test.yaml"), "- name:") +
                            (has(block_with("cmq expect"), "--strict") ? 1 : 0));

@@ -1,12 +1,9 @@
 #!/usr/bin/env bash
-# build.sh [--tests] [COMMIT]: builds a release from git, by default the last one of releases.txt, and prints
+# build.sh [COMMIT]: builds a release from git, by default the last one of releases.txt, and prints
 # the path of its binary. The build is not optimised. It is kept in $RELEASES (build/releases), and
 # what is already there is reused.
-# With --tests, it also builds the release's test-commands and cmq_previous, beside the binary.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-with_tests=
-if [ "${1:-}" = --tests ]; then with_tests=yes && shift; fi
 commit=${1:-$(tail -n 1 tests/releases/releases.txt)}
 tree=$(realpath -m "${RELEASES:-build/releases}/$commit")
 built=$tree/build/quick
@@ -22,9 +19,5 @@ if [ ! -x "$built/cmq" ]; then
     git archive "$commit" | tar -x -C "$tree"
     make -C "$tree" "$(grep -o '^build-deps' "$tree/Makefile" || echo deps)" >&2
     make -C "$tree" FLAVOUR=quick flags.quick=-O0 >&2
-fi
-if [ -n "$with_tests" ] && ! { [ -x "$built/test-commands" ] && [ -x "$built/cmq_previous" ]; }; then
-    make -C "$tree" test-deps >&2
-    make -C "$tree" FLAVOUR=quick build/quick/test-commands build/quick/cmq_previous >&2
 fi
 echo "$built/cmq"

@@ -1,9 +1,9 @@
-"""Adds a binary's new lines to interface.txt, and removes none. `make interface` runs it.
+"""Adds a binary's new lines to interface.txt, and removes the lost ones that differences.toml lists.
 
     interface.py --add BINARY [SOURCE]
 
 The list has commands, options, defaults, variables, exit codes, JSON and template keys, metrics, configuration keys,
-routes and actions. test_interface.py compares it with the binary.
+routes and actions. `make interface` runs this program, and test_interface.py compares the list with the binary.
 
 Every line comes from the binary: from the manual that it generates, from what its commands print,
 and from what a broker answers. The source tree only suggests paths and actions to try.
@@ -20,18 +20,11 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
 from broker import Broker  # noqa: E402
 from brokers import Endpoint, client_for  # noqa: E402
+from differences import REMOVED_LINES, matches_line  # noqa: E402
 from process import ROOT, Command  # noqa: E402
 from waiting import TIMEOUT, wait_until  # noqa: E402
 
 LIST = Path(__file__).resolve().with_name("interface.txt")
-
-# Only 7916b5e4 had these; see cmq-upgrading(7). Nothing is ever added here.
-WITHDRAWN = {
-    "metric cmq_messages: phase=active",
-    "metric cmq_messages: phase=inactive",
-    "metric cmq_messages: phase=rewindable",
-    "metric cmq_certificate_expires_seconds: certificate=door",
-}
 
 # The values of these labels are data, not names.
 OPEN_LABELS = {"cluster", "le", "namespace", "node", "queue", "subscription", "topic", "version", "zone"}
@@ -427,13 +420,15 @@ def interface_of(binary, source, listed):
         tour.damage()
     if missed := tour.offered - tour.seen:
         sys.exit(f"The class Tour of {__file__} must also run: {sorted(missed)}")
-    return lines - WITHDRAWN
+    return lines
 
 
 def add(binary, source=ROOT):
     listed = set(LIST.read_text().splitlines())
     found = interface_of(binary, Path(source), listed)
-    LIST.write_text("".join(line + "\n" for line in sorted(listed | found)))
+    removed = {line for line in listed - found if any(matches_line(pattern, line) for pattern in REMOVED_LINES)}
+    LIST.write_text("".join(line + "\n" for line in sorted((listed | found) - removed)))
+    print("".join(f"removed: {line}\n" for line in sorted(removed)), end="")
     print("".join(f"added: {line}\n" for line in sorted(found - listed)), end="")
 
 

@@ -1,8 +1,8 @@
-"""The binary has exactly the interface of interface.txt, and that list only grows. interface.py finds the lines."""
+"""The binary has exactly the interface of interface.txt. interface.py finds the lines."""
 
-import re
 import subprocess
 
+from differences import LAST_RELEASE, REMOVED_LINES, matches_line, mismatches
 from interface import LIST, interface_of
 from needs import need, need_tools
 from process import BINARY, ROOT
@@ -22,13 +22,13 @@ def git(*words):
 def test_the_interface_is_what_its_list_says():
     found = interface_of(BINARY, ROOT, LISTED)
     problems = complaint("Programs may rely on these lines, and the product has lost them", LISTED - found)
-    problems += complaint("The list lacks these lines; run `make interface` to add them for good", found - LISTED)
+    problems += complaint("The list lacks these lines; run `make interface` to add them", found - LISTED)
     assert not problems, problems
 
 
-def test_the_list_has_every_line_that_was_ever_committed():
+def test_a_line_of_the_last_release_leaves_the_list_only_with_an_upgrade_step():
     need_tools("git")
-    committed = set(re.findall(r"(?m)^\+([a-z].*)", git("log", "--format=", "--patch", "--no-color", "--", LIST.name)))
-    problems = complaint("These lines were removed from the list, which may only grow", committed - LISTED)
+    released = git("show", f"{LAST_RELEASE}:./{LIST.name}").splitlines()
+    need(released, "the git history")
+    problems = "\n".join(mismatches(sorted(set(released) - LISTED), REMOVED_LINES, matches_line))
     assert not problems, problems
-    need(git("rev-parse", "--is-shallow-repository") == "false\n", "the git history")
