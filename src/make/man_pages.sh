@@ -121,23 +121,5 @@ for file in "$manual"/*.md; do
     go-md2man -in "$work/page.md" -out "$work/page.roff"
     finish <"$work/page.roff" >"$work/man$section/$(echo "$name" | tr '[:upper:]' '[:lower:]').$section"
 done
-# Names that a release has installed stay, as links.
-while read -r page names; do
-    for name in $names; do echo ".so man7/cmq-$page.7" >"$work/man7/cmq-$name.7"; done
-done <<END
-cluster     maintenance
-concepts    comparison
-console     console-reference
-containers  kubernetes
-install     build-reference
-queues      queue-reference
-recovery    recovery-reference durability
-scaling     shard-reference
-security    security-reference
-tenants     quotas
-testing     testing-reference test-faults pipelines
-topics      topic-reference
-END
-echo '.so man5/cmq.yaml.5' >"$work/man5/cmq-configuration.5"
 cp "$manual"/man1/*.1 "$work/man1"
 for section in man1 man5 man7; do install -Dm644 -t "$target/$section" "$work/$section"/*; done

@@ -51,10 +51,6 @@ add_documents() {
     find README.md man man/examples man/examples/flow -maxdepth 1 -type f \( -name '*.md' -o -path 'man/examples/*' \) \
         -exec cp --parents -t "$documents" {} +
     cp -R --parents src/packaging/helm src/packaging/compose "$documents"
-    # The paths of earlier releases get hard links: dpkg and rpm cannot replace a folder with a symbolic link.
-    mkdir "$documents/tests" "$documents/third_party"
-    cp -Rl "$documents/man/examples" "$documents/tests/examples"
-    cp -Rl "$documents/src/packaging" "$documents/third_party/package"
     install -Dm644 -t "$stage/usr/share/cmq" man/examples/alerts.yml man/examples/grafana.json
     "$here/copyright.sh" >"$documents/copyright"
     chmod -R u=rwX,go=rX "$stage/usr"

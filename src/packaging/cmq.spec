@@ -71,5 +71,3 @@ fi
 %doc /usr/share/doc/cmq/README.md
 %doc /usr/share/doc/cmq/man
 %doc /usr/share/doc/cmq/src
-%doc /usr/share/doc/cmq/tests
-%doc /usr/share/doc/cmq/third_party

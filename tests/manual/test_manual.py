@@ -64,9 +64,7 @@ def page_problems(folder):
     subprocess.run([ROOT / "src/make/man_pages.sh", folder], check=True, timeout=600)
     installed = {page.name for page in folder.glob("man?/*")}
     for page in sorted(folder.glob("man[57]/*")):
-        link = re.match(r"\.so (.*)", page.read_text())  # man follows it before it converts the encoding.
-        source = link[1] if link else page
-        shown = subprocess.run(["groff", "-k", "-t", "-man", "-ww", "-Tutf8", "-P-cbou", "-rLL=78n", source],
+        shown = subprocess.run(["groff", "-k", "-t", "-man", "-ww", "-Tutf8", "-P-cbou", "-rLL=78n", page],
                                cwd=folder, capture_output=True, encoding="utf-8", timeout=TIMEOUT)
         if shown.returncode or shown.stderr:
             yield f"{page.name}: {shown.stderr}"
@@ -74,8 +72,6 @@ def page_problems(folder):
             yield f"{page.name} has no NAME line"
         for rest in re.findall(r".*(?:\]\(|```|<!--|\|---|\.md\b\)|[\1-\3]).*", shown.stdout):
             yield f"{page.name} shows Markdown: {rest}"
-    released = Path(__file__).with_name("released_pages.txt").read_text().split()
-    yield from (f"{name} was released, and is not installed" for name in released if name not in installed)
     names = {name.rpartition(".")[0] for name in installed}
     for file in project_files():
         text = file.read_text(errors="replace").replace("\\-", "-")

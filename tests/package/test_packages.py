@@ -115,9 +115,7 @@ class Packages(unittest.TestCase):
                    "share/doc/cmq/man/console.png": "man/console.png",
                    "share/cmq/alerts.yml": "man/examples/alerts.yml",
                    "share/cmq/grafana.json": "man/examples/grafana.json"}
-        # Each of these has the path of today, and that of earlier releases.
-        for path in ("man/examples/compose.yaml", "src/packaging/helm/cmq/values.yaml",
-                     "tests/examples/compose.yaml", "third_party/package/helm/cmq/values.yaml"):
+        for path in ("man/examples/compose.yaml", "src/packaging/helm/cmq/values.yaml"):
             sources[f"share/doc/cmq/{path}"] = path
         for pattern in ("man/*.md", "man/*.svg"):
             sources |= {f"share/doc/cmq/man/{page.name}": f"man/{page.name}" for page in PROJECT.glob(pattern)}
@@ -130,13 +128,12 @@ class Packages(unittest.TestCase):
 
     def test_examples_keep_their_execute_bit(self):
         for kind, prefix in {**self.prefixes, "rpm": self.rpm / "usr"}.items():
-            for folder in ("man/examples", "tests/examples"):
-                with self.subTest(kind=kind, folder=folder):
-                    installed = files_of(prefix / "share/doc/cmq" / folder)
-                    self.assertEqual(installed["flow/hook"][0], 0o755)
-                    for path, (mode, _) in installed.items():
-                        is_program = (PROJECT / "man/examples" / path).stat().st_mode & stat.S_IXUSR
-                        self.assertEqual(mode, 0o755 if is_program else 0o644, path)
+            with self.subTest(kind):
+                installed = files_of(prefix / "share/doc/cmq/man/examples")
+                self.assertEqual(installed["flow/hook"][0], 0o755)
+                for path, (mode, _) in installed.items():
+                    is_program = (PROJECT / "man/examples" / path).stat().st_mode & stat.S_IXUSR
+                    self.assertEqual(mode, 0o755 if is_program else 0o644, path)
 
     def test_licences_are_included(self):
         for kind, prefix in self.prefixes.items():

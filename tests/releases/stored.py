@@ -267,7 +267,7 @@ def write(binary, archive):
         home = cmq.home
         version, kept = write_waiting(cmq) if is_waiting else write_nodes(cmq)
         for pool in list(home.glob("node*/log/pool")):
-            shutil.rmtree(pool)  # spare files, see cmq-durability(7)
+            shutil.rmtree(pool)  # spare files
         for name in nodes_of(version):
             shutil.copytree(home / name, copy.home / name)
         begun = time.time()
