@@ -405,16 +405,10 @@ def test_the_pause_before_a_stop_adds_to_the_grace_period():
         assert pod["terminationGracePeriodSeconds"] == 60 + seconds
 
 
-def test_the_readiness_probe_follows_the_tag():
-    def path_with(values):
+def test_the_readiness_probe_has_the_chosen_path():
+    for values, path in [("image.tag=ours", "/servingz"), ("readinessPath=/readyz", "/readyz")]:
         pod = pod_of(render(*EXISTING_SECRET, "--set-string", values))
-        return pod["containers"][0]["readinessProbe"]["httpGet"]["path"]
-
-    for tag in ("0.1.0", "0.2.0", "0.2", "v0.2.0-arm64"):
-        assert path_with(f"image.tag={tag}") == "/readyz", tag
-    for tag in ("", "0.3.0", "0.20.0", "1.0.2", "latest"):
-        assert path_with(f"image.tag={tag}") == "/servingz", tag
-    assert path_with("image.tag=ours,readinessPath=/readyz") == "/readyz"
+        assert pod["containers"][0]["readinessProbe"]["httpGet"]["path"] == path
 
 
 def test_the_values_of_an_older_chart_get_the_defaults():

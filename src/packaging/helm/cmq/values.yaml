@@ -50,8 +50,8 @@ serviceMonitor:
   interval: 30s
   labels: {}
 
-# Default: /servingz, or /readyz if image.tag names a release before 0.3.0, which has only that.
-readinessPath: ""
+# With /readyz, a pod that refuses sends gets no consumers either.
+readinessPath: /servingz
 
 # How long a pod that is deleted goes on serving, until Services and load balancers have dropped it. 0 to 3600.
 preStopSeconds: 5

@@ -75,8 +75,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            {{- $isOld := regexMatch "^v?0[.][12]([^0-9]|$)" (.Values.image.tag | default .Chart.AppVersion) }}
-            httpGet: {path: {{ .Values.readinessPath | default (ternary "/readyz" "/servingz" $isOld) }}, port: https, scheme: HTTPS}
+            httpGet: {path: {{ .Values.readinessPath | default "/servingz" }}, port: https, scheme: HTTPS}
             periodSeconds: 3
             timeoutSeconds: 3
           {{- if $preStop }}
