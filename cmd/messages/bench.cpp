@@ -213,7 +213,6 @@ Json json_of(const load::LoadOptions& options, const LoadReport& report) {
         json["verify"]["drained"] = report.drained;
     }
     json["failed"] = report.failed;
-    json["lives_per_second"] = json["round_trips_per_second"].get<double>();  // its first name
     return json;
 }
 

@@ -57,10 +57,12 @@ struct Taking : Command {
     bool drains = false, follows = false, keeps = false, is_base64 = false, has_nuls = false;
     bool empties = false;
     JobRules rules;
-    std::optional<std::string> program, together, runtime;
+    std::optional<std::string> together, runtime;
     std::uint32_t parallel = 1;
-    std::vector<std::string> words;
+    std::vector<std::string> program;                 // with its arguments
     std::function<void(client::Client&)> keep_alive;  // as in Consumer::Options
+
+    bool has_program() const { return !program.empty(); }
 
     void describe_output(Arguments& arguments) {
         arguments.about(
@@ -82,14 +84,8 @@ struct Taking : Command {
             "also reaches the program), deletes or releases its message, and exits with 130. A "
             "run that fails after the signal uses up no attempt. A second signal kills the program "
             "with its descendants.");
-        arguments.words_behind("program", words,
+        arguments.words_behind("program", program,
                                "program to run for each message, and its arguments");
-        arguments
-            .option("--exec", program,
-                    "older form of -- PROGRAM; the words after -- are then its arguments")
-            .placeholder("PROGRAM")
-            .offers(Offer::file)
-            .man_page_only();
         arguments.flag(
             "--arg", rules.body_as_argument,
             "pass the body as the last argument, or in place of each argument that is exactly {}");
@@ -110,14 +106,13 @@ struct Taking : Command {
     }
 
     Status take_messages(Context& context) {
-        name_program();
-        CMQ_TRY(rules.placeholders.check(program_words(), is_runnable));
+        CMQ_TRY(rules.placeholders.check(program, is_runnable));
         if (rules.placeholders.is_on) rules.body_as_argument = true;
         CMQ_TRY(check(context));
         const auto body_in = rules.body_as_argument ? BodyIn::arguments : BodyIn::input;
-        if (!rules.lambda) CMQ_TRY(rules.placeholders.check_script(program_words(), body_in));
+        if (!rules.lambda) CMQ_TRY(rules.placeholders.check_script(program, body_in));
         auto form = CMQ_TRY(context.form());
-        if (rules.is_output_exact && !program) {
+        if (rules.is_output_exact && !has_program()) {
             if (has_nuls ||
                 (context.has_given(config::setting::output) && form.format != Format::raw))
                 return fail(Code::invalid,
@@ -134,16 +129,17 @@ struct Taking : Command {
         const auto output = monitor_standard_output();
         if (output->is_pipe()) options.job_output = output.get();
         auto consumer = CMQ_TRY(Consumer::open(std::move(options)));
-        const Interrupt interrupt([&consumer] { consumer.cancel(); }, program ? -1 : STDOUT_FILENO,
-                                  program ? kill_children : nullptr);
+        const Interrupt interrupt([&consumer] { consumer.cancel(); },
+                                  has_program() ? -1 : STDOUT_FILENO,
+                                  has_program() ? kill_children : nullptr);
         const bool shares_output = rules.together == Together::none && rules.output_to.empty();
         Progress progress(context.err,
                           shares_output ? context.progress_beside_results() : context.progress(),
-                          program ? "done" : "received");
+                          has_program() ? "done" : "received");
         const Environment environment{system_scheduler(), interrupt, progress};
         auto consumed =
-            program ? consumer.execute(environment)
-                    : consumer.print(environment, *output, printer(context, std::move(form)));
+            has_program() ? consumer.execute(environment)
+                          : consumer.print(environment, *output, printer(context, std::move(form)));
         if (!interrupt.happened()) return consumed;
         context.status = exit_code::interrupted;
         return {};
@@ -152,7 +148,7 @@ struct Taking : Command {
     /// Call it before a client starts its threads.
     Status prepare_for_programs(const Context& context) const {
         context.pass_namespace_to_jobs();
-        return program || !words.empty() ? leave_process_one() : Status{};
+        return has_program() ? leave_process_one() : Status{};
     }
 
 private:
@@ -170,15 +166,9 @@ private:
                                                                     : Together::none;
     }
 
-    std::vector<std::string> program_words() const {
-        auto all = words;
-        if (program) all.insert(all.begin(), *program);
-        return all;
-    }
-
     void warn_of_braces(const Context& context) const {
         if (rules.lambda) return;  // {} is a handler's usual response
-        auto unfilled = program_words();
+        auto unfilled = program;
         if (rules.body_as_argument) {
             if (const auto warning = rules.placeholders.code_warning(unfilled))
                 context.err << "cmq: warning: " << *warning << '\n';
@@ -212,15 +202,16 @@ private:
         options.hides_for = hides_for;
         options.keeps = keeps;
         options.coding = is_base64 ? Coding::base64 : Coding::none;
-        options.program = program_words();
+        options.program = program;
         options.parallel = parallel;
         options.rules = rules;
         options.broker = CMQ_TRY(context.client_options());
         auto& label = options.broker.signer.label;
         // Without their process ids, the commands of a shell loop count as one consumer.
-        const bool is_brief = program ? options.end.count == 1 : !follows;
+        const bool is_brief = has_program() ? options.end.count == 1 : !follows;
         label = {"cmq[" + (is_brief ? "once" : std::to_string(::getpid())) + ']', worker_name};
-        if (program) label.program += ' ' + to_utf8_lossy(program->substr(program->rfind('/') + 1));
+        if (has_program())
+            label.program += ' ' + to_utf8_lossy(program[0].substr(program[0].rfind('/') + 1));
         options.keep_alive = keep_alive;
         return options;
     }
@@ -242,12 +233,12 @@ private:
             return fail(Code::invalid, "--name takes up to 128 bytes of UTF-8");
         if (count && *count == 0) return fail(Code::invalid, "--count must be 1 or more");
         if (drains && wait) return fail(Code::invalid, "--drain does not wait; leave out --wait");
-        if (rules.is_output_exact && program && rules.output_to.empty())
+        if (rules.is_output_exact && has_program() && rules.output_to.empty())
             return fail(Code::invalid, "with a program, --exact needs --output-to");
         if (rules.awaits_reader && (keeps || rules.lambda || !rules.output_to.empty()))
             return fail(Code::invalid,
                         "--await-reader cannot be used with --no-ack, --output-to or a function");
-        if (program) return check_program(context);
+        if (has_program()) return check_program(context);
         if (rules.lambda) return fail(Code::invalid, event_option() + " needs a program after --");
         if (parallel > 1) return fail(Code::invalid, "--parallel needs a program after --");
         if (rules.timeout || rules.dead_letter_exit)
@@ -257,13 +248,6 @@ private:
             return fail(Code::invalid,
                         "--arg, --keep-together, --log and --output-to need a program after --");
         return {};
-    }
-
-    /// `cmq receive orders -- jq .id` runs jq.
-    void name_program() {
-        if (program || words.empty()) return;
-        program = words.front();
-        words.erase(words.begin());
     }
 
     Status check_program(const Context& context) const {
@@ -284,9 +268,9 @@ private:
         if (const auto listed = rules.timeout ? ProcessTree::check_available() : Status{}; !listed)
             return fail(Code::invalid, "--job-timeout could not find a program's children: " +
                                            listed.error().message);
-        auto found = cmd::check_program(*program);
-        if (!found && program->find(' ') != program->npos)
-            found.error().message += "; there is no shell: give its arguments after --";
+        auto found = cmd::check_program(program[0]);
+        if (!found && program[0].find(' ') != std::string::npos)
+            found.error().message += "; there is no shell: give each word after -- separately";
         return found;
     }
 };
@@ -407,7 +391,7 @@ struct Receive final : Taking {
                           {"--output", "--null", "--base64", "--exact", "--await-reader"});
         arguments.heading("Running a program",
                           {"--parallel", "--job-timeout", "--dead-letter-exit", "--name", "--arg",
-                           "--replace", "--colsep", "--csv", "--exec"});
+                           "--replace", "--colsep", "--csv"});
         arguments.heading("Program output", {"--keep-together", "--log", "--output-to"});
         arguments.heading(
             "Serverless functions",
@@ -522,9 +506,9 @@ struct Subscribe : Taking {
         show_subscription_defaults(arguments);
         describe_output(arguments);
         arguments.retries("forever");
-        arguments.heading("Printing or running a program (without NAME)",
-                          {"--output", "--null", "--base64", "--arg", "--replace", "--colsep",
-                           "--csv", "--exec"});
+        arguments.heading(
+            "Printing or running a program (without NAME)",
+            {"--output", "--null", "--base64", "--arg", "--replace", "--colsep", "--csv"});
         arguments.example("cmq subscribe news --tag sport",
                           "print messages tagged sport as they are published");
         arguments.example("cmq subscribe news audit --to queue:audit",
@@ -604,8 +588,8 @@ private:
     }
 
     Status check_named(const Context& context, const client::SubscribeOptions& options) const {
-        CMQ_TRY(rules.placeholders.check(words, is_runnable));
-        if (program || has_nuls || is_base64 || !words.empty() || rules.body_as_argument ||
+        CMQ_TRY(rules.placeholders.check(program, is_runnable));
+        if (has_program() || has_nuls || is_base64 || rules.body_as_argument ||
             context.has_given(config::setting::output))
             return fail(
                 Code::invalid,

@@ -253,10 +253,6 @@ Record queue_record(const client::QueueDetails& queue) {
         policy ? Value{policy->max_queries} : Value{});
     record.fields.push_back({{"created", "created"}, queue.created});
     record.fields.push_back({{"modified", "modified"}, queue.modified});
-    // The first release used these names, and scripts still do.
-    add("active", "", queue.ready);
-    add("inactive", "", queue.in_flight);
-    add("rewindable", "", queue.rewindable);
     add("dropped", "dropped", queue.drops ? Value{broker::total_of(*queue.drops)} : Value{});
     add("dropped_by_reason", "dropped because of", queue.drops ? or_none(*queue.drops) : Value{});
     show_pause(record, attributes.pause);
@@ -394,7 +390,7 @@ struct Looking : Command {
         arguments
             .option("--phase", phase,
                     "select messages in this phase; by default all undeleted messages")
-            .one_of({"ready", "in-flight", "inflight", "delayed", "deleted", "all"});
+            .one_of({"ready", "in-flight", "delayed", "deleted", "all"});
         arguments.option("--from", from, "start at this sequence number");
         arguments
             .option("--match", conditions,
@@ -547,8 +543,6 @@ struct QueuePeek final : Looking {
                           "show the messages that consumers are processing");
     }
 
-    /// Adds the first release's name for "next_visible". An export must not have it, because the
-    /// second release refuses to import it.
     Record record_of(const client::PeekedMessage& message, Stamp now) const override {
         auto record = Looking::record_of(message, now);
         for (auto& field : record.fields) {
@@ -558,7 +552,6 @@ struct QueuePeek final : Looking {
             if (column.key == "phase" && is_table && message.is_blocked && message.phase == "ready")
                 field.second = std::string("blocked");
         }
-        record.fields.push_back({{"visible", ""}, or_none(message.visible)});
         constexpr std::size_t holder_width = 32;
         record.fields.push_back({{"blocked", ""}, message.is_blocked});
         record.fields.push_back(
@@ -602,7 +595,6 @@ struct QueuePeek final : Looking {
 
 struct Tail final : Looking {
     Tail() : Looking("tail", "Print messages as they arrive, without receiving them") {}
-    bool follows = true;
     std::uint64_t count = all;
 
     void describe(Arguments& arguments) override {
@@ -616,9 +608,6 @@ struct Tail final : Looking {
             "messages found in that phase are printed.");
         arguments.queue(queue);
         arguments.option("--count", count, "exit after this many messages").initial.clear();
-        arguments.flag("--follow", follows, "has no effect: this command always follows")
-            .short_name("-f")
-            .man_page_only();
         describe_messages(arguments, {Format::table, Format::plain, Format::ndjson, Format::raw});
         arguments.retries("10s");
         arguments.example("cmq tail orders -o ndjson",
@@ -634,7 +623,7 @@ struct Tail final : Looking {
                 return check ? check() : Status{};
             };
         auto client = CMQ_TRY(client::Client::open(std::move(options)));
-        CMQ_TRY(look(context, client, form, {.most = count, .follows = follows}));
+        CMQ_TRY(look(context, client, form, {.most = count, .follows = true}));
         return context.flush();
     }
 };

@@ -15,8 +15,7 @@ namespace {
 Record joining_record(broker::NodeId node) {
     return {{{{"id", "ID"}, std::to_string(node.value)},
              {{"number", "NUMBER"}, broker::number_of(node)},
-             {{"incarnation", "INCARNATION"}, broker::incarnation_of(node)},
-             {{"node", ""}, std::to_string(node.value)}}};  // the first release's name for "id"
+             {{"incarnation", "INCARNATION"}, broker::incarnation_of(node)}}};
 }
 
 void describe_joining(Arguments& arguments, Joining& joining) {

@@ -106,14 +106,12 @@ TEST_SUITE("cli") {
         CHECK(help_of("queue set").find("(default:") == std::string::npos);
     }
 
-    TEST_CASE("superseded and test-only options are in the man page, and not in the help") {
+    TEST_CASE("test-only options are in the man page, and not in the help") {
         CHECK(help_of("serve").find("--timer-speedup") == std::string::npos);
-        CHECK(help_of("receive").find("  --exec PROGRAM") == std::string::npos);
         CHECK(run({"/bin/sh", "-ec", R"sh(
             pages=$(mktemp -d); trap 'rm -r "$pages"' EXIT
             "$0" docs man "$pages"
-            grep -F '.B \-\-timer\-speedup' "$pages/cmq-serve.1"
-            grep -F '.B \-\-exec' "$pages/cmq-receive.1")sh",
+            grep -F '.B \-\-timer\-speedup' "$pages/cmq-serve.1")sh",
                    cmq_binary()})
                   .status == 0);
     }

@@ -121,8 +121,8 @@ TEST_SUITE("cli") {
         sender->type("before\n");
         CHECK_FALSE(sender->read_line().empty());
         REQUIRE(mortal.cmq({"send", "jobs", "job"}).status == 0);
-        const auto worker = mortal.start_cmq({"receive", "jobs", "--exec", "sh", "--", "-c",
-                                              "echo begun; read go < \"$0\"", gate.string()});
+        const auto worker = mortal.start_cmq(
+            {"receive", "jobs", "--", "sh", "-c", "echo begun; read go < \"$0\"", gate.string()});
         CHECK(worker->read_line() == "begun");
 
         mortal.stop();

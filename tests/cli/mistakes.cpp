@@ -188,8 +188,8 @@ TEST_SUITE("cli") {
 
     TEST_CASE("each row of the error table advises only what --help shows") {
         CHECK(
-            wrong_advice_in("give --drain; see: cmq queue; run: cmq receive q --drain --exec x") ==
-            "--drain;cmq queue;--exec;");
+            wrong_advice_in("give --drain; see: cmq queue; run: cmq receive q --drain --shell x") ==
+            "--drain;cmq queue;--shell;");
         for (const auto& row : cmq::api::error_table()) {
             auto text = std::string(row.sentence.empty() ? row.text : row.sentence);
             text.append("; ").append(row.remedy).append("; ").append(row.console);
@@ -210,9 +210,7 @@ TEST_SUITE("cli") {
                 if (entry.is_directory()) continue;
                 CAPTURE(entry.path().string());
                 const auto texts = texts_in(read_file(entry.path()));
-                auto advised = found_in(texts, R"([\s`;(]--([a-z][a-z0-9-]*\w)(?![\w-]))");
-                // Only --exec can give a program to a queue whose name begins with a hyphen.
-                if (entry.path().filename() == "report.cpp") advised.erase("exec");
+                const auto advised = found_in(texts, R"([\s`;(]--([a-z][a-z0-9-]*\w)(?![\w-]))");
                 for (const auto& option : advised) CHECK_MESSAGE(shown.contains(option), option);
             }
         }

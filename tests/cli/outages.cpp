@@ -234,8 +234,7 @@ TEST_SUITE("cli") {
         });
         fake.on("ChangeMessageVisibility", unknown_at_first(2, released));
         fake.on("BatchDeleteMessage", [](const auto&) { return done; });
-        const auto received =
-            client_of(fake.url()).cmq({"receive", "q", "--exec", "sleep", "--", "2.8"});
+        const auto received = client_of(fake.url()).cmq({"receive", "q", "--", "sleep", "2.8"});
         CHECK_MESSAGE(received.status == 0, received.err);
         int renewals = 0;
         for (const auto& request : fake.requests())
@@ -261,7 +260,8 @@ TEST_SUITE("cli") {
                 is_deleted = true;
                 return done;
             });
-            words.insert(words.begin(), {"receive", "q", "--parallel=2", "--exec=cat"});
+            words.insert(words.begin(), {"receive", "q", "--parallel=2"});
+            words.insert(words.end(), {"--", "cat"});
             const auto received = client_of(fake.url()).cmq(words);
             CHECK_MESSAGE(received.status == 0, received.err);
             CHECK(received.out == "latelate");

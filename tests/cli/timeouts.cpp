@@ -49,7 +49,7 @@ std::string with_tls(const RawServer& server) {
 TEST_SUITE("cli") {
     TEST_CASE("--timeout holds for a broker that takes the request and does not answer") {
         const RawServer silent;
-        for (const auto& more : {Words{}, {"--follow"}, {"--drain"}, {"--exec", "true"}}) {
+        for (const auto& more : {Words{}, {"--follow"}, {"--drain"}, {"--", "true"}}) {
             Words words{"receive", "q", "--timeout", "1s"};
             words.insert(words.end(), more.begin(), more.end());
             const auto received = overtake({"queue", "list"}, 1, silent.url(), words);
@@ -115,8 +115,8 @@ TEST_SUITE("cli") {
     TEST_CASE("a program that runs when --timeout passes may finish, and its message is deleted") {
         REQUIRE(broker().cmq({"queue", "create", "late"}).status == 0);
         REQUIRE(broker().cmq({"send", "late", "--lines"}, "1\n2\n").status == 0);
-        const auto received = broker().cmq({"receive", "late", "--follow", "--timeout", "2s",
-                                            "--exec", "sh", "--", "-c", "sleep 3; cat"});
+        const auto received = broker().cmq(
+            {"receive", "late", "--follow", "--timeout", "2s", "--", "sh", "-c", "sleep 3; cat"});
         CHECK(received.status == 5);
         CHECK(received.out == "1");
         CHECK(broker().cmq({"receive", "late", "--drain"}).out == "2\n");

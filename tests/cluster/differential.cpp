@@ -105,7 +105,7 @@ TEST_SUITE("cluster") {
         CHECK(cluster.json("namespace set default --max-queues 9").at("queues") == 4);
 
         cluster.out("send jobs work");
-        CHECK(cluster.run("receive jobs --exec false").status == 1);
+        CHECK(cluster.run("receive jobs -- false").status == 1);
         cluster.await_output("queue peek dead -o template={body}", "work\n");
         cluster.out("queue delete near --yes");
         const auto findings = cluster.run("doctor -o plain").out;

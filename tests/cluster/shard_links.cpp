@@ -65,7 +65,7 @@ public:
     }
     void fail(const std::string& queue, const std::string& body) const {
         out({"send", queue, body});
-        REQUIRE(cmq({"receive", queue, "--exec", "false"}).status == 1);
+        REQUIRE(cmq({"receive", queue, "--", "false"}).status == 1);
     }
 };
 
@@ -83,7 +83,7 @@ void check_drain_and_redrive(const FarQueue& far) {
     const auto large = far.cmq({"queue", "drain", "near", "far"});
     CHECK_MESSAGE(large.err.find("queue far takes 1024") != std::string::npos, large.err);
     far.out({"queue", "drain", "near", "far", "--allow-oversize"});
-    REQUIRE(far.cmq({"receive", "far", "--exec", "false"}).status == 1);
+    REQUIRE(far.cmq({"receive", "far", "--", "false"}).status == 1);
     far.await_bodies("far", "");
     far.out({"queue", "redrive", "failed", "--match", "~ xxx"});
     CHECK(far.out({"receive", "far"}) == std::string(2'000, 'x') + '\n');
@@ -272,7 +272,7 @@ TEST_SUITE("cluster") {
             CHECK_MESSAGE(std::regex_search(flow, std::regex(row)), flow);
 
         const auto id = shards.out({"send", "jobs", "work"});
-        CHECK(shards.cmq({"receive", "jobs", "--exec", "false"}).status == 1);
+        CHECK(shards.cmq({"receive", "jobs", "--", "false"}).status == 1);
         await_output({"queue", "peek", "failed", "-o", "template={dead_letter_from} {id}"},
                      "jobs " + id);
         CHECK(shards.out({"queue", "redrive", "failed", "-o", "template={moved}"}) == "1\n");

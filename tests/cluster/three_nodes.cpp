@@ -112,7 +112,7 @@ TEST_SUITE("cluster") {
                  {"subscribe", "news", "copy", "--to", "queue:dead", "--tag", "x"},
                  {"schedule", "add", "tick", "--every", "1h", "--to", "orders", "now"},
                  {"send", "orders", "one", "--attribute", "a=b"},
-                 {"receive", "orders", "--exec", "false"},
+                 {"receive", "orders", "--", "false"},
                  {"publish", "news", "two", "--tag", "x"},
                  {"receive", "news.pull"}})
             CHECK_MESSAGE(run(other, words).find("cmq: could not") == std::string::npos, words[0]);

@@ -180,7 +180,7 @@ class Tour:
             self(f"edit plain {self('send plain four')['messages'][0]['id']} five")
         if self.has("queue consumers"):
             self("queue consumers plain")
-        self.variables("receive", self.cmq("receive", "plain", "--exec", "env"))
+        self.variables("receive", self.cmq("receive", "plain", "--", "env"))
         for line in ("rewind plain --to 10m --dry-run", "queue purge plain --yes", "queue pause plain",
                      "queue resume plain"):
             self(line)
@@ -198,7 +198,7 @@ class Tour:
         self("queue create ordered --fifo --delay 1s --dedup-by-content on --dedup-by-group on")
         self("send rich --group g --attribute order-id=1 dead")
         self("release rich " + self("receive rich --no-ack", forms=["json"])["messages"][0]["handle"])
-        self.variables("receive", cmq("receive", "failed", "--wait", "300s", "--exec", "env"))
+        self.variables("receive", cmq("receive", "failed", "--wait", "300s", "--", "env"))
         self("cancel rich " + self("send rich --delay 1h later")["messages"][0]["id"])
         for line in ("tail rich --count 1", "top --count 1 --interval 100ms", "trace --queue rich"):
             self(line)
@@ -275,7 +275,7 @@ class Tour:
             address = self.cmq.environment["CMQ_ENDPOINT"]
             return self(f"cluster {command} {address} --port 0 --data {data} --token {token}")
         joined = join("join", "second")
-        join(f"replace {joined.get('id') or joined['node']}", "third")
+        join(f"replace {joined['id']}", "third")
 
     def tenants(self):
         if not self.has("key create"):

@@ -38,41 +38,14 @@ std::string port_line(const nlohmann::json& ports, const std::vector<std::string
 }  // namespace
 
 TEST_SUITE("releases") {
-    SCENARIO("the first release's keys have the values of their successors") {
+    SCENARIO("messages that cmq queue peek has saved can be imported, also from 0.6.0") {
         const Broker broker;
-        const auto cmq = [&](const std::vector<std::string>& words, const std::string& input = {}) {
-            const auto outcome = broker.cmq(words, input);
-            REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
-            return outcome.out;
-        };
-        cmq({"queue", "create", "orders", "--visibility-timeout", "1h"});
-        cmq({"send", "orders", "--lines"}, "a\nb\nc\nd\ne\nf\n");
-        cmq({"receive", "orders"});
-        cmq({"receive", "orders", "--count", "2", "--no-ack"});
-        CHECK(cmq({"queue", "show", "orders", "-o", "template={active} {inactive} {rewindable}"}) ==
-              "3 2 1\n");
-        CHECK(cmq({"queue", "show", "orders", "-o", "table"}).find("\n ") == std::string::npos);
-
-        const auto peek = [&](const std::string& phase, const std::string& form) {
-            return cmq({"queue", "peek", "orders", "--phase", phase, "-o", form});
-        };
-        CHECK(peek("inflight", "plain") == "b\nc\n");
-        CHECK(peek("inflight", "template={visible}").starts_with("2"));
-        CHECK(peek("inflight", "template={visible}") ==
-              peek("in-flight", "template={next_visible}"));
-        cmq({"queue", "create", "copy"});
-        cmq({"send", "copy", "--ndjson"}, peek("inflight", "ndjson"));
-        CHECK(cmq({"queue", "peek", "copy"}) == "b\nc\n");
-        CHECK(cmq({"export", "orders"}).find("\"visible\"") == std::string::npos);
-
-        const auto bench = nlohmann::json::parse(
-            cmq({"bench", "--count", "20", "--receivers", "1", "--verify", "-o", "json"}));
-        CHECK(bench.at("lives_per_second") == bench.at("round_trips_per_second"));
-        const auto token = cmq({"cluster", "token"});
-        const auto joined = nlohmann::json::parse(
-            cmq({"cluster", "join", broker.https(), "--token", token.substr(0, token.find('\n')),
-                 "--data", broker.directory() / "second", "--port", "0", "-o", "json"}));
-        CHECK(joined.at("node") == joined.at("id"));
+        REQUIRE(broker.cmq({"queue", "create", "copy"}).status == 0);
+        const auto* saved = R"({"version":1,"body":"b","next_visible":null,"visible":null})";
+        CHECK(broker.cmq({"import", "copy"}, saved).status == 0);
+        const auto peeked = broker.cmq({"queue", "peek", "copy", "-o", "ndjson"}).out;
+        CHECK(broker.cmq({"send", "copy", "--ndjson"}, peeked).status == 0);
+        CHECK(broker.cmq({"queue", "peek", "copy"}).out == "b\nb\n");
     }
 
     SCENARIO("stored ports keep the layout of the release that may come back") {

@@ -212,7 +212,7 @@ def write_nodes(cmq):
     checkpointed = checkpoints()
     fill("logged")
     joined = cmq.json("cluster", "join", *cluster.join_options(), "--data", "removed", "--port", "7880")
-    cmq("cluster", "remove", joined["node"], "--yes")
+    cmq("cluster", "remove", joined["id"], "--yes")
     cluster.kill()
     if checkpoints() != checkpointed:
         sys.exit("A checkpoint took the last generation out of the log's tail; try again on a quieter machine.")

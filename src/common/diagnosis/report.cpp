@@ -83,9 +83,8 @@ std::string Report::create(broker::Namespace space, const std::string& name) con
 }
 
 std::string Report::consume(const QueueFacts& queue) const {
-    // Such a name needs the `--` for itself.
-    if (queue.name.starts_with('-')) return command("receive", queue, "--drain --exec PROGRAM");
-    return command("receive", queue, "--drain") + " -- PROGRAM";
+    const auto* program = queue.name.starts_with('-') ? " PROGRAM" : " -- PROGRAM";  // one `--`
+    return command("receive", queue, "--drain") + program;
 }
 
 std::string Report::enlarge(const QueueFacts& queue) const {

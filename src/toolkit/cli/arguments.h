@@ -216,7 +216,7 @@ struct Argument {
     /// Refuses an empty value, as an unset shell variable leaves it, where that would count as
     /// absent and so widen or redirect the command.
     Argument& never_empty();
-    /// Leaves a superseded option, or one for the tests of cmq, out of --help.
+    /// Leaves an option for the tests of cmq out of --help.
     Argument& man_page_only();
     Argument& offers(Offer what);
     Argument& placeholder(std::string text);

@@ -140,7 +140,7 @@ TEST_SUITE("cli") {
         CHECK(good(consumer.cmq({"queue", "peek", "jobs", "-o", "template={body}"})).out ==
               "one\ntwo\nthree\n");
         CHECK(good(consumer.cmq({"receive", "jobs"})).out == "one\n");
-        CHECK(good(consumer.cmq({"receive", "jobs", "--exec", "cat"})).out == "two");
+        CHECK(good(consumer.cmq({"receive", "jobs", "--", "cat"})).out == "two");
         good(consumer.cmq({"expect", "jobs", "--count", "1"}));
         CHECK(good(producer.cmq({"queue", "list", "-o", "plain"})).out == "jobs\n");
         const auto top = good(producer.cmq({"top", "--count", "1", "--interval", "100ms"})).out;

@@ -221,7 +221,7 @@ TEST_SUITE("cli") {
         run_good({"topic", "delete", "news"});
         (void)watcher.until("topic-deleted news");
         run_good({"send", "jobs", "bad"});
-        CHECK(own.cmq({"receive", "jobs", "--exec", "false"}).status != 0);
+        CHECK(own.cmq({"receive", "jobs", "--", "false"}).status != 0);
         (void)watcher.until("dead-letter failed");
         CHECK(watcher.details["dead-letter failed"] == "1 from jobs");
         run_good({"queue", "delete", "jobs", "--yes"});
@@ -242,7 +242,7 @@ TEST_SUITE("cli") {
         (void)watcher.until("queue-created jobs");
         watcher.signal(SIGSTOP);
         REQUIRE(own.cmq({"send", "jobs", "bad"}).status == 0);
-        CHECK(own.cmq({"receive", "jobs", "--exec", "false"}).status != 0);
+        CHECK(own.cmq({"receive", "jobs", "--", "false"}).status != 0);
         CHECK(own.cmq({"receive", "failed"}).out == "bad\n");
         watcher.signal(SIGCONT);
         (void)watcher.until("dead-letter failed");

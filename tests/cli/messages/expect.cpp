@@ -297,7 +297,7 @@ TEST_SUITE("cli") {
                           "--max-receives", "1"});
         broker().out({"publish", "fanned", "x"});
         for (const auto& name : names)
-            CHECK(broker().cmq({"receive", "fanned." + name, "--exec", "false"}).status == 1);
+            CHECK(broker().cmq({"receive", "fanned." + name, "--", "false"}).status == 1);
         CHECK(broker().cmq({"expect", "undelivered", "--count", "1", "--no-extra"}).status ==
               exit_unmet);
         broker().out({"expect", "undelivered", "--count", "4", "--consume"});

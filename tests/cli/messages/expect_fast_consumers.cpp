@@ -100,7 +100,7 @@ TEST_SUITE("cli") {
                  id_of(succeed({"send", "hub", "committed", "--transaction"}))});
         for (const auto& [queue, body] : {std::pair{"feeder", "dead"}, {"origin", "redriven"}}) {
             succeed({"send", queue, body});
-            CHECK(shared_broker().cmq({"receive", queue, "--exec", "false"}).status != 0);
+            CHECK(shared_broker().cmq({"receive", queue, "--", "false"}).status != 0);
         }
         succeed({"queue", "drain", "parked", "hub"});
         succeed({"receive", "hub", "--drain"});

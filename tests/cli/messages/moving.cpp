@@ -286,7 +286,7 @@ TEST_SUITE("cli") {
             good(two.here, {"subscribe", "news", name, "--to", "queue:orders"});
         good(two.here, {"publish", "news", "x"});
         for (const auto* name : {"news.a", "news.b"})
-            CHECK(two.here.cmq({"receive", name, "--exec", "false"}).status == 1);
+            CHECK(two.here.cmq({"receive", name, "--", "false"}).status == 1);
         REQUIRE(two.count(two.here, "ready") == 4);
 
         // The batch does not fit, so the messages go one by one.

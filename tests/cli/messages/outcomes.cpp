@@ -49,7 +49,7 @@ TEST_SUITE("cli") {
         good({"queue", "create", "jobs", "--max-receives", "2", "--dead-letter", "failed"});
         const auto id = send({"jobs", "work"});
         for (int failures = 0; failures < 2; ++failures)
-            CHECK(broker().cmq({"receive", "jobs", "--exec", "false"}).status == 1);
+            CHECK(broker().cmq({"receive", "jobs", "--", "false"}).status == 1);
         CHECK(broker().cmq({"receive", "jobs"}).status == 4);
         const auto dead = peek("failed");
         REQUIRE(dead.size() == 1);
@@ -82,7 +82,7 @@ TEST_SUITE("cli") {
         good({"queue", "create", "lost"});
         good({"queue", "create", "ended", "--max-receives", "1", "--dead-letter", "lost"});
         send({"ended", "x"});
-        CHECK(broker().cmq({"receive", "ended", "--exec", "false"}).status == 1);
+        CHECK(broker().cmq({"receive", "ended", "--", "false"}).status == 1);
         CHECK(good({"queue", "redrive", "ended"}).out ==
               "moved 0 messages; its own dead letters are in \"lost\": cmq queue redrive lost\n");
         good({"queue", "delete", "ended", "--yes"});
@@ -160,8 +160,8 @@ TEST_SUITE("cli") {
                 input +=
                     Json{{"group", group}, {"body", group + std::to_string(number)}}.dump() + '\n';
         good({"send", "ordered", "--ndjson"}, input);
-        const auto done = good({"receive", "ordered", "--drain", "--parallel", "4", "--exec", "sh",
-                                "--", "-c", "read body; echo \"$CMQ_MESSAGE_GROUP $body\""});
+        const auto done = good({"receive", "ordered", "--drain", "--parallel", "4", "--", "sh",
+                                "-c", "read body; echo \"$CMQ_MESSAGE_GROUP $body\""});
         std::map<std::string, std::string> groups;
         for (const auto& line : lines_of(done.out)) groups[line.substr(0, 1)] += line.substr(2);
         CHECK(lines_of(done.out).size() == 80);
@@ -253,7 +253,7 @@ TEST_SUITE("cli") {
         const auto line = good({"receive", "carried", "-o", "ndjson"}).out;
         good({"send", "carried", "--ndjson"}, line);
         CHECK(peek("carried")[0]["attributes"] == expected);
-        CHECK(good({"receive", "carried", "--exec", "sh", "--", "-c",
+        CHECK(good({"receive", "carried", "--", "sh", "-c",
                     "echo \"$CMQ_ATTRIBUTE_ORDER_ID|$CMQ_ATTRIBUTE_NOTE|$TRACEPARENT\""})
                   .out == "7|a=b c|00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01\n");
         for (const Words& bad : {Words{"--attribute", "none"}, Words{"--attribute", "bad name=x"},
@@ -280,7 +280,7 @@ TEST_SUITE("cli") {
         good_there({"subscribe", "news", "pulled"});
         const auto id = good_there({"publish", "news", "x"});
         good_there({"receive", "news.pulled"});
-        CHECK(own.cmq({"receive", "work", "--exec", "false"}).status == 1);
+        CHECK(own.cmq({"receive", "work", "--", "false"}).status == 1);
         good_there({"queue", "redrive", "dead"});
         good_there({"receive", "work"});
         own.kill();

@@ -1,4 +1,4 @@
-// `cmq receive --exec`: a program decides what becomes of a message.
+// `cmq receive -- PROGRAM`: a program decides what becomes of a message.
 #include <doctest/doctest.h>
 #include <signal.h>
 #include <sys/stat.h>
@@ -28,8 +28,8 @@ struct Tasks {
     }
     Words words(Words options, const Words& program) const {
         options.insert(options.begin(), {"receive", name});
-        options.insert(options.end(), {"--exec", program[0], "--"});
-        options.insert(options.end(), program.begin() + 1, program.end());
+        options.emplace_back("--");
+        options.insert(options.end(), program.begin(), program.end());
         return options;
     }
     Outcome exec(const Words& options, const Words& program) const {
@@ -281,18 +281,24 @@ TEST_SUITE("cli") {
 
     TEST_CASE("what cannot be run, and options that mean nothing to it, take no message") {
         const Tasks tasks("1\n");
-        for (const auto& options :
-             {Words{"--exec", "no-such-program"}, Words{"--exec", "/"}, Words{"--exec", ""},
-              Words{"--exec", "cat", "-o", "json"}, Words{"--exec", "cat", "--no-ack"},
-              Words{"--exec", "cat", "--null"}, Words{"--", "no-such-program"}}) {
+        for (const auto& options : {Words{"--", "no-such-program"}, Words{"--", "/"},
+                                    Words{"--", ""}, Words{"-o", "json", "--", "cat"},
+                                    Words{"--no-ack", "--", "cat"}, Words{"--null", "--", "cat"}}) {
+            CAPTURE(options.front());
             CAPTURE(options.back());
             auto words = options;
             words.insert(words.begin(), {"receive", tasks.name});
             CHECK(broker().cmq(words).status == 2);
         }
-        CHECK(broker().cmq({"receive", tasks.name, "--exec", "sleep 1"}).err.find("after --") !=
+        CHECK(broker().cmq({"receive", tasks.name, "--", "sleep 1"}).err.find("after --") !=
               std::string::npos);
         CHECK(broker().cmq({"receive", tasks.name, "-o", "template={receives}"}).out == "1\n");
+    }
+
+    TEST_CASE("the program follows a queue whose name begins with a hyphen") {
+        REQUIRE(broker().cmq({"queue", "create", "--", "-odd"}).status == 0);
+        REQUIRE(broker().cmq({"send", "--", "-odd", "one"}).status == 0);
+        CHECK(broker().cmq({"receive", "--drain", "--", "-odd", "tr", "a-z", "A-Z"}).out == "ONE");
     }
 
     TEST_CASE("a signal that comes twice within a moment, as from `timeout`, is one wish") {

@@ -42,7 +42,7 @@ void create_with_dead_letters(const std::string& queue) {
 }
 
 void fail_next(const std::string& queue, int count = 1) {
-    const Words words{"receive", queue, "--count", std::to_string(count), "--exec", "false"};
+    const Words words{"receive", queue, "--count", std::to_string(count), "--", "false"};
     REQUIRE(broker().cmq(words).status != 0);
 }
 

@@ -148,7 +148,7 @@ TEST_SUITE("cli") {
               std::string::npos);
         good({"queue", "create", "told"});
         for (const Words& words :
-             {Words{"--exec", "true"}, Words{"-o", "json"}, Words{"--parallel", "2"},
+             {Words{"--", "true"}, Words{"-o", "json"}, Words{"--parallel", "2"},
               Words{"--to", "queue:told", "--parallel", "2"}, Words{"--to", "http://a b/"},
               Words{"--to", "cmq+http://127.0.0.1:9/", "--secret-file", key},
               Words{"--to", "cmq+http://127.0.0.1:9/q", "--secret-file", key, "--parallel", "2"}}) {

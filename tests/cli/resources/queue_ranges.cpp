@@ -121,7 +121,7 @@ TEST_SUITE("cli") {
                       usage_status, "no cycles");
         const auto id = good({"send", "first", "bad"}).out;
         for (const auto* queue : {"first", "second"})
-            CHECK(broker().cmq({"receive", queue, "--exec", "false"}).status == 1);
+            CHECK(broker().cmq({"receive", queue, "--", "false"}).status == 1);
         CHECK(good({"queue", "peek", "third", "-o", "template={id}"}).out == id);
         good({"queue", "redrive", "third"});
         CHECK(good({"receive", "second"}).out == "bad\n");

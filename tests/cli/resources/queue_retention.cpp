@@ -166,13 +166,13 @@ TEST_SUITE("cli") {
         const auto cause = "message " + id + " has 1025 bytes";
         check_refused({"queue", "drain", "large", "small"}, cause, 10);
         check_refused({"queue", "drain", "large", "small"}, cause);
-        CHECK(broker().cmq({"receive", "large", "--exec", "false"}).status == 1);
+        CHECK(broker().cmq({"receive", "large", "--", "false"}).status == 1);
         CHECK(shown("small", "{ready}") == "2");
         good({"queue", "set", "large", "--max-message-size", "1KiB"});
         for (const auto& back :
              {Words{"queue", "redrive", "small"}, Words{"queue", "redrive", "small", "--id", id}}) {
             CHECK(has(good(back).out, "moved 1 message"));
-            CHECK(broker().cmq({"receive", "large", "--exec", "false"}).status == 1);
+            CHECK(broker().cmq({"receive", "large", "--", "false"}).status == 1);
         }
         good({"receive", "small"});
         good({"queue", "create", "third", "--max-message-size", "1KiB"});

@@ -109,7 +109,7 @@ TEST_SUITE("cli") {
         good({"topic", "create", "pulled"});
         good({"subscribe", "pulled", "jobs", "--dead-letter", "unread", "--max-receives", "1"});
         good({"publish", "pulled", "job"});
-        broker().cmq({"receive", "pulled.jobs", "--exec", "false"});
+        broker().cmq({"receive", "pulled.jobs", "--", "false"});
         shown_when("pulled.jobs", "dead_lettered", 1);
         CHECK(first_dead_letter("unread")["dead_letter_from"] == "pulled.jobs");
         good({"queue", "redrive", "unread"});

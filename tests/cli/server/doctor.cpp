@@ -159,13 +159,13 @@ const std::vector<Trouble> troubles{
      "cmq queue delete d --yes; "},
     {"dead-letters", "holds 1 message",
      "cmq queue create d; cmq queue create q --dead-letter d --max-receives 1; "
-     "cmq send q 1; ! cmq receive q --exec false; "},
+     "cmq send q 1; ! cmq receive q -- false; "},
     {"group-blocked", "21 times",
      "cmq queue create q --fifo; seq 2 | cmq send q --lines --group g; "
-     "for n in $(seq 21); do cmq receive q --exec false || true; done; "},
+     "for n in $(seq 21); do cmq receive q -- false || true; done; "},
     {"message-fails", "10 times",
      "cmq queue create q; cmq send q 1; "
-     "for n in $(seq 10); do cmq receive q --exec false || true; done; "},
+     "for n in $(seq 10); do cmq receive q -- false || true; done; "},
     {"no-consumer", "nobody", "cmq queue create q; cmq send q 1; cmq clock advance 6m; "},
     {"paused", "paused",
      "cmq queue create q; cmq send q 1; cmq queue pause q; cmq clock advance 6m; "},
@@ -391,7 +391,7 @@ TEST_SUITE("cli") {
         good(own, {"queue", "create", "failed"});
         good(own, {"queue", "create", "jobs", "--max-receives", "1", "--dead-letter", "failed"});
         good(own, {"send", "jobs", "bad"});
-        CHECK(own.cmq({"receive", "jobs", "--exec", "false"}).status != 0);
+        CHECK(own.cmq({"receive", "jobs", "--", "false"}).status != 0);
         good(own, {"send", "jobs", "forgotten"});
         good(own, {"topic", "create", "news"});
         good(own, {"queue", "create", "nowhere"});
@@ -428,7 +428,7 @@ TEST_SUITE("cli") {
             const Site site;
             site.must(existing +
                       "cmq queue create q --fifo --retention forever; seq 2 | cmq send q --lines; "
-                      "for n in $(seq 10); do cmq receive q --exec false || true; done");
+                      "for n in $(seq 10); do cmq receive q -- false || true; done");
             CHECK(has(site.person.await_finding("group-blocked"), "gives up the order"));
             site.person.cure("group-blocked");
             site.check_month();
@@ -443,7 +443,7 @@ TEST_SUITE("cli") {
             "cmq queue create q --dead-letter d --max-receives 1 --retention forever; "
             "cmq send q undecided --transaction; cmq clock advance 16d");
         const auto id = site.own.cmq({"send", "q", "failed"}).out;
-        site.must("! cmq receive q --exec false");
+        site.must("! cmq receive q -- false");
         CHECK(has(site.person.await_finding("dead-letters"), "never committed"));
         site.person.follow("dead-letters", {{"ID", id.substr(0, id.find('\n'))}});
         site.check_month();

@@ -56,7 +56,7 @@ std::vector<WaitingPlace> received_phases(const std::string& start) {
 std::vector<WaitingPlace> waiting_places(QueueRole role) {
     const std::string queue = "Q=q; cmq queue create q ";
     const std::string topic = "Q=t.s; cmq topic create t; cmq subscribe t s ";
-    const std::string fails = "; cmq send q 1; cmq receive q --exec false || :";
+    const std::string fails = "; cmq send q 1; cmq receive q -- false || :";
     const auto with = [](std::vector<WaitingPlace> all, const std::vector<WaitingPlace>& more) {
         all.insert(all.end(), more.begin(), more.end());
         return all;
@@ -112,12 +112,12 @@ for day in 1 2 3 4 5 6 7; do
   cmq subscription pause events.audit --for 1h
   cmq publish events sold; cmq wait
   cmq transaction commit orders $(cmq send orders one --transaction)
-  cmq receive orders --exec false || :
+  cmq receive orders -- false || :
   cmq send orders reminder --delay 23h
   seq 2 | cmq send payments --lines --group g
   cmq queue pause payments --for 1h
   seq 2 | cmq send calls --lines; cmq receive calls
-  cmq receive jobs --wait 20s --exec cat & cmq send jobs work --priority 1 --results; wait
+  cmq receive jobs --wait 20s -- cat & cmq send jobs work --priority 1 --results; wait
   cmq clock advance 50m; well
   cmq clock advance 11m; well
   for queue in orders payments calls events.audit; do cmq receive $queue --drain; done
@@ -211,7 +211,7 @@ TEST_SUITE("cli") {
         const WatchedShop shop;
         shop.must(
             "cmq queue create q --retry-delay 10m..12h; cmq send q 1; for wait in 10m 20m 1m; do "
-            "cmq receive q --exec false || :; cmq clock advance $wait; done");
+            "cmq receive q -- false || :; cmq clock advance $wait; done");
         CHECK(
             shop.must("cmq doctor -o table")
                 .starts_with("- suggestion, needs attention: no-progress in namespace default\n"));
@@ -291,7 +291,7 @@ TEST_SUITE("cli") {
         shop.must(
             "cmq queue create d --visibility-timeout 1h; cmq queue create q --dead-letter d "
             "--max-receives 1; seq 10 | cmq "
-            "send q --lines; cmq receive q --count 10 --exec false || :; cmq receive d; cmq "
+            "send q --lines; cmq receive q --count 10 -- false || :; cmq receive d; cmq "
             "receive d");
         CHECK(shop.kinds() == "dead-letters");
         CHECK(shop.own.cmq({"doctor"}).status == 1);
@@ -371,7 +371,7 @@ TEST_SUITE("cli") {
         const WatchedShop shop;
         shop.must(
             "cmq queue create q --accept no-consumer; seq 50 | cmq send q --lines; cmq clock "
-            "advance 20h; cmq receive q --exec false || :");
+            "advance 20h; cmq receive q -- false || :");
         CHECK(shop.kinds() == "consumers-behind");
         shop.must("cmq receive q --count 5");
         CHECK(shop.kinds().empty());

@@ -45,7 +45,7 @@ bool is_from_receive(const std::string& key) {
                                             "next_visible",
                                             "phase",
                                             "dead_letter_from",
-                                            "visible",
+                                            "visible",  // in files that 0.6.0 wrote
                                             "blocked",
                                             "holder",
                                             "dead_letter_attempts",
