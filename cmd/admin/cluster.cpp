@@ -58,7 +58,7 @@ Json to_json(const client::ClusterNode& node) {
             {"digest", or_null(node.digest)}};
 }
 
-/// `node` belongs to `cmq backup --follow`. An older release does not say what it is doing.
+/// `node` belongs to `cmq backup --follow`.
 std::string backup_state_of(const client::ClusterNode& node) {
     if (node.health && !node.health->backup_state.empty()) return node.health->backup_state;
     return node.state == "down" && !node.health ? "down" : "up";

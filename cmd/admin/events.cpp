@@ -39,14 +39,9 @@ Result<Inventory> look(client::Client& client) {
     for (auto& queue : CMQ_TRY(client.all_queues("", client::Client::Counts::wanted)))
         view.queues[queue.name] = std::move(queue);
     for (auto& topic : CMQ_TRY(client.topics().all(""))) view.topics[topic.name] = topic.id;
-    if (!view.topics.empty()) {
-        const auto listed = client.topics().all_subscriptions("");
-        if (listed) {
-            for (const auto& each : *listed) view.subscriptions[each.id] = each;
-        } else if (!lacks(feature::subscription_counts, listed)) {
-            return tl::unexpected(listed.error());
-        }
-    }
+    if (!view.topics.empty())
+        for (const auto& each : CMQ_TRY(client.topics().all_subscriptions("")))
+            view.subscriptions[each.id] = each;
     if (auto cluster = client.admin().cluster()) {
         view.cluster = *std::move(cluster);
     } else if (cluster.error().code != Code::forbidden) {  // Only operators see the nodes.
@@ -97,10 +92,9 @@ Events compare_queues(client::Client& client, const Inventory& before, const Inv
             same == now.queues.end() || same->second.id != queue.id)
             events.push_back({"queue-deleted", name});
     for (const auto& [name, queue] : now.queues) {
-        if (!queue.counts) continue;  // an older release does not tell
         const auto known = before.queues.find(name);
         const bool is_new = known == before.queues.end() || known->second.id != queue.id;
-        const auto& counts = *queue.counts;
+        const auto counts = queue.counts.value_or(client::QueueCounts{});
         const auto last = is_new ? client::QueueCounts{} : known->second.counts.value_or(counts);
         if (is_new) events.push_back({"queue-created", name, {}, counts.created});
         // `cmq clock` shifts all times alike, which is no change of the queue.

@@ -104,7 +104,6 @@ private:
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         const auto cluster = CMQ_TRY(client.admin().cluster());
-        CMQ_TRY(check_releases(cluster));
         std::optional<broker::ShardContents> loss;
         if (wish.is_lost && !wish.is_dry_run && !has_ended(cluster)) {
             loss = CMQ_TRY(ask(context, client, {wish.shard, true, true}));
@@ -122,15 +121,6 @@ private:
     }
 
     std::string subject() const { return "shard " + std::to_string(shard); }
-
-    /// An older leader could not read the request, and so could not say why it fails.
-    Status check_releases(const client::ClusterDetails& cluster) const {
-        for (const auto& node : cluster.nodes)
-            if (node.shard == broker::first_shard.value && node.role == "leader")
-                CMQ_TRY(require(feature::shard_removal, node.newest_format,
-                                {std::to_string(node.number), subject()}));
-        return {};
-    }
 
     /// Whether the shard is gone, and its running nodes have left it.
     bool has_ended(const client::ClusterDetails& cluster) const {

@@ -94,10 +94,9 @@ public:
         view.seconds = std::chrono::duration<double>(now - looked_at_).count();
         std::map<std::string, client::QueueCounts> counts;
         for (const auto& queue : queues) {
-            CMQ_TRY(require(feature::queue_counts, queue.counts.has_value()));
             view.queues.push_back(traffic_of(queue, view, client.broker_time()));
             add(view.all, view.queues.back());
-            counts[queue.id] = *queue.counts;
+            counts[queue.id] = queue.counts.value_or(client::QueueCounts{});
         }
         if (subjects_ != Subjects::queues) CMQ_TRY(add_subscriptions(client, view));
         if (has_shards_) view.shards = CMQ_TRY(client.admin().cluster()).shards;
@@ -107,14 +106,12 @@ public:
     }
 
 private:
-    /// A broker that is too old for the request, or throttles it, still has its queues shown.
+    /// A broker that throttles the request still has its queues shown.
     Status add_subscriptions(client::Client& client, View& view) {
         const auto listed = client.topics().all_subscriptions(search_);
         if (!listed) {
-            if (subjects_ != Subjects::both) CMQ_TRY(require(feature::subscription_counts, listed));
             const bool is_optional =
-                subjects_ == Subjects::both && (lacks(feature::subscription_counts, listed) ||
-                                                listed.error().code == Code::throttled);
+                subjects_ == Subjects::both && listed.error().code == Code::throttled;
             if (!is_optional) return tl::unexpected(listed.error());
             delivered_.reset();
             return {};
@@ -144,7 +141,7 @@ private:
     /// What came in and is not there any more went out.
     /// broker_time  now, by the clock of the broker
     Traffic traffic_of(const client::QueueName& queue, const View& view, Stamp broker_time) const {
-        const auto& now = *queue.counts;
+        const auto now = queue.counts.value_or(client::QueueCounts{});
         Traffic traffic{queue.name};
         traffic.is_paused = now.is_paused;
         traffic.ready = static_cast<double>(now.ready);

@@ -485,7 +485,6 @@ private:
         while (done && results.size() < all.size()) {
             auto result = expecting.check(results.size());
             if (interrupt.happened()) break;
-            if (expecting.is_sampling()) warnings.add_lines(sampling_warning);
             if (!result && is_silence(result.error().code)) {  // the others would fail, too
                 done = tl::unexpected(result.error());
                 break;

@@ -34,10 +34,8 @@ void FlowReport::add_to(std::vector<expect::Outcome>& outcomes, std::ostream& er
     if (std::ranges::none_of(outcomes, has_failed)) return;
     auto after = before_ ? client_.admin().flow() : before_;
     if (!after) {
-        // The verdict stands without the table, which an older broker cannot supply.
-        if (!lacks(feature::flow_counts, after))
-            err << "cmq: cannot show the flow of messages: " << printable(after.error().message)
-                << '\n';
+        err << "cmq: cannot show the flow of messages: " << printable(after.error().message)
+            << '\n';
         return;
     }
     std::erase_if(after->rows, is_plain_watcher);

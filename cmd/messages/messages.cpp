@@ -430,9 +430,8 @@ struct EditBody final : Command {
         if (body == "-") body = CMQ_TRY(read_all(context.in, broker::max_message_bytes.most));
         auto client = CMQ_TRY(context.connect());
         const auto old = CMQ_TRY(find(client));
-        auto done = client::edit_message(client, queue, {old.sequence, old.id},
-                                         old_sha256.value_or(hex_sha256(old.body)), body);
-        CMQ_TRY(require(feature::edits, done));
+        auto done = client.edit_message(queue, {old.sequence, old.id},
+                                        old_sha256.value_or(hex_sha256(old.body)), body);
         CMQ_TRY(explain(client, "edit a message of", queue, std::move(done)));
         print(context.out, "edited " + old.id, messages_record(queue, old.id), form);
         return {};

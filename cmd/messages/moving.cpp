@@ -246,10 +246,8 @@ Result<bool> is_one_namespace(Ends& ends) {
     if (ends.here.endpoints != ends.there.endpoints) return false;
     const auto &ours = ends.here.signer, &theirs = ends.there.signer;
     if (ours.secret_id == theirs.secret_id && ours.space == theirs.space) return true;
-    const auto source = ends.source.tenants().name_space({});
-    if (lacks(feature::namespace_views, source)) return true;  // It cannot tell.
-    if (!source) return tl::unexpected(source.error());
-    return CMQ_TRY(ends.target.tenants().name_space({})).number == source->number;
+    const auto source = CMQ_TRY(ends.source.tenants().name_space({}));
+    return CMQ_TRY(ends.target.tenants().name_space({})).number == source.number;
 }
 
 Result<Ends> open_ends(const Context& context, const std::string& attempt, const std::string& queue,

@@ -101,29 +101,18 @@ struct Results final : Command {
         auto connection = CMQ_TRY(context.client_options());
         connection.patience = stream_patience;
         auto client = CMQ_TRY(client::Client::open(std::move(connection)));
-        CMQ_TRY(prepare(context, client, *ticket));
+        CMQ_TRY(prepare(client, *ticket));
         const Interrupt interrupt([&client] { client.cancel(); });
         ResultCollector results(context, std::move(form), client, interrupt, queue, *ticket,
                                 options);
         return retries ? results.retry() : results.finish();
     }
 
-    /// A broker of an earlier release fails here, before any result is deleted.
-    Status prepare(Context& context, client::Client& client, const std::string& name) const {
+    /// Checks that the queue exists, and passes --halt on unless the retry does that.
+    Status prepare(client::Client& client, const std::string& name) const {
         constexpr auto attempt = "collect results from";
-        const auto details = CMQ_TRY(explain(client, attempt, queue, client.queue(queue)));
-        if (!broker::is_ticket(name) || options.halt || options.is_unordered)
-            CMQ_TRY(list_tickets(client, queue, attempt, "named tickets, --halt and --unordered"));
-        if (options.halt && options.is_detached)
-            return check_broker_halts(client, queue, "--halt with --detach");
-        const auto& dead = details.attributes.dead_letters;
-        if (retries ? dead.empty() : !options.halt) return {};
-        const bool is_current =
-            CMQ_TRY(explain(client, attempt, queue, client::Ticket::can_halt(client, queue)));
-        if (retries && !is_current)
-            context.err << "cmq: warning: this broker leaves the dead letters of retried jobs in "
-                        << in_quotes(dead) << "; a redrive would run those jobs again\n";
-        if (retries || !is_current) return {};
+        CMQ_TRY(explain(client, attempt, queue, client.queue(queue)));
+        if (retries || !options.halt) return {};
         return explain(client, attempt, queue,
                        client::Ticket(client, queue, name).set_halt(options.halt.value_or(0)));
     }
@@ -132,8 +121,8 @@ struct Results final : Command {
         Table table{"tickets", ticket_columns(), {}};
         CMQ_TRY(check_template_keys(form.pattern, keys_of(table.columns), "needs a TICKET"));
         auto client = CMQ_TRY(context.connect());
-        const auto tickets =
-            CMQ_TRY(list_tickets(client, queue, "list the tickets of", "lists of tickets"));
+        const auto tickets = CMQ_TRY(
+            explain(client, "list the tickets of", queue, client::Ticket::list(client, queue)));
         for (const auto& one : tickets)
             table.rows.push_back({one.name, one.succeeded, one.finished - one.succeeded,
                                   one.jobs - one.finished,
@@ -148,7 +137,6 @@ struct Results final : Command {
                                     "cannot be used with --cancel or --delete"));
         auto client = CMQ_TRY(context.connect());
         const auto* attempt = deletes ? "delete a ticket of" : "cancel jobs in";
-        CMQ_TRY(list_tickets(client, queue, attempt, "--cancel and --delete"));
         client::Ticket batch(client, queue, name);
         const auto count =
             CMQ_TRY(explain(client, attempt, queue, deletes ? batch.remove() : batch.cancel()));

@@ -112,7 +112,7 @@ private:
     Rewound restore_all(client::Client& client) const {
         using namespace std::chrono_literals;
         for (auto margin = 0ms;; margin = 2 * margin + 50ms) {
-            auto peeked = client.admin().oldest_rewind(queue, estimated_start(client));
+            auto peeked = client.admin().oldest_rewind(queue);
             if (margin > 0ms)
                 peeked = client.peek_rewind(
                     queue, (peeked ? peeked->to : estimated_start(client)) + margin);
@@ -127,7 +127,7 @@ private:
         const auto text_for = [](std::int64_t seconds) {
             return config::format_duration(std::chrono::seconds{seconds});
         };
-        const auto oldest = client.admin().oldest_rewind(queue, estimated_start(client));
+        const auto oldest = client.admin().oldest_rewind(queue);
         auto text = "; it keeps them for " + text_for(settings_.rewind) +
                     " after they were sent, so the earliest possible time is " +
                     to_rfc3339(oldest ? oldest->to : estimated_start(client)) + " (--to oldest)";

@@ -21,7 +21,6 @@ struct Send : Putting {
     bool wants_results = false, reruns = false;
     ResultOptions result_options;
     broker::Attributes settings;  // of the queue, if `pace` could read them
-    bool checks_follows = false;  // as in Outbox::Target; `pace` finds it out
 
     using Putting::Putting;
     Send()
@@ -109,8 +108,6 @@ struct Send : Putting {
         const auto queue = client.queue(target);  // an error comes again with the first message
         if (queue) settings = queue->attributes;
         if (queue) csv.row_bytes_max = static_cast<std::size_t>(settings.max_message_bytes);
-        // Purges are counted from format 19 on. Before it, some node may ignore `follows`.
-        checks_follows = is_stream() && queue && queue->purged.has_value();
         const bool is_fifo = queue && queue->attributes.fifo;
         if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
             context.err << "cmq: \"" << printable(target)
@@ -165,8 +162,7 @@ struct Send : Putting {
         const auto call = [this](auto bodies, const auto& options) {
             return client::sending(target, bodies, options);
         };
-        return {
-            .name = target, .attempt = "send to", .call = call, .checks_follows = checks_follows};
+        return {.name = target, .attempt = "send to", .call = call, .checks_follows = is_stream()};
     }
 
     Status deliver(Context& context, Form form) override {
@@ -175,20 +171,13 @@ struct Send : Putting {
     }
 
 private:
-    /// Returns what the ticket has from earlier commands. A broker of an earlier release fails
-    /// here, before it has any job.
+    /// Returns what the ticket has from earlier commands.
     Result<broker::TicketCounts> prepare_ticket(Context& context, client::Client& client) const {
-        if (broker::is_ticket(common.ticket) && !common.redeliveries && !result_options.halt &&
-            !result_options.is_unordered)
-            return broker::TicketCounts{};
-        if (reruns || (result_options.halt && result_options.is_detached))
-            CMQ_TRY(
-                check_broker_halts(client, target, reruns ? "--rerun" : "--halt with --detach"));
-        const auto tickets = CMQ_TRY(list_tickets(
-            client, target, "send to", "--ticket, --halt, --unordered and --redeliveries"));
+        if (broker::is_ticket(common.ticket)) return broker::TicketCounts{};
+        const auto tickets =
+            CMQ_TRY(explain(client, "send to", target, client::Ticket::list(client, target)));
         const auto old = std::ranges::find(tickets, common.ticket, &broker::TicketCounts::name);
-        if (old == tickets.end()) return broker::TicketCounts{};
-        if (reruns && may_rerun(*old)) return broker::TicketCounts{.is_read = old->is_read};
+        if (old == tickets.end() || (reruns && may_rerun(*old))) return broker::TicketCounts{};
         if (old->finished > 0)
             context.err << "cmq: ticket " << in_quotes(old->name) << ": " << old->finished << " of "
                         << counted(old->jobs, "job")
@@ -205,7 +194,7 @@ private:
                                       const broker::TicketCounts& old) const {
         const auto command = results_command(context, target, old.name);
         const std::string or_print =
-            reruns && result_options.is_detached && old.is_read
+            reruns && result_options.is_detached
                 ? "print it once it has finished, and send again; or, to discard it unread, "
                 : "";
         return ". To print the stored batch: " + command +
@@ -216,14 +205,11 @@ private:
 
     void say_nothing_ran(const Context& context, const broker::TicketCounts& old) const {
         const std::chrono::seconds age{old.unchanged_for.value_or(old.age)};
-        context.err << "cmq: warning: nothing ran; the results are "
-                    << (old.unchanged_for ? "" : "up to ") << to_table_text(age) << " old. ";
-        if (reruns && result_options.is_detached && old.is_read)
+        context.err << "cmq: warning: nothing ran; the results are " << to_table_text(age)
+                    << " old. ";
+        if (reruns && result_options.is_detached)
             context.err << "--rerun starts afresh once a command has printed them all. To discard "
                            "them unread, first: "
-                        << results_command(context, target, old.name) << " --delete\n";
-        else if (!old.unchanged_for || (reruns && result_options.is_detached))
-            context.err << "To run the batch again, first: "
                         << results_command(context, target, old.name) << " --delete\n";
         else if (reruns)
             context.err << "--rerun starts afresh only after a sender has printed them all\n";
@@ -248,7 +234,7 @@ private:
             pace(context, client);  // for its warnings
             say_reading(context);
             using enum client::Ticket::PrintedBy;
-            const auto by = result_options.is_detached && earlier.is_read ? anybody : sender;
+            const auto by = result_options.is_detached ? anybody : sender;
             BatchSender batch(results,
                               reruns && earlier.jobs == 0 ? std::optional(by) : std::nullopt);
             auto ended = batch.finish(put_named(context, batch, results));

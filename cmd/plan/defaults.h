@@ -1,7 +1,7 @@
 // cmd/plan/defaults.h: resets the settings that a `cmq apply` file omits to their defaults.
 //
 // A default is the value that the queue, topic or subscription would get if it were created now. A
-// setting already at its default is not sent, since a cluster in mid-upgrade may not know it.
+// setting already at its default is not sent.
 #pragma once
 
 #include <optional>

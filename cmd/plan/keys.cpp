@@ -284,7 +284,6 @@ private:
     Result<Step> rotation(const KeyWish& wish, broker::KeyDefinition old,
                           const broker::KeyView& known) {
         if (!wish.keep_old_secret || known.was_removed) return other_id(old);
-        CMQ_TRY(require(feature::key_successors, !old.origin.empty()));
         if (can_check(wish, old) && CMQ_TRY(has_secret(wish, old)))
             return fail(Code::invalid, "secret_file still has the secret of " + in_quotes(old.id));
         seen_ids_.insert(old.id);

@@ -23,102 +23,6 @@ const char* attempt_of(const auto& changes) {
     return !changes.pause ? "change" : changes.pause == 0 ? "resume" : "pause";
 }
 
-/// Returns the part of a change that a broker of format 17 can judge, as parameters of PeekLoss.
-Pairs counted_settings(const auto& table, const auto& changes) {
-    Pairs parameters;
-    for (const auto& row : table.numbers)
-        if (changes.*row.change && (row.risk.kinds() & broker::counted_by_peek_loss) != 0)
-            parameters.emplace_back(row.name, std::to_string(*(changes.*row.change)));
-    if (changes.dead_letters)
-        parameters.emplace_back("withDeadLetters",
-                                changes.dead_letters->empty() ? "false" : "true");
-    return parameters;
-}
-
-/// Returns whether the present settings alone show that `changes` drop nothing.
-bool is_harmless_change(const auto& table, const auto& present, auto changes) {
-    // Expired messages are kept for as long as they have a way to a dead-letter queue.
-    if (changes.dead_letters != "") changes.dead_letters.reset();
-    if constexpr (requires { changes.max_age; })
-        if (changes.max_age != 0) changes.max_age.reset();
-    unsigned kinds = 0;
-    for (const auto& taken : broker::risks_of(table, present, changes)) kinds |= taken.kinds;
-    for (const auto& row : table.numbers)  // Even a higher limit may be below the backlog.
-        if (changes.*row.change) kinds |= row.risk.kinds() & broker::Loss::overflow;
-    return (kinds & broker::counted_by_peek_loss) == 0;
-}
-
-bool is_harmless_change(client::Client& client, const std::string& name,
-                        const broker::AttributeChanges& changes) {
-    const auto queue = client.queue(name);
-    return queue && is_harmless_change(broker::queue_table, queue->attributes, changes);
-}
-
-bool is_harmless_change(client::Client& client, const std::string& name,
-                        const broker::SubscriptionChanges& changes) {
-    const auto queue = client.queue(name);
-    if (!queue) return false;
-    const broker::SubscriptionAttributes present{.dead_letters = queue->attributes.dead_letters,
-                                                 .retention = queue->attributes.retention};
-    return is_harmless_change(broker::subscription_table, present, changes);
-}
-
-/// Describes the named tickets that a shorter retention would end. The count is an upper bound: a
-/// ticket's retention counts from its last change, and the list has only its age.
-std::string expiring_tickets(client::Client& client, const std::string& name,
-                             std::optional<std::int64_t> retention) {
-    if (!retention || broker::subscription_in(name)) return {};
-    const auto queue = client.queue(name);
-    if (queue && retention >= queue->attributes.retention) return {};
-    const auto tickets = client::Ticket::list(client, name);
-    if (!tickets)
-        return queue && !queue->attributes.results
-                   ? ""
-                   : "any older named tickets, which could not be listed";
-    const auto count = std::ranges::count_if(*tickets, [&](const auto& ticket) {
-        return broker::is_ticket_name(ticket.name) && ticket.age >= retention;
-    });
-    return count == 0 ? "" : "the results of up to " + counted(count, "named ticket");
-}
-
-/// The forecast of a broker that cannot judge a whole change.
-Result<LossForecast> older_forecast(client::Client& client, const std::string& name,
-                                    const auto& table, const auto& changes) {
-    const auto settings = counted_settings(table, changes);
-    if (settings.empty() || changes.pause == 0) return LossForecast{};
-    const auto loss = client.admin().peek_loss(name, settings);
-    if (!loss) {
-        const auto& error = loss.error();
-        const std::string unknown(uncounted_loss);
-        const bool is_old = lacks(feature::loss_forecasts, error);
-        if (is_old || is_unanswered(error)) {
-            if (is_old && is_harmless_change(client, name, changes)) return LossForecast{};
-            return LossForecast{
-                unknown + (is_old ? " until all nodes are upgraded" : ": " + error.message), {}, 1};
-        }
-        // The change itself fails for the same reason, with a better explanation.
-        if (error.code == Code::not_found || error.code == Code::invalid) return LossForecast{};
-        return explained(client, attempt_of(changes), name, error);
-    }
-    Words parts;
-    auto undeleted = loss->dropped;
-    if (loss->dropped > 0)
-        parts.push_back(std::to_string(loss->dropped) + " of " + counted(loss->stored, "message"));
-    if (loss->rewindable > 0)
-        parts.push_back(counted(loss->rewindable, "deleted message") +
-                        " that a rewind could restore");
-    if (auto tickets = expiring_tickets(client, name, changes.retention); !tickets.empty()) {
-        parts.push_back(std::move(tickets));
-        ++undeleted;
-    }
-    if (loss->outlasted > 0)
-        parts.push_back(std::string("new messages, ") +
-                        (changes.pause == broker::forever ? "if" : "because") +
-                        " the pause outlasts their retention of " +
-                        config::format_duration(std::chrono::seconds{loss->outlasted}));
-    return LossForecast{parts.empty() ? "" : "would drop " + joined(parts, " and "), {}, undeleted};
-}
-
 LossForecast forecast_of(const broker::LossPeeked& verdict) {
     LossForecast forecast;
     for (const auto& loss : verdict.losses) {
@@ -138,7 +42,6 @@ Result<LossForecast> forecast_of(const Result<broker::LossPeeked>& verdict, clie
                                  const std::string& name, const auto& table, const auto& changes) {
     if (verdict) return forecast_of(*verdict);
     const auto& error = verdict.error();
-    if (lacks(feature::loss_forecasts, error)) return older_forecast(client, name, table, changes);
     // The change itself fails for the same reason, with a better explanation.
     if (error.code == Code::not_found || error.code == Code::invalid) return LossForecast{};
     if (!is_unanswered(error)) return explained(client, attempt_of(changes), name, error);

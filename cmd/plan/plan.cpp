@@ -82,7 +82,6 @@ private:
     Status read_cluster() {
         if (context_.caller.rights.role != broker::Role::cluster_operator) return {};
         const auto cluster = CMQ_TRY(context_.home.admin().cluster());
-        CMQ_TRY(require(feature::namespace_files, cluster.format_version));
         for (const auto& shard : cluster.shards)
             if (shard.stage == "live") shards_.insert(shard.id);
         defaults_ = CMQ_TRY(context_.home.tenants().namespace_defaults());
@@ -243,17 +242,16 @@ private:
     }
 
     Status add_top_level() {
-        const auto view = context_.home.tenants().name_space();
-        if (!view && !lacks(feature::tenants, view)) return tl::unexpected(view.error());
-        if (view && names_.contains(lower(view->name)))
+        const auto view = CMQ_TRY(context_.home.tenants().name_space());
+        if (names_.contains(lower(view.name)))
             return fail(Code::invalid,
                         wanted_.file +
                             ": the queues, topics and schedules at the top are those of " +
-                            in_quotes(view->name) +
+                            in_quotes(view.name) +
                             ", which is in namespaces too; move them into that section");
         auto& own = plan_.emplace_back();
         own.steps = CMQ_TRY(plan_resources(context_, context_.home, wanted_));
-        if (view) own.view = *view;
+        own.view = view;
         skip_if_over_quota(own, {});
         return {};
     }
@@ -273,12 +271,11 @@ Result<client::Client> connect_to(client::Options options, const std::string& sp
     return client::Client::open(std::move(options));
 }
 
-/// The owner's key has no row, and a broker without tenants has no rights.
+/// The owner's key has no row.
 Result<broker::KeyDefinition> caller_of(client::Client& client, const std::string& id) {
     const auto view = client.tenants().key();
     if (view) return view->key;
-    if (view.error().code != Code::not_found && !lacks(feature::tenants, view))
-        return tl::unexpected(view.error());
+    if (view.error().code != Code::not_found) return tl::unexpected(view.error());
     return broker::KeyDefinition{.id = id, .rights = {broker::Role::cluster_operator}};
 }
 

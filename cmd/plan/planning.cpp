@@ -46,20 +46,14 @@ client::SubscriptionDetails new_subscription() {
     return usual;
 }
 
-/// Calls `create` with the default of `sqs_sizes`, or without it while the cluster is being
-/// upgraded.
-template <class Create>
-auto create_with_sizes(const broker::AttributeChanges& given, Create create) {
-    if (!leaves_sizes_open(given)) return create(given);
-    auto all = given;
-    all.sqs_sizes = true;
-    auto created = create(all);
-    if (lacks(feature::sqs_sizes, created)) created = create(given);
-    return created;
+/// Returns `given` for a new queue or topic, with the default of `sqs_sizes`.
+broker::AttributeChanges with_default_sizes(broker::AttributeChanges given) {
+    if (leaves_sizes_open(given)) given.sqs_sizes = true;
+    return given;
 }
 
-/// Returns `given` for something that has the attributes `present`. It names `sqs_sizes` if that is
-/// or was on, and otherwise not, as a cluster that is being upgraded does not know it.
+/// Returns `given` for something that has the attributes `present`. It names `sqs_sizes` only if
+/// that is or was on.
 broker::AttributeChanges with_sizes_for(const broker::Attributes& present,
                                         broker::AttributeChanges given) {
     if (!given.max_message_bytes || given.sqs_sizes.value_or(false)) return given;
@@ -353,7 +347,6 @@ private:
         if (is_new && !given->rewind) given->rewind = before.rewind;
         const auto shown = settings_of(before, policy);
         before.fifo = queue.fifo.value_or(before.fifo);
-        // Only what is on is named: a cluster that is being upgraded knows neither.
         if (queue.priorities.value_or(false)) given->priorities = before.priorities = true;
         if (queue.fair.value_or(false)) given->fair = before.fair = true;
         const auto after = broker::changed(before, *given);
@@ -375,11 +368,9 @@ private:
         const auto run = [&queue, is_new, changes = *given](client::Client& client) -> Status {
             Status done;
             if (!is_new) done = client.set_queue(queue.name, changes);
-            const auto create = [&](const auto& with) {
-                return client.create_queue(queue.name, with);
-            };
             if (is_new)
-                if (const auto id = create_with_sizes(changes, create); !id)
+                if (const auto id = client.create_queue(queue.name, with_default_sizes(changes));
+                    !id)
                     done = tl::unexpected(id.error());
             if (done) return {};
             return explained(client, is_new ? "create" : "change", queue.name, queue.given,
@@ -636,12 +627,10 @@ private:
         const auto action = action_for(is_new, all);
         const auto run = [&topic, is_new, given,
                           by_key = after.by_routing_key](client::Client& client) {
-            const auto create = [&](const auto& with) {
-                return client.topics().create(topic.name, by_key, with);
-            };
             return explain(
                 client, is_new ? "create" : "change", topic.name,
-                is_new ? create_with_sizes(given, create) : client.topics().set(topic.name, given));
+                is_new ? client.topics().create(topic.name, by_key, with_default_sizes(given))
+                       : client.topics().set(topic.name, given));
         };
         then_.push_back({action, "topic", topic.name, std::move(all), run});
         if (action == Action::change)
@@ -703,13 +692,8 @@ private:
             return wanted_.wrong(wish.place, "keep_old_secret is for a webhook with a secret_file");
         if (options.secret.empty() || options.secret == before.secret) return {};
         if (wish.keep_old_secret && before.to.starts_with("http") &&
-            before.secret != broker::redacted) {
-            // An older broker would ignore the setting.
-            const auto backlog = CMQ_TRY(client_.queue(wish.full_name()));
-            if (lacks(feature::old_secrets, backlog))
-                return wanted_.wrong(wish.place, "keep_old_secret needs a newer broker");
+            before.secret != broker::redacted)
             options.keep_old_secret = wish.keep_old_secret;
-        }
         return {};
     }
 

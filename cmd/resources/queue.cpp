@@ -344,10 +344,8 @@ struct QueueConsumers final : Command {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        auto listed = client.admin().consumers(queue);
-        CMQ_TRY(require(feature::consumers, listed));
-        const auto list =
-            CMQ_TRY(explain(client, "list the consumers of", queue, std::move(listed)));
+        const auto list = CMQ_TRY(
+            explain(client, "list the consumers of", queue, client.admin().consumers(queue)));
         Table table{"consumers", consumer_columns, {}, consumer_columns.size()};
         for (const auto& one : list.consumers)
             table.rows.push_back({or_none(one.label.name), one.address, one.key,
@@ -496,7 +494,6 @@ private:
                  const std::function<bool()>& is_over) const {
         QueueWatch watch(client, queue, {.from = from, .with_deleted = phase == "all"});
         CMQ_TRY(explain(client, "look into", queue, watch.start()));
-        if (watch.is_sampling()) context.err << sampling_warning << std::flush;
         const auto take_until_over = [&](const client::PeekedMessage& message) -> Result<bool> {
             return CMQ_TRY(take(message)) && !is_over();
         };
@@ -722,7 +719,7 @@ Status QueueEmptying::ask(const Context& context, client::Client& client) const 
     std::string notice;
     if (call == &client::Client::delete_queue) {  // A purge keeps the results.
         if (details.undeleted() > 0) notice = outbox_notice(client, queue);
-        // An older broker does not tell what the deletion means for others.
+        // If the preview fails, the question leaves out what the deletion means for others.
         const auto verdict = client.admin().peek_deletion(queue).value_or(broker::LossPeeked{});
         for (const auto& loss : verdict.losses)
             if (!loss.is_certain) notice += " This may also drop " + loss.text + '.';

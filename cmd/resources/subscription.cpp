@@ -163,7 +163,7 @@ struct SubscriptionSet final : SubscriptionCommand {
     }
 
 private:
-    /// Returns the present target if --to is redacted, which an older broker would take literally.
+    /// Returns the present target if --to is redacted, which a preview would take literally.
     Result<std::string> url_to_compare(Context& context) const {
         if (!broker::is_redacted_url(given.to)) return std::string();
         auto client = CMQ_TRY(context.connect());
@@ -175,9 +175,6 @@ private:
     /// A repeated rotation sends no secret, or the new one would take the place of the old one.
     Result<std::string> secret_to_send(client::Client& client, const std::string& secret) const {
         const auto present = CMQ_TRY(client.topics().subscription(topic, name));
-        const auto backlog = CMQ_TRY(client.queue(full_name()));
-        // An older broker would drop the old secret at once.
-        CMQ_TRY(require(feature::old_secrets, backlog, {}, &session_of(client)));
         if (secret.empty() && !present.old_secret_expires &&
             keep_old_secret != std::chrono::seconds{0})
             return fail(Code::invalid, "it has no old secret; give the new one with --secret-file");
@@ -328,9 +325,6 @@ private:
     }
 
     Status change(client::Client& client) const {
-        // An older broker would ignore the request. Other errors recur below.
-        if (const auto present = client.queue(queue))
-            CMQ_TRY(require(feature::pauses, *present, {}, &session_of(client)));
         client::SubscribeOptions options;
         options.attributes.pause = seconds();
         if (!is_queue) return client.topics().set_subscription(topic, name, options);

@@ -51,10 +51,8 @@ Status check_serves_console(const client::Endpoint& endpoint, const client::Opti
                                          " has its console turned off, by `console: false` in "
                                          "cmq.yaml, --no-console or CMQ_NO_CONSOLE");
     if (answer.status != 404) CMQ_TRY(client::check_status(answer.status, answer.body, endpoint));
-    return fail(
-        Code::not_found,
-        endpoint.url() +
-            " has no console: it runs an older release, or a proxy does not forward /console/");
+    return fail(Code::not_found,
+                endpoint.url() + " has no console; check that a proxy forwards /console/");
 }
 
 /// Returns the first endpoint that serves the console.

@@ -215,9 +215,6 @@ void add_unchecked(const Result<broker::Diagnosis>& told, const std::string& rem
     const std::string all = "queues, subscriptions, schedules, quotas and keys: ";
     if (told) {
         for (const auto& part : told->unchecked) found.push_back(unchecked(part, remedy));
-    } else if (lacks(feature::diagnoses, told)) {
-        found.push_back(unchecked(all + "the broker is too old",
-                                  "systemctl restart cmq   # there, after an upgrade"));
     } else {
         found.push_back(unchecked(all + "the broker gave no diagnosis",
                                   "cmq doctor   # once the other findings are gone"));

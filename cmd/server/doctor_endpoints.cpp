@@ -158,7 +158,7 @@ Result<NodePage> ask_page(const client::Endpoint& endpoint, const fs::path& ca_f
     if (answer.date) page.ahead = std::chrono::round<seconds>(*answer.date - SystemClock().wall());
     page.links = links_in(page.metrics);
     page.cluster = page.label("cmq_cluster_info{cluster=\"");
-    // Earlier releases lack that metric, but name their cluster when they offer their TCP port.
+    // A node that refuses the page still names its cluster when it offers its TCP port.
     if (const auto& offer = connection.offer(); offer && page.cluster.empty())
         page.cluster = offer->cluster;
     return page;

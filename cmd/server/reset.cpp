@@ -183,8 +183,7 @@ Status request_reset(const client::Endpoint& endpoint, const client::Options& op
     const auto json = nlohmann::json::parse(answer.body, nullptr, false);
     if (answer.status == 404 || !json.is_object())
         return fail(Code::invalid, endpoint.url() + " cannot be reset (HTTP status " +
-                                       std::to_string(answer.status) +
-                                       "); it may run an earlier release");
+                                       std::to_string(answer.status) + ")");
     return fail(answer.status == 409   ? Code::exists
                 : answer.status == 403 ? Code::forbidden
                                        : Code::internal,

@@ -335,10 +335,8 @@ struct Serve final : Command, ServeOptions {
         if (!queues.empty()) {
             auto client = CMQ_TRY(client_of(context, served.access).connect());
             for (const auto& queue : queues) {
-                auto made =
+                const auto made =
                     client.create_queue(queue, {.rewind = broker::usual_rewind, .sqs_sizes = true});
-                if (lacks(feature::sqs_sizes, made))
-                    made = client.create_queue(queue, {.rewind = broker::usual_rewind});
                 if (!made && made.error().code != Code::exists)
                     return fail_in("could not create the queue \"" + queue + '"', made.error());
             }

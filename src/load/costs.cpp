@@ -34,16 +34,6 @@ std::optional<double> sum_of(std::string_view page, std::string_view metric) {
     return sum;
 }
 
-/// Whether the node restarted. An older release does not say when it started: there a counter fell.
-bool began_anew(const BrokerFigures& before, const BrokerFigures& after) {
-    const auto fell = [](std::optional<double> was, std::optional<double> is) {
-        return was && is && *is < *was;
-    };
-    if (before.started && after.started) return *before.started != *after.started;
-    return fell(before.fsyncs, after.fsyncs) || fell(before.bytes_written, after.bytes_written) ||
-           fell(before.cpu_seconds, after.cpu_seconds);
-}
-
 std::optional<double> each(std::optional<double> before, std::optional<double> after,
                            std::uint64_t messages) {
     if (!before || !after || messages == 0) return {};
@@ -88,7 +78,7 @@ std::vector<BrokerFigures> FigurePages::ask() {
 LoadCosts costs_between(const BrokerFigures& before, const BrokerFigures& after,
                         std::uint64_t messages) {
     LoadCosts costs;
-    if (began_anew(before, after)) return costs;
+    if (before.started != after.started) return costs;  // The node has restarted.
     costs.fsyncs = each(before.fsyncs, after.fsyncs, messages);
     costs.bytes_written = each(before.bytes_written, after.bytes_written, messages);
     costs.broker_cpu_us = each(before.cpu_seconds, after.cpu_seconds, messages);

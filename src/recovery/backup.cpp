@@ -143,7 +143,6 @@ struct BackupRun : BackupOptions {
     Result<Taken> copy(const BackupContext& with, const fs::path& place) const {
         const auto cluster = CMQ_TRY(with.client.admin().cluster());
         if (cluster.groups.empty()) return fail(Code::unavailable, "no node leads");
-        if (without_secrets) CMQ_TRY(require(feature::sealed_secrets, cluster.format_version));
         if (only_shard && std::ranges::count(cluster.groups, std::uint64_t{*only_shard},
                                              &client::ClusterGroup::id) == 0)
             return fail(Code::not_found, "there is no shard " + std::to_string(*only_shard) +

@@ -269,7 +269,6 @@ private:
             for (auto& [id, shard] : shards_) shard.stalled_since.reset();
             return tl::unexpected(cluster.error());
         }
-        CMQ_TRY(require(feature::following, cluster->format_version));
         for (const auto& one : cluster->shards)
             if (one.stage == "live") shards_.try_emplace(ShardId{one.id});
         for (auto& [id, shard] : shards_)

@@ -128,8 +128,7 @@ Result<std::vector<ShardId>> ask_lineage(store::Files& files, const std::filesys
     if (!answer && answer.error().code != Code::not_found)
         return no_backup("an answer from the cluster: " + answer.error().message);
     const auto directory = answer ? answer->directory : std::nullopt;
-    if (!directory || directory->head.format < broker::successor_format)
-        return no_backup("a cluster with shards in which format 17 is in force");
+    if (!directory) return no_backup("a cluster with shards");
     const auto& shards = directory->head.layout.shards;
     for (auto at = shards.rbegin(); at != shards.rend(); ++at)  // A parent has a lower number.
         if (at->first == lineage.back() && at->second.parent != ShardId{})

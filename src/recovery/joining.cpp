@@ -296,8 +296,6 @@ Result<cluster::JoinAnswer> ask_from_here(store::Files& files, Joining& joining,
             joining.listen = loopback;
     }
     log::set_level(log::Level::info);
-    if (answer && answer->settings.empty())
-        notify("warning: the cluster is too old to check that it can connect back");
     if (!is_unreached() || (is_detected && !has_file)) return answer;
     notify("warning: " + answer.error().message +
            "; the node gets no data until it can be reached. Check listen and "

@@ -195,15 +195,15 @@ def test_an_option_or_its_variable_turns_it_off(cmq, options, variables):
 
 
 def test_a_broker_without_the_page_is_named(cmq):
-    class Older(http.server.BaseHTTPRequestHandler):
+    class Proxy(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             self.send_error(404)
 
-    server = cmq.enter_context(http.server.HTTPServer(("127.0.0.1", 0), Older))
+    server = cmq.enter_context(http.server.HTTPServer(("127.0.0.1", 0), Proxy))
     threading.Thread(target=server.serve_forever, daemon=True).start()
     cmq.callback(server.shutdown)
     cmq.environment.update(as_key("id", "key"))
-    for scheme, status, words in (("http", 3, "older release"), ("tcp", 2, "only TCP")):
+    for scheme, status, words in (("http", 3, "has no console"), ("tcp", 2, "only TCP")):
         assert words in error_of(cmq, f"console --endpoint {scheme}://127.0.0.1:{server.server_port}", status)
 
 

@@ -55,10 +55,8 @@ std::string sentence_for(const ErrorRow* row, Code status, std::string_view text
         return is_there;
     };
     constexpr std::string_view unknown = " is not existed";
-    if (text.ends_with(unknown) && skip("action name ")) {
-        if (text.starts_with(namespace_guard)) return "--namespace needs a newer broker";
+    if (text.ends_with(unknown) && skip("action name "))
         return "unknown action \"" + std::string(text.substr(0, text.rfind(unknown))) + '"';
-    }
     if (skip("lacked of required parameter ")) return std::string(text) + " is missing";
     if (skip("no cam authentication: ")) return std::string(text);
     if (skip("exceed maximum message size: "))

@@ -7,7 +7,6 @@
 
 #include "base/result.h"
 #include "client/client.h"
-#include "client/features.h"
 #include "client/retry.h"
 
 namespace cmq::cmd {
@@ -98,8 +97,7 @@ tl::unexpected<Error> explained(client::Client& client, std::string_view attempt
 /// If the error is that there is no leader, adds what the broker knows about the reason.
 Error with_reason(client::Client& client, Error error);
 
-namespace feature = client::feature;
-using client::lacks, client::may_pass, client::require;
+using client::may_pass;
 
 /// Whether a command that polls the broker must stop: --timeout is over, or the error is permanent.
 inline bool ends_watching(const Error& error) {

@@ -108,15 +108,9 @@ Result<broker::OutboxList> Admin::outboxes() {
     return decode_outboxes(CMQ_TRY(session_.call("ListOutboxes", {}, Session::Repeat::elsewhere)));
 }
 
-Result<broker::LossPeeked> Admin::peek_loss(std::string_view queue, auth::Parameters parameters) {
-    parameters.emplace_back("queueName", queue);
-    return decode_loss(CMQ_TRY(session_.preview("PeekLoss", parameters)));
-}
-
-Result<RewindPeeked> Admin::oldest_rewind(std::string_view queue, Stamp estimate) {
+Result<RewindPeeked> Admin::oldest_rewind(std::string_view queue) {
     auto parameters = of_queue(queue);
     add_choice(parameters, "oldest", true);
-    parameters.emplace_back("startConsumeTime", std::to_string(milliseconds_of(estimate)));
     return decode_rewind_peeked(
         CMQ_TRY(session_.call("PeekRewind", parameters, Session::Repeat::elsewhere)));
 }

@@ -47,7 +47,7 @@ public:
     /// errors  exists: says why the rotation cannot go on.
     Result<Rotation> rotate_secrets(Step step);
 
-    /// errors  invalid: a value is beyond its limits; exists: a node runs an older release.
+    /// errors  invalid: a value is beyond its limits.
     Status set_scale(const broker::SetScale& scale);
     struct ShardWish {
         std::uint64_t parent = 0;  // 0: the owner of the names; without any, an empty shard
@@ -63,14 +63,11 @@ public:
     /// errors  not_found; exists: says why not; throttled: says what it waits for, so ask again.
     Result<broker::ShardContents> remove_shard(const broker::RemoveShard& wish);
     Result<broker::OutboxList> outboxes();
-    /// errors  invalid: the broker is too old.
     Result<broker::Diagnosis> diagnose(std::chrono::seconds idle);
     Result<broker::Activity> activity();  // of all namespaces and shards, at one moment
-    Result<broker::FlowList> flow();      // errors  invalid, exists: the broker is too old
+    Result<broker::FlowList> flow();
 
     // These return what the change or deletion of a queue, subscription or topic would lose.
-    // Before format 19, `declared` has no effect.
-    // errors  invalid, exists: the broker is too old; ask `peek_loss`.
     Result<broker::LossPeeked> peek_change(std::string_view queue,
                                            const broker::AttributeChanges& changes,
                                            DeclaredQueues declared);
@@ -81,16 +78,14 @@ public:
                                                  const broker::AttributeChanges& changes,
                                                  DeclaredQueues declared);
     Result<broker::LossPeeked> peek_deletion(std::string_view name);
-    Result<broker::LossPeeked> peek_loss(
-        std::string_view queue, std::vector<std::pair<std::string, std::string>> parameters);
-    /// Returns the earliest possible rewind. An older broker answers for `estimate` instead.
-    Result<RewindPeeked> oldest_rewind(std::string_view queue, Stamp estimate);
+    /// Returns the earliest possible rewind.
+    Result<RewindPeeked> oldest_rewind(std::string_view queue);
     Result<broker::ConsumerList> consumers(std::string_view queue);
     /// The latest events of a message, or of a queue or topic since `from`.
     Result<std::vector<TrackEvent>> track(const std::string& id, std::string_view queue, Stamp from,
                                           std::uint32_t limit);
 
-    /// Any key may ask. errors  invalid: the broker is of an older release.
+    /// Any key may ask.
     Result<bool> is_development();
     // Only for a broker in development. errors  invalid: this one is not.
     /// Moves the broker's clock forward by `by`. Afterwards the clock stands still (true), runs

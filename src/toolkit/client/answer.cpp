@@ -524,11 +524,6 @@ Status decode_done(std::string_view answer) {
     return {};
 }
 
-bool lacks_member(std::string_view answer, std::string_view name) {
-    const auto fields = fields_of(answer);
-    return fields && !has(*fields, name);
-}
-
 Result<std::string> decode_queue_id(std::string_view answer) {
     return of_change(text(CMQ_TRY(fields_of_change(answer)), "queueId"));
 }

@@ -24,8 +24,6 @@ namespace cmq::client {
 bool says_no_leader(std::string_view answer);
 /// Returns the refusal in an answer, if it has one. Cheap for all other answers.
 std::optional<Error> refusal_in(std::string_view answer);
-/// Whether it reports success, and has no member with this name.
-bool lacks_member(std::string_view answer, std::string_view name);
 
 // errors  the broker's; internal: this is no answer of a broker; unknown_outcome: the same after a
 //         request that may have changed something.
@@ -44,8 +42,8 @@ Result<Stored> decode_stored(std::string_view answer);
 Result<std::vector<Message>> decode_messages(std::string_view answer);
 /// Empty: all were deleted. A batch that failed in part is not an error here.
 Result<std::vector<NotDeleted>> decode_deleted(std::string_view answer);
-/// The messages that came with the answer to a delete. Empty also if that receive was refused, or
-/// the broker does not know nextNumOfMsg. errors  unknown_outcome: messages may be in flight.
+/// The messages that came with the answer to a delete. Empty also if that receive was refused.
+/// errors  unknown_outcome: messages may be in flight.
 Result<std::vector<Message>> decode_next_messages(std::string_view answer);
 Result<Stamp> decode_next_visible(std::string_view answer);
 Result<LeaseOutcome> decode_released(std::string_view answer);

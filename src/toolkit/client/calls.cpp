@@ -51,8 +51,6 @@ Result<Call> sending(std::string_view queue, std::span<const std::string> bodies
         constexpr std::int64_t earliest = 1'000'000'000'000;  // the API takes less for seconds
         parameters.emplace_back("deliverTime",
                                 std::to_string(std::max(milliseconds_of(*options.at), earliest)));
-        // A broker of an earlier release refuses this, instead of delivering the message at once.
-        parameters.emplace_back("delaySeconds", std::to_string(broker::delay.most));
     } else if (options.delay.count() != 0) {
         parameters.emplace_back("delaySeconds", std::to_string(options.delay.count()));
         if (!broker::cmq_delay.holds(options.delay.count()))

@@ -3,7 +3,6 @@
 #include "api/attributes.h"
 #include "client/answer.h"
 #include "client/attributes.h"
-#include "client/features.h"
 #include "client/session.h"
 #include "wire/form.h"
 #include "wire/form_content.h"
@@ -36,12 +35,6 @@ auth::Parameters with_previewed(std::string_view queue, broker::AttributeChanges
     return parameters;
 }
 
-Status check_queue_attributes_known(Session& session, std::string_view queue,
-                                    const broker::AttributeChanges& changes) {
-    return check_attributes_known(session, broker::queue_table, changes,
-                                  {"GetQueueAttributes", of_queue(queue)});
-}
-
 /// Sends a request that settles messages once more if the first may have been carried out. Then a
 /// handle that is not valid was settled the first time.
 Result<LeaseOutcome> settle_release(Session& session, const auth::Parameters& parameters) {
@@ -65,11 +58,6 @@ void add_report(auth::Parameters& parameters, const std::optional<RunReport>& re
     if (!report->errors.empty()) parameters.emplace_back("stderr", report->errors);
     if (report->is_cut) parameters.emplace_back("outputCut", "true");
     if (report->is_open) parameters.emplace_back("outputOpen", "true");
-}
-
-/// A cluster that is being upgraded takes a report only without its last parameter, `outputOpen`.
-bool refuses_open_output(const Error& error, const std::optional<RunReport>& report) {
-    return report && report->is_open && lacks(feature::open_output, error);
 }
 
 auth::Parameters with_selected(std::string_view queue, std::span<const Selected> messages) {
@@ -100,12 +88,7 @@ Result<std::string> Client::create_queue(std::string_view queue,
     auto parameters = with_attributes(queue, with);
     if (!broker::is_plain_name(queue)) parameters.emplace_back("anyName", "true");
     const auto answer = CMQ_TRY(session_->call("CreateQueue", parameters));
-    auto id = CMQ_TRY(decode_queue_id(answer));
-    auto known = check_queue_attributes_known(*session_, queue, required_at_creation(with));
-    if (known) return id;
-    if (broker::is_ranked(broker::usual_attributes(queue, with)))  // No change can add that.
-        known.error().message += ", then delete the queue and create it again";
-    return tl::unexpected(known.error());
+    return decode_queue_id(answer);
 }
 
 Status Client::set_queue(std::string_view queue, const broker::AttributeChanges& changes) {
@@ -120,8 +103,7 @@ Status Client::set_queue(std::string_view queue, const broker::AttributeChanges&
     }
     const auto answer =
         CMQ_TRY(session_->call("SetQueueAttributes", with_attributes(queue, changes)));
-    CMQ_TRY(decode_done(answer));
-    return check_queue_attributes_known(*session_, queue, changes);
+    return decode_done(answer);
 }
 
 std::string declaration_of(std::string_view queue, const broker::AttributeChanges& changes) {
@@ -130,13 +112,9 @@ std::string declaration_of(std::string_view queue, const broker::AttributeChange
 
 Result<broker::LossPeeked> Admin::preview(const char* action, auth::Parameters parameters,
                                           DeclaredQueues declared) {
-    auto all = parameters;
-    all.emplace_back("change", action);
-    add_list(all, "declaredQueue", declared);
-    auto loss = decode_loss(CMQ_TRY(session_.preview("PeekChange", all)));
-    if (!declared.empty() && lacks(feature::declared_queues, loss))
-        return preview(action, std::move(parameters), {});
-    return loss;
+    parameters.emplace_back("change", action);
+    add_list(parameters, "declaredQueue", declared);
+    return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
 }
 
 Result<broker::LossPeeked> Admin::peek_change(std::string_view queue,
@@ -228,11 +206,9 @@ Result<std::vector<NotDeleted>> Client::delete_messages(std::string_view queue,
                                                         const NextMessages& next,
                                                         const std::optional<RunReport>& report,
                                                         const std::function<void()>& on_assumed) {
-    bool is_upgrading = false;
     const auto ask = [&](std::uint32_t wanted) -> Result<std::vector<NotDeleted>> {
         auto call = deleting(queue, handles);
         add_report(call.parameters, report);
-        if (is_upgrading) call.parameters.pop_back();
         if (wanted > 0) call.parameters.emplace_back("nextNumOfMsg", std::to_string(wanted));
         const auto answer = CMQ_TRY(session_->settle(call.action, call.parameters));
         if (wanted > 0)
@@ -241,8 +217,6 @@ Result<std::vector<NotDeleted>> Client::delete_messages(std::string_view queue,
     };
     const auto since = Steady::clock::now();
     auto failed = ask(next.count);
-    is_upgrading = !failed && refuses_open_output(failed.error(), report);
-    if (is_upgrading) failed = ask(0);
     const bool is_repeated = !failed && failed.error().code == Code::unknown_outcome;
     if (is_repeated) failed = ask(0);
     while (!failed && failed.error().code == Code::unknown_outcome &&
@@ -273,27 +247,16 @@ Result<LeaseOutcome> Client::release(std::string_view queue, std::string_view ha
     parameters.emplace_back("receiptHandle", handle);
     parameters.emplace_back("visibilityTimeout", "0");
     if (delay) parameters.emplace_back("delaySeconds", std::to_string(delay->count()));
-    // An older broker ignores these; a cluster that is being upgraded refuses them.
-    auto explained = parameters;
-    if (!failure.reason.empty()) explained.emplace_back("reason", failure.reason);
-    if (failure.dead_letter) explained.emplace_back("deadLetter", "true");
-    add_report(explained, failure.report);
-    auto released = settle_release(*session_, explained);
-    if (!released && refuses_open_output(released.error(), failure.report)) {
-        explained.pop_back();
-        released = settle_release(*session_, explained);
-    }
-    const bool is_too_new = lacks(feature::failure_reasons, released);
-    if (!is_too_new || failure.dead_letter || failure.reason.empty()) return released;
+    if (!failure.reason.empty()) parameters.emplace_back("reason", failure.reason);
+    if (failure.dead_letter) parameters.emplace_back("deadLetter", "true");
+    add_report(parameters, failure.report);
     return settle_release(*session_, parameters);
 }
 
-/// An older broker ignores `uncounted`: it counts the receive, but the message is visible at once.
 Result<LeaseOutcome> Client::unreceive(std::string_view queue, std::string_view handle) {
     auto parameters = of_queue(queue);
     parameters.emplace_back("receiptHandle", handle);
     parameters.emplace_back("visibilityTimeout", "0");
-    parameters.emplace_back("delaySeconds", "0");
     parameters.emplace_back("uncounted", "true");
     return settle_release(*session_, parameters);
 }
@@ -346,14 +309,14 @@ Result<std::uint64_t> Client::release_selected(std::string_view queue,
     return decode_count(answer, "releasedMsgNum");
 }
 
-Status edit_message(Client& client, std::string_view queue, const Selected& message,
-                    std::string_view old_sha256, std::string_view body) {
+Status Client::edit_message(std::string_view queue, const Selected& message,
+                            std::string_view old_sha256, std::string_view body) {
     auto parameters = of_queue(queue);
     parameters.emplace_back("msgId", message.id);
     parameters.emplace_back("sequence", std::to_string(message.sequence));
     parameters.emplace_back("oldBodySha256", old_sha256);
     protocol::add_content(parameters, protocol::BodyNames::single, {&body, 1}, {});
-    return decode_done(CMQ_TRY(client.session_->call("EditMessage", parameters)));
+    return decode_done(CMQ_TRY(session_->call("EditMessage", parameters)));
 }
 
 Result<Moved> Client::redrive_selected(std::string_view queue, std::span<const Selected> messages) {
@@ -386,10 +349,6 @@ Result<std::vector<Schedule>> Client::schedules() {
         const auto parameters = page_from(all.size(), static_cast<std::int64_t>(limit));
         const auto answer = CMQ_TRY(session_->call("ListSchedule", parameters, Repeat::elsewhere));
         auto page = CMQ_TRY(decode_schedules(answer));
-        // A cluster with a node of an older release answers each request with the whole list.
-        const bool is_whole =
-            page.size() > limit || (!all.empty() && !page.empty() && page[0].name == all[0].name);
-        if (is_whole) return page;
         const bool is_last = page.size() < limit;
         for (auto& schedule : page) all.push_back(std::move(schedule));
         if (is_last) return all;
@@ -445,7 +404,7 @@ Result<std::unique_ptr<Pipeline>> Client::pipeline(Calls calls) const {
 
 Stamp Client::broker_time() const { return session_->broker_time(); }
 
-void set_deadline(Client& client, Steady deadline) { client.session_->set_deadline(deadline); }
+void Client::set_deadline(Steady deadline) { session_->set_deadline(deadline); }
 
 void Client::cancel() { session_->cancel(); }
 
@@ -507,12 +466,6 @@ Status Ticket::restart(PrintedBy by) {
 Status Ticket::set_halt(std::int64_t failures) {
     CMQ_TRY(change("setHalt", 0, failures));
     return {};
-}
-
-Result<bool> Ticket::can_halt(Client& client, std::string_view queue) {
-    const auto answer =
-        CMQ_TRY(client.session_->call("ListTickets", of_queue(queue), Repeat::elsewhere));
-    return CMQ_TRY(decode_tickets(answer)).can_halt;
 }
 
 Result<Moved> Ticket::retry(std::uint64_t after, std::int64_t halt) {

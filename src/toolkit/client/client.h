@@ -136,10 +136,8 @@ public:
     Result<Stamp> change_visibility(std::string_view queue, std::string_view handle,
                                     std::chrono::seconds hide_for);
     /// Makes a received message visible again after `delay`; nothing: after the queue's retry
-    /// delay. A broker that does not have format 12 in force releases it without the reason.
-    /// The outcome is empty if the broker is older than format 18, or its answer was lost.
-    /// errors  invalid: `failure.dead_letter`, but the queue has no dead-letter queue; exists:
-    ///         the cluster is being upgraded, and cannot do that yet.
+    /// delay. The outcome is empty if the broker's answer was lost.
+    /// errors  invalid: `failure.dead_letter`, but the queue has no dead-letter queue.
     Result<LeaseOutcome> release(std::string_view queue, std::string_view handle,
                                  std::optional<std::chrono::seconds> delay,
                                  const Failure& failure = {});
@@ -180,6 +178,10 @@ public:
                                            std::span<const Selected> messages,
                                            std::optional<std::chrono::seconds> delay,
                                            Releasable which);
+    /// Replaces the body of a message, if the present one has the digest `old_sha256`.
+    /// errors  exists: it has another body, is in flight, or cannot be edited; not_found; invalid.
+    Status edit_message(std::string_view queue, const Selected& message,
+                        std::string_view old_sha256, std::string_view body);
     /// Moves 1 to 100 dead letters in any state back to where they came from.
     Result<Moved> redrive_selected(std::string_view queue, std::span<const Selected> messages);
     /// errors  exists; invalid: wrong interval, cron expression or time zone.
@@ -196,6 +198,8 @@ public:
     Result<std::unique_ptr<Pipeline>> pipeline(Calls calls = Calls::usual) const;
     /// The broker's clock, by the last answer that had a date; ours until then. Whole seconds.
     Stamp broker_time() const;
+    /// Replaces Options::deadline.
+    void set_deadline(Steady deadline);
     /// Ends a receive or `ready` with unknown_outcome, and a search for a leader; requests that
     /// change something continue. Any thread; may be called repeatedly.
     void cancel();
@@ -208,10 +212,6 @@ public:
 private:
     friend class SkippingFaults;
     friend class Ticket;
-    friend Session& session_of(Client& client) { return *client.session_; }
-    friend void set_deadline(Client& client, Steady deadline);
-    friend Status edit_message(Client& client, std::string_view queue, const Selected& message,
-                               std::string_view old_sha256, std::string_view body);
     std::unique_ptr<Session> session_;
 };
 
@@ -229,14 +229,6 @@ private:
     bool before_;
 };
 
-/// Replaces Options::deadline.
-void set_deadline(Client& client, Steady deadline);
-
-/// Replaces the body of a message, if the present one has the digest `old_sha256`.
-/// errors  exists: it has another body, is in flight, or cannot be edited; not_found; invalid.
-Status edit_message(Client& client, std::string_view queue, const Selected& message,
-                    std::string_view old_sha256, std::string_view body);
-
 /// The results of the jobs that were sent with one SendOptions::ticket.
 class Ticket {
 public:
@@ -245,8 +237,6 @@ public:
 
     /// Returns the tickets that the key may see, the oldest first.
     static Result<std::vector<broker::TicketCounts>> list(Client& client, std::string_view queue);
-    /// Returns whether the broker has `set_halt`, `mark_printed` and `restart`.
-    static Result<bool> can_halt(Client& client, std::string_view queue);
 
     // For an unnamed ticket.
     /// Returns the first undeleted results, up to the first job that has not ended.
@@ -261,7 +251,7 @@ public:
     Status end_input(std::uint64_t jobs);
     /// Queues some of the jobs behind `after` again that have ended without success.
     Result<Moved> retry(std::uint64_t after, std::int64_t halt);
-    /// Who has printed all results. A broker knows `anybody` if it reports TicketCounts::is_read.
+    /// Who has printed all results.
     enum class PrintedBy : std::uint8_t { sender, anybody };
     Status mark_printed(std::uint64_t jobs, PrintedBy by);
     Status restart(PrintedBy by);  // deletes the ticket if it is marked as printed

@@ -70,7 +70,7 @@ struct Message : KnownMessage {
 /// The answer to a send.
 struct Stored {
     std::vector<std::string> ids;  // in the order of the bodies
-    bool is_duplicate = false;     // An earlier send stored them. An older broker does not say so.
+    bool is_duplicate = false;     // An earlier send stored them.
 };
 
 /// What a worker tells of one run of a job.
@@ -106,7 +106,7 @@ struct ResultPage {
 struct QueueName {
     std::string id;
     std::string name;
-    std::optional<QueueCounts> counts{};  // when asked for, and not by a broker of an older release
+    std::optional<QueueCounts> counts{};  // when asked for
 };
 struct QueueList {
     std::uint64_t total = 0;  // before paging
@@ -137,8 +137,8 @@ struct TopicDetails : broker::TopicView {
 struct SubscriptionName {
     std::string id;
     std::string name;
-    std::string to;                                      // as in SubscribeOptions
-    std::optional<broker::SubscriptionCounts> counts{};  // not by a broker of an older release
+    std::string to;  // as in SubscribeOptions
+    std::optional<broker::SubscriptionCounts> counts{};
     std::string protocol{}, address{};
 };
 struct SubscriptionList {

@@ -104,7 +104,6 @@ public:
     bool await_repeat(const Error& why, Steady since) override;
     void set_deadline(Steady deadline) override { options_.deadline = deadline; }
     Status ready() override;
-    std::string older_release() override;
     Stamp broker_time() const override { return clock_.wall() + ahead_; }
     void cancel() override { waiting_.cancel(); }
 
@@ -650,18 +649,6 @@ Status NetworkSession::ready() {
         turn_to_next();
     }
     return late(std::move(why_not), options_.deadline);
-}
-
-/// Only the metrics name the release, and a TCP port does not serve them.
-std::string NetworkSession::older_release() {
-    constexpr std::string_view label = "cmq_build_info{version=\"";
-    const auto limit = within(options_.deadline, options_.connect_time);
-    const auto page =
-        connections_[current_].get("/metrics", {limit, {}, Time::clock::now() + limit});
-    const auto at = page ? page->body.find(label) : std::string::npos;
-    if (at == std::string::npos) return Session::older_release();
-    const auto rest = std::string_view(page->body).substr(at + label.size());
-    return "cmq " + printable(rest.substr(0, rest.find('"')));
 }
 
 }  // namespace cmq::client

@@ -70,8 +70,6 @@ public:
 
     /// Whether the broker can acknowledge a durable send. errors  unavailable: it cannot.
     virtual Status ready() = 0;
-    /// Describes a broker that lacks a feature, for an error: "cmq 0.2.0" if it tells its release.
-    virtual std::string older_release() { return "an older release"; }
     /// The broker's clock, by the last answer that had a date; ours until then. Whole seconds.
     virtual Stamp broker_time() const = 0;
     /// Ends a receive or `ready` with unknown_outcome, and a search for a leader; requests that

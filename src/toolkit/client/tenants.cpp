@@ -3,7 +3,6 @@
 #include <iterator>
 
 #include "client/answer.h"
-#include "client/features.h"
 #include "client/session.h"
 
 namespace cmq::client {
@@ -22,15 +21,6 @@ void add_quotas(auth::Parameters& parameters, const broker::Quotas& quotas) {
     if (quotas.scope) parameters.emplace_back("quotaScope", broker::name_of(*quotas.scope));
     if (quotas.suspended.has_value())
         parameters.emplace_back("suspended", quotas.is_suspended() ? "true" : "false");
-}
-
-/// An older broker ignores the parameters that it does not know.
-Result<broker::NamespaceView> namespace_with(Session& session, const broker::Quotas& wanted,
-                                             std::string_view answer) {
-    auto view = CMQ_TRY(decode_namespace_changed(answer));
-    if (broker::without_new_defaults(wanted).needs_ledger_format())
-        CMQ_TRY(require(feature::scoped_quotas, view.quotas.needs_ledger_format(), {}, &session));
-    return view;
 }
 
 void add_rights(auth::Parameters& parameters, const broker::Rights& rights) {
@@ -82,7 +72,7 @@ Result<broker::NamespaceView> Tenants::create_namespace(const broker::CreateName
     if (command.home != ShardId{})
         parameters.emplace_back("shard", std::to_string(command.home.value));
     const auto answer = CMQ_TRY(session_.call("CreateNamespace", parameters));
-    return namespace_with(session_, command.quotas, answer);
+    return decode_namespace_changed(answer);
 }
 
 Result<broker::NamespaceView> Tenants::set_namespace(const broker::SetNamespace& command) {
@@ -90,7 +80,7 @@ Result<broker::NamespaceView> Tenants::set_namespace(const broker::SetNamespace&
     add_if_given(parameters, "namespaceName", command.name);
     add_quotas(parameters, command.quotas);
     const auto answer = CMQ_TRY(session_.call("SetNamespace", parameters));
-    return namespace_with(session_, command.quotas, answer);
+    return decode_namespace_changed(answer);
 }
 
 Status Tenants::delete_namespace(const std::string& space) {
@@ -107,10 +97,7 @@ Result<broker::NamespaceView> Tenants::name_space(const std::optional<std::strin
 }
 
 Result<broker::Quotas> Tenants::namespace_defaults() {
-    const auto view = name_space(std::string(broker::quota_defaults_name));
-    if (view) return view->quotas;
-    if (lacks(feature::quota_defaults, view)) return broker::Quotas{};
-    return tl::unexpected(view.error());
+    return CMQ_TRY(name_space(std::string(broker::quota_defaults_name))).quotas;
 }
 
 Result<std::vector<broker::NamespaceView>> Tenants::namespaces() {
@@ -146,10 +133,7 @@ Result<broker::KeyChanged> Tenants::set_key(const broker::SetKey& command) {
     if (command.expires) add_time(parameters, "expireTime", *command.expires);
     if (command.force) parameters.emplace_back("force", "true");
     add_if_given(parameters, "keyName", command.name);
-    auto changed = decode_key_changed(CMQ_TRY(session_.call("SetKey", parameters)));
-    if (changed && command.name)
-        CMQ_TRY(require(feature::key_names, changed->view.key.name == command.name, {}, &session_));
-    return changed;
+    return decode_key_changed(CMQ_TRY(session_.call("SetKey", parameters)));
 }
 
 Result<broker::KeyChanged> Tenants::rotate_key(const std::string& id, std::chrono::seconds grace,
@@ -182,20 +166,15 @@ Result<std::optional<broker::KeyView>> Tenants::key_named(const std::string& nam
         decode_keys(CMQ_TRY(session_.call("GetKey", parameters, Session::Repeat::elsewhere)));
     if (!found && found.error().code == Code::not_found) return std::nullopt;
     if (!found) return tl::unexpected(found.error());
-    auto view = CMQ_TRY(only_item(std::move(found->keys)));
-    CMQ_TRY(require(feature::key_names, !view.key.name.empty(), {}, &session_));
-    return std::optional(std::move(view));
+    return std::optional(CMQ_TRY(only_item(std::move(found->keys))));
 }
 
 Result<broker::KeyView> Tenants::key_history(const std::string& text,
                                              const std::optional<std::string>& space) {
     auth::Parameters parameters{{space ? "keyName" : "keyId", text}, {"history", "true"}};
     add_if_given(parameters, "namespace", space);
-    auto found =
-        decode_keys(CMQ_TRY(session_.call("GetKey", parameters, Session::Repeat::elsewhere)));
-    if (found) return only_item(std::move(found->keys));
-    if (lacks(feature::key_history, found)) return broker::KeyView{};
-    return tl::unexpected(found.error());
+    const auto answer = CMQ_TRY(session_.call("GetKey", parameters, Session::Repeat::elsewhere));
+    return only_item(CMQ_TRY(decode_keys(answer)).keys);
 }
 
 Result<broker::KeyList> Tenants::keys(const std::optional<std::string>& space) {

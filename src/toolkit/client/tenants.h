@@ -20,7 +20,7 @@ struct NewKey {
     std::optional<Stamp> expires{};
     std::optional<std::chrono::seconds> lifetime{};  // if set, the key is temporary
     bool for_console = false;
-    std::string name{};  // An older broker ignores the name; Tenants::key_named detects that.
+    std::string name{};
 };
 
 /// Returns whether `error` says that changing or deleting the last admin access key needs `force`.
@@ -28,7 +28,7 @@ bool is_last_operator(const Error& error);
 
 /// The client's calls for namespaces, keys and the audit log. A namespace is given by its name or
 /// number. Besides the usual client errors, any call may fail with `forbidden` or `not_found`. The
-/// code `exists` also reports a state conflict, such as nodes that are too old for the call.
+/// code `exists` also reports a state conflict.
 class Tenants {
 public:
     explicit Tenants(Session& session) : session_(session) {}
@@ -46,8 +46,7 @@ public:
     Result<broker::KeyChanged> import_key(const NewKey& key, const std::string& id,
                                           const std::string& secret);
     Result<broker::KeyChanged> set_key(const broker::SetKey& command);
-    /// Replaces the access key `id`, and returns the new key. An older broker ignores `new_id` and
-    /// `secret`, and leaves the returned key's `origin` field unset.
+    /// Replaces the access key `id`, and returns the new key.
     Result<broker::KeyChanged> rotate_key(const std::string& id, std::chrono::seconds grace,
                                           const std::string& new_id = {},
                                           const std::string& secret = {});

@@ -68,18 +68,6 @@ void add_topic_attributes(auth::Parameters& parameters, const broker::AttributeC
     add_texts_and_booleans(parameters, broker::topic_table, changes);
 }
 
-Status check_topic_attributes_known(Session& session, std::string_view topic,
-                                    const broker::AttributeChanges& changes) {
-    return check_attributes_known(session, broker::topic_table, changes,
-                                  {"GetTopicAttributes", of_topic(topic)});
-}
-
-Status check_not_ignored(Session& session, std::string_view topic, std::string_view name,
-                         const broker::SubscriptionChanges& wanted) {
-    return check_attributes_known(session, broker::subscription_table, wanted,
-                                  {"GetSubscriptionAttributes", of_subscription(topic, name)});
-}
-
 }  // namespace
 
 std::string digest_for(const SubscriptionName& subscription, std::string_view secret) {
@@ -93,16 +81,14 @@ Status Topics::create(std::string_view topic, bool by_routing_key,
     if (!broker::is_plain_name(topic)) parameters.emplace_back("anyName", "true");
     add_topic_attributes(parameters, with);
     const auto answer = CMQ_TRY(session_.call("CreateTopic", parameters));
-    CMQ_TRY(decode_done(answer));
-    return check_topic_attributes_known(session_, topic, required_at_creation(with));
+    return decode_done(answer);
 }
 
 Status Topics::set(std::string_view topic, const broker::AttributeChanges& changes) {
     auto parameters = of_topic(topic);
     add_topic_attributes(parameters, changes);
     const auto answer = CMQ_TRY(session_.call("SetTopicAttributes", parameters));
-    CMQ_TRY(decode_done(answer));
-    return check_topic_attributes_known(session_, topic, changes);
+    return decode_done(answer);
 }
 
 Status Topics::remove(std::string_view topic) {
@@ -132,8 +118,7 @@ Status Topics::subscribe(std::string_view topic, std::string_view name,
     if (options.lifetime.count() != 0)
         parameters.emplace_back("lifetimeSeconds", std::to_string(options.lifetime.count()));
     const auto answer = CMQ_TRY(session_.call("Subscribe", parameters));
-    CMQ_TRY(decode_done(answer));
-    return check_not_ignored(session_, topic, name, options.attributes);
+    return decode_done(answer);
 }
 
 Status Topics::set_subscription(std::string_view topic, std::string_view name,
@@ -141,8 +126,7 @@ Status Topics::set_subscription(std::string_view topic, std::string_view name,
     const auto parameters = of_update(topic, name, options);
     const auto answer =
         CMQ_TRY(session_.call("SetSubscriptionAttributes", parameters, Repeat::once));
-    CMQ_TRY(decode_done(answer));
-    return check_not_ignored(session_, topic, name, options.attributes);
+    return decode_done(answer);
 }
 
 Result<broker::LossPeeked> Admin::peek_change(std::string_view topic, std::string_view name,

@@ -62,7 +62,6 @@ public:
     Result<SubscriptionDetails> subscription(std::string_view topic, std::string_view name);
     Result<std::vector<SubscriptionName>> subscriptions(std::string_view topic);
     /// Those of all topics whose full name contains `search`; each is named "topic.name".
-    /// errors  invalid: the broker is of an older release.
     Result<std::vector<SubscriptionName>> all_subscriptions(std::string_view search);
     /// Those that would get a message with the tags, routing key and attributes of `options`.
     /// `body` may be empty. errors  invalid: as for a publish.

@@ -375,22 +375,22 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("--consume that cannot delete prints no ok, and writes its report") {
-        FakeBroker old;  // It cannot delete by id, and its message stays.
-        old.on("PeekMessage", [](const FakeBroker::Form& form) {
-            if (form.contains("startSequence") && form.at("startSequence") != "0")
-                return R"({"code":0,"message":"","msgInfoList":[]})";
-            return R"({"code":0,"message":"","msgInfoList":[{"msgBody":"behind","msgId":"7",)"
-                   R"("sequence":0,"phase":"ready","enqueueTime":1,"dequeueCount":0}]})";
+        FakeBroker stuck;  // Its message stays.
+        const std::string listed =
+            R"({"code":0,"message":"","msgInfoList":[{"msgBody":"behind","msgId":"7",)"
+            R"("sequence":0,"phase":"ready","enqueueTime":1,"dequeueCount":0}])";
+        stuck.on("PeekMessage", [listed](const auto&) { return listed + '}'; });
+        stuck.on("WatchMessages", [listed](const FakeBroker::Form& form) {
+            const std::string none = R"({"code":0,"message":"","msgInfoList":[])";
+            return (form.contains("cursor") ? none : listed) +
+                   R"(,"cursor":"c","nextSequence":1,"endSequence":1})";
         });
-        old.on("BatchReceiveMessage", [](const FakeBroker::Form&) {
-            return R"({"code":7000,"message":"(10200)no message"})";
-        });
-        old.on("CancelMessage",
-               [](const FakeBroker::Form&) { return R"({"code":0,"message":""})"; });
+        stuck.on("DeleteMessagesById",
+                 [](const auto&) { return R"({"code":0,"message":"","deletedMsgNum":0})"; });
         const TemporaryDirectory home;
         const auto report = home.path() / "report.xml";
         const auto outcome = broker().cmq({"expect", "blocked", "--match", "== behind", "--consume",
-                                           "--endpoint", old.url(), "--junit", report.string()});
+                                           "--endpoint", stuck.url(), "--junit", report.string()});
         CHECK(outcome.status == 7);
         CHECK(outcome.out.empty());
         CHECK_MESSAGE(has(outcome.err, "could not delete message"), outcome.err);

@@ -8,7 +8,6 @@
 
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
-#include "tests/support/fake_broker.h"
 #include "tests/support/text.h"
 
 using namespace cmq::support;
@@ -159,29 +158,5 @@ TEST_SUITE("cli") {
         const auto outcome = expect.finish();
         CHECK_MESSAGE(outcome.status == 0, outcome.err);
         CHECK(has(read_file(expect.report()), "failures=\"0\""));
-    }
-
-    SCENARIO("a broker of an earlier release is sampled, with a warning") {
-        FakeBroker old;
-        old.on("PeekMessage", [](const FakeBroker::Form& form) -> std::string {
-            if (form.contains("startSequence"))
-                return R"({"code":0,"message":"","msgInfoList":[]})";
-            return R"({"code":0,"message":"","msgInfoList":[{"msgBody":"one","msgId":"7",)"
-                   R"("sequence":0,"phase":"ready","enqueueTime":1,"dequeueCount":0}]})";
-        });
-        SUBCASE("it does not know the action") {}
-        SUBCASE("another node of its cluster does not") {
-            old.on("WatchMessages", [](const FakeBroker::Form&) {
-                return R"({"code":4460,"message":"(11032)available once all nodes are new"})";
-            });
-        }
-        auto options = shared_broker().options();
-        options.environment["CMQ_ENDPOINT"] = old.url();
-        for (const auto* command : {"expect", "tail"}) {
-            const auto outcome = run({cmq_binary(), command, "orders", "--count", "1"}, options);
-            CHECK_MESSAGE(outcome.status == 0, outcome.err);
-            CHECK_FALSE(outcome.out.empty());
-            CHECK_MESSAGE(has(outcome.err, "can only be sampled"), outcome.err);
-        }
     }
 }

@@ -108,14 +108,12 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("--until-empty forgives a failure that another worker mends, but not a purge") {
-        const Broker current, older({}, {{"CMQ_PREVIOUS_FORMAT", "17"}}, cmq_previous_binary());
-        for (const auto* broker : {&current, &older}) {
-            CHECK(status_of_failing_worker(*broker, "--retry-delay=0s", [] {}) == 0);
-            CHECK(status_of_failing_worker(*broker, "--retry-delay=10m..10m", [&] {
-                      await("the release", [&] { return counts_of(*broker) == "0 0 1\n"; });
-                      good(broker->cmq({"queue", "purge", "q", "--yes"}));
-                  }) == 1);
-        }
+        const Broker own;
+        CHECK(status_of_failing_worker(own, "--retry-delay=0s", [] {}) == 0);
+        CHECK(status_of_failing_worker(own, "--retry-delay=10m..10m", [&] {
+                  await("the release", [&] { return counts_of(own) == "0 0 1\n"; });
+                  good(own.cmq({"queue", "purge", "q", "--yes"}));
+              }) == 1);
     }
 
     TEST_CASE("a job that loses its lease and then succeeds is no failure") {

@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "tests/support/await.h"
-#include "tests/support/fake_broker.h"
 #include "tests/support/file_broker.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
@@ -575,19 +574,6 @@ TEST_SUITE("cli") {
         CHECK(good(failing.finish()).out == (has_retried ? "" : "flaky\n"));
     }
 
-    TEST_CASE("with an older broker a worker backs off, and claims nothing that it does not know") {
-        const Broker older({}, {{"CMQ_PREVIOUS_FORMAT", "17"}}, cmq_previous_binary());
-        check_back_off(older);
-        good(older.cmq({"queue", "create", "dead"}));
-        good(older.cmq({"queue", "create", "jobs", "--dead-letter=dead", "--max-receives=1"}));
-        good(older.cmq({"send", "jobs", "--lines"}, numbered_lines(40)));
-        const auto late = run(worker_words("jobs", {}, "$0 clock advance 1m"), older.options());
-        check_said(good(late), "or lost its lease during its run, so it may have failed");
-        const auto alone = run(worker_words("jobs", {"--until-empty"}, "false"), older.options());
-        CHECK(count(alone.err, "attempt 1 of 1, released)") == 39);
-        check_said(alone, R"(went to other consumers, or were moved to "dead")");
-    }
-
     TEST_CASE("a worker counts only the messages for which the dead-letter queue had room") {
         create_jobs("overflow", numbered_lines(110), "1");
         good({"queue", "set", "overflow-dead", "--max-messages=2"});
@@ -1086,22 +1072,5 @@ TEST_SUITE("cli") {
         CHECK(run_jobs("plain", {"--output-to=missing"}, "true").status == 3);
         check_said(run_jobs("plain", {"--log=missing/runs"}, "true"), "cannot open missing/runs");
         CHECK(good({"receive", "plain", "-o", "template={receives}"}).out == "1\n");
-    }
-
-    TEST_CASE("a broker of an earlier release is not asked for what it would ignore") {
-        FakeBroker old;
-        old.on("GetQueueAttributes", [](const auto&) {
-            return R"({"code":0,"message":"","queueId":"queue-1","queueName":"q","maxMsgHeapNum":1,)"
-                   R"("pollingWaitSeconds":0,"visibilityTimeout":30,"maxMsgSize":1024,)"
-                   R"("msgRetentionSeconds":60,"rewindSeconds":0,"createTime":1,"lastModifyTime":1,)"
-                   R"("activeMsgNum":1,"inactiveMsgNum":0,"delayMsgNum":0,"rewindMsgNum":0,)"
-                   R"("minMsgTime":1})";
-        });
-        for (const auto* option : {"--until-empty", "--dead-letter-exit=65"}) {
-            const auto refused = run_jobs("q", {option, "--endpoint", old.url()}, "true");
-            CHECK(refused.status == 7);
-            CHECK_MESSAGE(has(refused.err, "needs a newer broker"), refused.err);
-        }
-        CHECK(old.requests().size() == 2);
     }
 }

@@ -339,24 +339,6 @@ TEST_SUITE("cli") {
         CHECK(good(own.cmq({"results", "q", "n"})).out == "other\n");
     }
 
-    TEST_CASE("with an older broker, a sender halts by itself and says what the broker cannot do") {
-        const Broker old({}, {{"CMQ_PREVIOUS_FORMAT", "17"}}, cmq_previous_binary());
-        good(old.cmq({"queue", "create", "d"}));
-        good(old.cmq(
-            {"queue", "create", "q", "--results=on", "--dead-letter=d", "--max-receives=1"}));
-        for (const auto* option : {"--rerun", "--halt=1"})
-            CHECK(
-                has(old.cmq({"send", "q", "x", "--results", "--ticket=t", "--detach", option}).err,
-                    "release 0.5.0"));
-        const auto sender = start_sender("q", "a\nb\n", {"--ticket=t", "--halt=1"}, old);
-        old.cmq({"receive", "q", "--", "false"});
-        CHECK(has(sender->finish().err, "cancelled 1 job"));
-        CHECK(has(old.cmq({"send", "q", "--lines", "--results", "--ticket=t"}, "a\nb\n").err,
-                  "cmq results q t --delete"));
-        CHECK(has(good(old.cmq({"results", "q", "t", "--retry", "--detach"})).err,
-                  "leaves the dead letters"));
-    }
-
     TEST_CASE("a sender prints later results after another reader has closed its ticket") {
         create("reopened");
         const auto sender = start_sender("reopened", "echo a\n", {"--unordered"});

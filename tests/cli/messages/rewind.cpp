@@ -79,17 +79,6 @@ TEST_SUITE("cli") {
             good(own.cmq({"queue", "delete", "q", "--yes"}));
         }
     }
-
-    SCENARIO("partial rewind: nothing is claimed of older data, until the history is known again") {
-        Broker older({}, {{"CMQ_PREVIOUS_FORMAT", "17"}}, support::cmq_previous_binary());
-        play(older, "cmq queue create q; use 3; cmq clock advance 2h; cmq queue set q --rewind 4h");
-        CHECK(look(older, "3h", false)["complete_since"].is_null());
-        older.stop();
-        const Broker upgraded(older.data());
-        CHECK(look(upgraded, "3h", false)["complete_since"].is_null());
-        play(upgraded, "cmq clock advance 5h");
-        CHECK(look(upgraded, "3h", false)["complete_since"].is_string());
-    }
 }
 
 }  // namespace cmq::partial_rewind_tests

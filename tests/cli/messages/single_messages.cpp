@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "base/hash.h"
-#include "client/client.h"
 #include "tests/support/await.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/file_broker.h"
@@ -418,26 +417,6 @@ TEST_SUITE("cli") {
         const auto slow = broker().cmq({"queue", "drain", "q", "slow", "--endpoint", shards.url()});
         CHECK_MESSAGE((slow.status == 10 && has(slow.err, "2 messages may still be")), slow.err);
         CHECK(slow.out.starts_with("moved 1 message "));
-    }
-
-    TEST_CASE("single messages: a cluster without format 12 still takes a message back") {
-        support::FakeBroker old;
-        old.on("ChangeMessageVisibility", [](const support::FakeBroker::Form& form) {
-            return form.contains("reason") || form.contains("deadLetter")
-                       ? R"({"code":4460,"message":"(11032)available once all nodes run it"})"
-                       : R"({"code":0,"message":"","nextVisibleTime":1})";
-        });
-        auto client = client::Client::open({.endpoints = old.url(), .signer = {"id", "key"}});
-        REQUIRE(client);
-        CHECK(client->release("q", "7", {}, {"exit status 3"}));
-        REQUIRE(old.requests().size() == 2);
-        CHECK(old.requests()[0].at("reason") == "exit status 3");
-        CHECK(old.requests()[1].at("receiptHandle") == "7");
-        CHECK_FALSE(client->release("q", "7", {}, {"exit status 3", true}));
-
-        const auto refused = broker().cmq({"delete", "q", "--id", "7", "--endpoint", old.url()});
-        CHECK(refused.status != 0);
-        CHECK_MESSAGE(has(refused.err, "too old"), refused.err);
     }
 }
 

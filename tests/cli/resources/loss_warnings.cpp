@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
-#include "tests/support/fake_broker.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/text.h"
@@ -288,34 +287,6 @@ TEST_SUITE("cli") {
         good(own.cmq({"subscription", "set", "t.s", "--final-4xx", "off"}));
         good(own.cmq({"subscription", "resume", "t.s"}));
         check_loss(own, {"subscription", "set", "t.s", "--final-4xx", "on"}, loss);
-    }
-
-    SCENARIO("an older broker is asked about the settings that it can count, and no others") {
-        FakeBroker old;
-        const TemporaryDirectory home;
-        old.on("SetSubscriptionAttributes",
-               [](const auto&) { return R"({"code":0,"message":""})"; });
-        const auto set = [&](std::vector<std::string> words) {
-            words.insert(words.begin(),
-                         {cmq_binary(), "subscription", "set", "t.s", "--refuse-loss"});
-            return run(words, {{{"HOME", home.path()},
-                                {"CMQ_ENDPOINT", old.url()},
-                                {"CMQ_SECRET_ID", "id"},
-                                {"CMQ_SECRET_KEY", "key"}},
-                               home.path()});
-        };
-        CHECK(good(set({"--parallel", "2"})).err == "");
-        check_told(set({"--max-messages", "100"}), 7,
-                   "cannot be counted until all nodes are upgraded");
-        old.on("PeekLoss", [](const auto&) {
-            return R"({"code":0,"message":"","msgNum":5,"droppedMsgNum":2,"rewindMsgNum":0,"outlastedSeconds":0})";
-        });
-        check_told(set({"--retention", "1h", "--parallel", "2", "--dead-letter", ""}), 7,
-                   "would drop 2 of 5 messages");
-        const auto asked = old.requests().back();
-        CHECK(asked.at("msgRetentionSeconds") == "3600");
-        CHECK(asked.at("withDeadLetters") == "false");
-        CHECK_FALSE(asked.contains("parallel"));
     }
 
     SCENARIO("a rewind reaches the oldest kept message, and says how to keep more") {

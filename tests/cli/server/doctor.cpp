@@ -269,9 +269,9 @@ TEST_SUITE("cli") {
         good(well, {"send", "orders", "just now"});
         CHECK(doctor(well.options()).findings.empty());
         CHECK(well.cmq({"doctor", "-o", "table"}).out == "nothing is wrong\n");
-        const auto older = doctor(Patient().options());
-        CHECK(older.findings.size() == 1);
-        CHECK(says(older["not-checked"], "what", "the broker is too old"));
+        const auto silent = doctor(Patient().options());
+        CHECK(silent.findings.size() == 1);
+        CHECK(says(silent["not-checked"], "what", "no diagnosis"));
     }
 
     SCENARIO("doctor suggests narrower rights for the keys of a file, and still succeeds") {

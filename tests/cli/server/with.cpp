@@ -531,16 +531,6 @@ cmq stop --context dev 2>&1 | grep -oE 'warning|project$'
         CHECK(out == "warning\nstopped\n2\n2\nproject\n");
     }
 
-    SCENARIO("an older format takes the unused settings of an export, but not their use") {
-        const auto previous = std::filesystem::absolute(cmq_previous_binary()).string();
-        const auto out = Place().output_of("'" + previous + R"sh(' with -- sh -c '
-for use in on off; do
-    cmq queue create q --rate 0 --max-in-flight 0 --results $use 2>&1 | grep -oE "11032|^created"
-done'
-)sh");
-        CHECK(out == "11032\ncreated\n");
-    }
-
     SCENARIO("what cannot start is said") {
         const Place place;
         const auto none = run({cmq_binary(), "with", "--", "no-such-program"}, place.options);

@@ -339,55 +339,6 @@ TEST_SUITE("unit/client") {
         test_is_over.set_value();
     }
 
-    TEST_CASE("an older broker that ignores priorities and fairness is noticed") {
-        FakeBroker broker;
-        broker.on("CreateQueue",
-                  [](const auto&) { return R"({"code":0,"message":"","queueId":"queue-1"})"; });
-        broker.on("GetQueueAttributes", [](const auto&) {
-            return R"({"code":0,"message":"","queueId":"queue-1","queueName":"jobs",)"
-                   R"("maxMsgHeapNum":1000000,"pollingWaitSeconds":0,"visibilityTimeout":30,)"
-                   R"("maxMsgSize":65536,"msgRetentionSeconds":3600,"rewindSeconds":0,)"
-                   R"("createTime":1,"lastModifyTime":1,"minMsgTime":1,"activeMsgNum":0,)"
-                   R"("inactiveMsgNum":0,"delayMsgNum":0,"rewindMsgNum":0})";
-        });
-        auto client = connect(broker.url());
-        CHECK(client.create_queue("jobs", {}));
-        CHECK(broker.requests().size() == 1);
-        const auto fair = client.create_queue("jobs", {.fair = true});
-        REQUIRE_FALSE(fair);
-        CHECK(fair.error().code == Code::invalid);
-        CHECK_FALSE(client.create_queue("jobs", {.priorities = true}));
-    }
-
-    TEST_CASE("an older broker that ignores a subscription's dead letters or headers is noticed") {
-        FakeBroker broker;
-        broker.on("Subscribe", [](const auto&) { return done; });
-        broker.on("SetSubscriptionAttributes", [](const auto&) { return done; });
-        broker.on("GetSubscriptionAttributes", [](const auto&) {
-            return R"({"code":0,"message":"","subscriptionId":"subsc-1","subscriptionName":"web",)"
-                   R"("protocol":"http","endpoint":"http://127.0.0.1/","filterTags":[],)"
-                   R"("bindingKey":[],"msgCount":0,"droppedMsgNum":0,"parallel":1,)"
-                   R"("maxMsgHeapNum":1000000,"maxMsgHeapBytes":1048576,)"
-                   R"("notifyStrategy":"BACKOFF_RETRY",)"
-                   R"("notifyContentFormat":"JSON","createTime":1,"lastModifyTime":1})";
-        });
-        auto client = connect(broker.url());
-        SubscribeOptions options;
-        options.attributes.dead_letters = "";  // as in every exported seed file
-        options.attributes.final_4xx = false;
-        CHECK(client.topics().subscribe("news", "web", options));
-        CHECK(broker.requests().size() == 1);
-        REQUIRE(client.topics().subscription("news", "web"));
-        options.attributes.headers = "X-Key: 1";
-        CHECK_FALSE(client.topics().subscribe("news", "web", options));
-        options.attributes.headers.reset();
-        options.attributes.dead_letters = "failed";
-        options.attributes.max_receives = 3;
-        const auto changed = client.topics().set_subscription("news", "web", options);
-        REQUIRE_FALSE(changed);
-        CHECK(changed.error().code == Code::invalid);
-    }
-
     TEST_CASE("all queues are read, page by page") {
         FakeBroker broker;
         broker.on("ListQueue", [](const auto& form) {

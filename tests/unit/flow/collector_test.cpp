@@ -20,9 +20,8 @@ using namespace std::chrono_literals;
 constexpr auto unnamed_ticket = "0123456789abcdef0123456789abcdef";
 
 struct JobQueue {
-    explicit JobQueue(std::string name, std::uint64_t seed = 1,
-                      broker::FormatVersion format = broker::latest_format)
-        : ticket(std::move(name)), time(seed), broker(time, {.results = true}, format) {}
+    explicit JobQueue(std::string name, std::uint64_t seed = 1)
+        : ticket(std::move(name)), time(seed), broker(time, {.results = true}) {}
 
     /// From now on, a worker ends a job about every `pause`. Its run number `failing` fails.
     void work(Duration pause, int failing = 0) {
@@ -195,16 +194,6 @@ TEST_SUITE("unit/flow") {
         CHECK(batch.flush().has_value());
         CHECK_FALSE(batch.finish(sender.results.collect([] { return false; })).has_value());
         CHECK(sender.said("--halt 1 --retry; then repeat the send\n"));
-    }
-
-    TEST_CASE("with an older broker, the collector halts the batch itself") {
-        JobQueue queue("t", 1, broker::successor_format);
-        Collecting sender(queue, {.halt = 1});
-        queue.work(2s, 2);
-        CHECK(is_partial(sender.send(9), "cancelled 7 jobs"));
-        CHECK_FALSE(sender.said("--rerun"));
-        CHECK_FALSE(cmd::check_broker_halts(sender.client, "q", "--rerun").has_value());
-        CHECK(queue.runs == 2);
     }
 
     TEST_CASE("only a sender that has printed all results marks the ticket") {

@@ -527,13 +527,9 @@ TEST_SUITE("unit/flow") {
         ConsumerRun it({.messages = 20});
         it.options.end = End::when_empty(0s);
         it.execute(1, 1s);
-        WHEN("the broker can do that") {
+        WHEN("every answer arrives") {
             CHECK(!it.run());
             CHECK(it.broker.received_with_deletes == 19);
-        }
-        WHEN("the broker is of an earlier release") {
-            it.broker.knows_next = false;
-            CHECK(!it.run());
         }
         WHEN("such an answer is lost") {
             it.broker.fail_over_after("BatchDeleteMessage", 1s);

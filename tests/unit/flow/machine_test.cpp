@@ -284,16 +284,13 @@ TEST_SUITE("unit/flow") {
             const char* name;
             client::LeaseOutcome release;
             std::size_t consumers;
-            std::optional<std::uint64_t> purged;  // nothing: an older broker
-            std::uint64_t expired;
+            std::uint64_t purged, expired;
             bool is_forgiven;
         };
         for (const auto& row :
              {Row{"taken", {"retry"}, 2, 0, 0, true}, Row{"alone", {"retry"}, 1, 0, 0, false},
               Row{"purged", {"retry"}, 2, 1, 0, false}, Row{"expired", {"retry"}, 2, 0, 1, false},
-              Row{"dead", {broker::outcomes::dead_lettered}, 2, 0, 0, false},
-              Row{"taken, older broker", {}, 2, {}, 0, true},
-              Row{"gone before its retry", {"retry", 60}, 2, {}, 0, false}}) {
+              Row{"dead", {broker::outcomes::dead_lettered}, 2, 0, 0, false}}) {
             CAPTURE(row.name);
             Script it(worker(End::when_empty(0s)));
             it.pass();

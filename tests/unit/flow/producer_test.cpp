@@ -328,7 +328,7 @@ TEST_SUITE("unit/flow") {
         ChainRun it;
         std::size_t round_trips = 138;  // one for each batch
         WHEN("it can") { round_trips = 4; }
-        WHEN("the broker is older") { it.chains = false; }
+        WHEN("the target does not check `follows`") { it.chains = false; }
         WHEN("the messages have their own deduplication ids") {
             it.bodies.resize(round_trips);
             it.options_of = [](const auto& body) { return client::SendOptions{.dedup_id = body}; };

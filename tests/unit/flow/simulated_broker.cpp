@@ -46,6 +46,7 @@ std::string done(Json fields = Json::object()) {
 
 Json with_outcome(Json fields, const broker::LeaseOutcome& lease) {
     fields.update({{"outcome", lease.outcome},
+                   {"allGroupsBlocked", queue.is_blocked.value_or(false)},
                    {"retryDelaySeconds", lease.delay},
                    {"deadLetterQueueName", lease.dead_letters},
                    {"leaseEndedBy", lease.ended_by}});
@@ -201,10 +202,9 @@ private:
     std::uint64_t cancels_ = 0;
 };
 
-SimulatedBroker::SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes,
-                                 broker::FormatVersion format)
+SimulatedBroker::SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes)
     : time_(time) {
-    CMQ_CHECK(state_.apply(broker::RaiseFormat{format, {}}).has_value());
+    CMQ_CHECK(state_.apply(broker::RaiseFormat{broker::latest_format, {}}).has_value());
     CMQ_CHECK(state_.apply(broker::CreateQueue{"dead", {}}).has_value());
     CMQ_CHECK(state_.create(attributes).has_value());
 }
@@ -379,7 +379,7 @@ std::string SimulatedBroker::remove(const auth::Parameters& parameters) {
     }
     Json answer{{"code", errors.empty() ? 0 : 6010}, {"message", ""}};
     if (!errors.empty()) answer["errorList"] = errors;
-    if (const auto count = value_of(parameters, "nextNumOfMsg"); !count.empty() && knows_next) {
+    if (const auto count = value_of(parameters, "nextNumOfMsg"); !count.empty()) {
         answer["next"] = Json::parse(receive({{"numOfMsg", count}}));
         received_with_deletes += answer["next"].value("msgInfoList", Json::array()).size();
         if (!answer["next"].contains("msgInfoList")) ++empty_receives_with_deletes;
@@ -434,8 +434,6 @@ std::string SimulatedBroker::peek(const auth::Parameters& parameters) {
 /// Inputs and outputs of jobs come back empty.
 std::string SimulatedBroker::serve_ticket(std::string_view action, auth::Parameters parameters) {
     parameters.emplace_back("Action", action);
-    if (state_.state->format() < broker::outcome_format)
-        std::erase_if(parameters, [](const auto& one) { return one.first == "haltAfter"; });
     const auto form = protocol::to_form(parameters);
     auto asked = protocol::parse({"POST", "/v2/index.php", {}, {}, form, nullptr, false}).value();
     auto call = protocol::decode(asked, state_.space).value();
@@ -468,6 +466,7 @@ std::string SimulatedBroker::describe() {
                  {"inactiveMsgNum", queue.in_flight},
                  {"delayMsgNum", queue.delayed},
                  {"retryMsgNum", queue.retrying.value_or(0)},
+                 {"allGroupsBlocked", queue.is_blocked.value_or(false)},
                  {"retryDelaySeconds", attributes.retry_delay},
                  {"maxRetryDelaySeconds", attributes.max_retry_delay},
                  {"maxReceiveCount", attributes.max_receives},

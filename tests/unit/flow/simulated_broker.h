@@ -30,8 +30,7 @@ Bodies sorted(Bodies bodies);
 
 class SimulatedBroker {
 public:
-    SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes,
-                    broker::FormatVersion format = broker::latest_format);
+    SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes);
 
     client::Client connect(client::Options options = {});
     void put(const Bodies& bodies, std::chrono::seconds delay = {});
@@ -56,7 +55,6 @@ public:
 
     Bodies stored, deleted;          // in the order in which it happened
     Bodies sent_as_lost;             // again, by a sender that has told its session of the loss
-    bool knows_next = true;          // false: it ignores nextNumOfMsg, as earlier releases do
     bool loses_next_delete = false;  // only the answer to that one request
     bool has_healthy_peer = false;   // in the list of consumers
     std::size_t received_with_deletes = 0;

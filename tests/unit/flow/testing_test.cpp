@@ -404,20 +404,4 @@ TEST_SUITE("unit/flow") {
         CHECK(has(script.run({none_in("out", 1h)}, {}).failures, "the broker was busy for 20s"));
         CHECK(has(script.run({none_in("out", 1h)}, strict_mode()).failures, "was busy for 23s"));
     }
-
-    SCENARIO("test engine: an older broker's leases are judged by queue, with a warning") {
-        const Script script{{}, [](Observation& seen, const Record& record) {
-                                seen.activity.tracks_leases = false;
-                                if (record.advanced >= 30s) return;
-                                const auto touches = std::min<Time>(seen.asked, 2s) / 1s;
-                                seen.activity.items.push_back(
-                                    {"jobs", ActivityKind::in_flight, 1, 30s - record.advanced, "",
-                                     static_cast<std::uint64_t>(touches)});
-                            }};
-        const auto report = script.run({none_in("out", 1h)}, strict_mode());
-        CHECK(report.took >= 5s);
-        CHECK(report.advanced == 1h);
-        CHECK(report.warnings ==
-              "this broker is too old to report failed deliveries; upgrade it\n");
-    }
 }

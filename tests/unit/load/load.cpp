@@ -184,13 +184,7 @@ TEST_SUITE("unit/load") {
         CHECK(costs.fsyncs == 0.2);
         CHECK(costs.bytes_written == 20);
         CHECK(costs.broker_cpu_us == 10'000);
-        THEN("a broker that began anew has none") {
-            auto anew = after;
-            anew.fsyncs = 3;
-            CHECK_FALSE(costs_between(before, anew, 100).fsyncs);
-            CHECK_FALSE(costs_between(before, anew, 100).broker_cpu_us);
-        }
-        THEN("nor has one whose figures are already higher than they were") {
+        THEN("a broker that has restarted has none") {
             auto first = before, second = after;
             first.started = 1'700'000'000.25;
             second.started = 1'700'000'009.5;

@@ -10,33 +10,15 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "flow/environment.h"
-#include "flow/inspect/observing.h"
 
 namespace cmq::cmd {
 namespace {
-
-/// Returns whether every ready message waits for another one of its group, for an older broker that
-/// does not say so itself. A broker that counts no drops does not mark such messages either; there,
-/// those that were never received count as blocked.
-Result<bool> are_all_blocked(client::Client& client, const std::string& queue, bool are_marked) {
-    const auto is_blocked = [are_marked](const client::PeekedMessage& message) {
-        return are_marked ? message.is_blocked : message.receives == 0;
-    };
-    for (std::optional<std::uint64_t> next = 0; next;) {
-        const auto page = client.peek(queue, {peeked_at_once, "ready", *next});
-        if (!page && page.error().code == Code::forbidden) return false;
-        if (!page) return tl::unexpected(page.error());
-        if (!std::ranges::all_of(page->messages, is_blocked)) return false;
-        next = page->next;
-    }
-    return true;
-}
 
 /// Returns what keeps the queue from being empty, followed by `cause` unless that is empty.
 std::string work_left(const client::QueueDetails& queue, const std::string& cause) {
     return in_quotes(queue.name) + " is not empty: " + std::to_string(queue.ready) + " ready, " +
            std::to_string(queue.in_flight) + " in flight, " +
-           std::to_string(queue.retrying.value_or(queue.delayed)) + " waiting for a retry" +
+           std::to_string(queue.retrying.value_or(0)) + " waiting for a retry" +
            (cause.empty() ? "" : "; " + cause);
 }
 
@@ -46,15 +28,10 @@ Result<QueueStatus> queue_status(client::Client& client, const std::string& queu
                                  std::uint64_t held) {
     QueueStatus status{CMQ_TRY(client.queue(queue))};
     const auto& its = status.details;
-    if (its.in_flight > held || its.retrying.value_or(its.delayed) > 0) return status;
+    if (its.in_flight > held || its.retrying > 0) return status;
     status.is_empty = its.ready == 0;
     if (status.is_empty || !its.attributes.fifo || its.delayed + held == 0) return status;
-    if (its.is_blocked) return QueueStatus{its, *its.is_blocked};
-    if (!CMQ_TRY(are_all_blocked(client, queue, its.drops.has_value()))) return status;
-    // Another consumer may have received a message during the search.
-    const auto after = CMQ_TRY(client.queue(queue));
-    status.is_empty = after.ready == its.ready && after.in_flight == its.in_flight &&
-                      after.delayed == its.delayed && after.sent == its.sent;
+    status.is_empty = its.is_blocked.value_or(false);
     return status;
 }
 
@@ -113,7 +90,7 @@ Status await_empty(client::Client& client, const std::string& queue, Steady dead
             std::min(pause, std::chrono::ceil<std::chrono::milliseconds>(deadline - now)));
         // A look that begins near or after the deadline gets time to find out what is left.
         if (const auto woken = scheduler.steady(); deadline - woken < last_look)
-            set_deadline(client, std::max(deadline, woken) + last_look);
+            client.set_deadline(std::max(deadline, woken) + last_look);
     }
 }
 

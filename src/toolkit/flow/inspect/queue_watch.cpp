@@ -16,16 +16,11 @@ Status QueueWatch::start() {
         first_page_ = *std::move(page);
         return {};
     }
-    is_sampling_ = lacks(feature::watches, page);
-    if (is_sampling_) return {};
     if (is_queue_missing(page.error())) options_.since_creation = true;
     return tl::unexpected(page.error());
 }
 
 Status QueueWatch::read(const TakePeeked& take) {
-    if (is_sampling_)
-        return look_through(client_, queue_, options_.with_deleted ? "" : "undeleted",
-                            options_.from, take);
     const auto first = std::exchange(first_page_, {});
     if (first && !CMQ_TRY(deliver(*first, take))) return {};
     // The first answer fixes the end, or producers could keep this loop going for ever.

@@ -1,6 +1,5 @@
 // flow/inspect/queue_watch.h: reads a queue's undeleted messages and all later arrivals, even those
-// that a consumer deletes at once (engine/serve/watches.h). With a broker that lacks watches, the
-// queue is polled instead.
+// that a consumer deletes at once (engine/serve/watches.h).
 #pragma once
 
 #include <cstdint>
@@ -16,11 +15,6 @@
 #include "flow/inspect/observing.h"
 
 namespace cmq::cmd {
-
-/// The warning to print once if an older broker cannot report every arrival, and must be polled.
-inline constexpr std::string_view sampling_warning =
-    "cmq: warning: this broker can only be sampled, so a message that is deleted between two polls "
-    "is missed; upgrade all its nodes to see every message\n";
 
 /// Follows the messages that arrive in a queue, without receiving them.
 class QueueWatch {
@@ -39,9 +33,8 @@ public:
     /// Ends the watch, freeing the broker's buffer of arrivals without waiting for it to expire.
     void close();
 
-    bool is_started() const { return is_sampling_ || !options_.cursor.empty(); }
-    bool is_sampling() const { return is_sampling_; }
-    /// Returns the sequence number after the last message read; 0 if the broker lacks watches.
+    bool is_started() const { return !options_.cursor.empty(); }
+    /// Returns the sequence number after the last message read.
     std::uint64_t position() const { return position_; }
 
 private:
@@ -53,7 +46,6 @@ private:
     client::WatchOptions options_;
     std::optional<client::Watched> first_page_;  // fetched by `start`; not yet delivered by `read`
     std::uint64_t position_ = 0;
-    bool is_sampling_ = false;
     bool has_failed_ = false;  // The last request to the broker failed.
 };
 

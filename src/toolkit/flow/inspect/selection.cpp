@@ -16,12 +16,6 @@
 namespace cmq::cmd {
 namespace {
 
-Error with_upgrade_advice(Error error) {
-    if (lacks(feature::selection, error))
-        error.message += ". The broker is too old to select single messages; upgrade it";
-    return error;
-}
-
 Result<std::vector<expect::Condition>> parsed_conditions(const Selection& selection) {
     std::vector<expect::Condition> conditions;
     conditions.reserve(selection.conditions.size());
@@ -90,8 +84,7 @@ Status WantedIds::look_up(client::Client& client, const std::string& queue, std:
         for (std::optional from = start; from;) {
             if (is_interrupted && is_interrupted()) return {};
             const auto page = client.find_messages(queue, ids, *from);
-            if (!page)
-                return explained(client, "look into", queue, with_upgrade_advice(page.error()));
+            if (!page) return explained(client, "look into", queue, page.error());
             for (const auto& message : page->messages)
                 if (!CMQ_TRY(found(message))) return {};
             from = page->next;
@@ -169,7 +162,7 @@ Status SelectionPass::verdict(const SelectionResult& result, std::uint64_t handl
 }
 
 tl::unexpected<Error> SelectionPass::failed(Error error) const {
-    return explained(client, attempt, queue, with_upgrade_advice(std::move(error)));
+    return explained(client, attempt, queue, std::move(error));
 }
 
 }  // namespace cmq::cmd

@@ -87,7 +87,7 @@ struct SelectionPass {
     /// or else `exists` (messages were found but not handled). Lists multiple unknown ids on `err`.
     Status verdict(const SelectionResult& result, std::uint64_t handled, std::ostream& err) const;
 
-    /// Adds the queue name, the failed operation and advice (such as to upgrade) to `error`.
+    /// Adds the queue name, the failed operation and advice to `error`.
     tl::unexpected<Error> failed(Error error) const;
 };
 

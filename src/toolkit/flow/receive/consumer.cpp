@@ -43,11 +43,7 @@ Result<Consumer> Consumer::open(Options options) {
 }
 
 Status Consumer::check_queue(const client::QueueDetails& queue) const {
-    const bool dead_letters = options_.rules.dead_letter_exit.has_value();
-    // Both came with the count of retries. An earlier release would ignore "dead-letter it".
-    if (dead_letters) CMQ_TRY(require(feature::retry_counts, queue, {"--dead-letter-exit"}));
-    if (options_.end.empty_for) CMQ_TRY(require(feature::retry_counts, queue, {"--until-empty"}));
-    if (!dead_letters || !queue.attributes.dead_letters.empty()) return {};
+    if (!options_.rules.dead_letter_exit || !queue.attributes.dead_letters.empty()) return {};
     const auto parts = broker::subscription_in(options_.queue);
     const auto command =
         parts ? "subscription set " + std::string(parts->topic) + ' ' + std::string(parts->name)

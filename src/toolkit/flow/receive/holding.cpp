@@ -22,8 +22,8 @@ std::size_t hash_of_id(const client::Message& message) {
     return std::hash<std::string>{}(message.id);
 }
 
-/// Returns whether `later` is another delivery of `earlier`. Brokers before format 13 do not number
-/// the copies of a published message, but dead letters also differ in their origins.
+/// Returns whether `later` is another delivery of `earlier`. Copies of a published message that
+/// were stored before format 13 have no number, but dead letters also differ in their origins.
 bool is_redelivery(const client::Message& earlier, const client::Message& later) {
     const auto origin = [](const client::Message& one) {
         return one.origin ? one.origin->queue : "";

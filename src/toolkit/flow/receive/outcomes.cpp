@@ -153,11 +153,7 @@ void note_health(State& state, const client::Message& first, const JobRun& run) 
                  : ""));
 }
 
-/// An older broker tells only whether others hold messages, and not how they fare.
 bool has_healthier_peer(const State& state, const broker::ConsumerList& list) {
-    auto held = list.unattributed;
-    for (const auto& one : list.consumers) held += one.held;
-    if (!list.tracks_workers) return held > state.table.size();
     // An idle worker must not delay the end of --until-empty.
     return std::ranges::any_of(list.healthy_workers, [&state](const auto& one) {
         return one.id != state.rules.worker_id && (one.is_busy || !state.rules.end.empty_for);
@@ -304,11 +300,8 @@ void on(State& state, WorkersListed&& answer) {
 void forgive_taken_jobs(State& state) {
     if (!state.queue) return;
     const seconds max_age{state.queue->attributes.max_age};
-    const bool counts_purges = state.queue->purged.has_value();
     const auto was_taken = [&](const Tally::Run& run) {
-        // Without that count, a job that left before its retry was due is taken for purged.
-        const auto offered = counts_purges ? std::min(run.ended, run.ready_again) : run.ready_again;
-        return state.others_seen >= offered &&
+        return state.others_seen >= std::min(run.ended, run.ready_again) &&
                (max_age == seconds{0} || state.now.steady < run.ready_again + max_age);
     };
     const auto lost = expired_or_purged(*state.queue);

@@ -82,7 +82,6 @@ std::optional<client::Call> Requests::call_of(const Work& work) const {
         if (!task->failure->reason.empty())
             call.parameters.emplace_back("reason", task->failure->reason);
     } else {
-        call.parameters.emplace_back("delaySeconds", "0");  // for a broker of an earlier release
         call.parameters.emplace_back("uncounted", "true");
     }
     return call;
@@ -168,10 +167,7 @@ Answered::Answer Requests::perform(Release& task) {
     Released answer{task};
     if (asked_ > 0) {
         answer.outcome = piped(client::decode_released);
-        // A cluster that is being upgraded refuses the reason; the client then leaves it out.
-        const auto& outcome = answer.outcome;
-        if (outcome || !(client::may_pass(outcome.error()) || outcome.error().code == Code::exists))
-            return answer;
+        if (answer.outcome || !client::may_pass(answer.outcome.error())) return answer;
     }
     const auto& queue = options_.queue;
     const auto done =

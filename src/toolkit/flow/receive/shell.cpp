@@ -180,7 +180,7 @@ bool Shell::await_tasks(Worker& worker, std::deque<Task>& tasks) {
     }
     std::ranges::move(worker.inbox, std::back_inserter(tasks));
     worker.inbox.clear();
-    if (worker.lane == Lane::slot && parts_.rules.timeout) set_deadline(*worker.client, deadline_);
+    if (worker.lane == Lane::slot && parts_.rules.timeout) worker.client->set_deadline(deadline_);
     return !exit_;
 }
 

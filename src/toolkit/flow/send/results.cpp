@@ -113,22 +113,6 @@ Status check_template_keys(const Template& pattern, const Words& keys, const std
     return checked;
 }
 
-Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
-                                                       const std::string& queue,
-                                                       std::string_view attempt,
-                                                       const std::string& features) {
-    auto tickets = client::Ticket::list(client, queue);
-    CMQ_TRY(require(feature::tickets, tickets, {features}));
-    return explain(client, attempt, queue, std::move(tickets));
-}
-
-Status check_broker_halts(client::Client& client, const std::string& queue,
-                          const std::string& feature) {
-    const auto can = client::Ticket::can_halt(client, queue);
-    if (!can && !lacks(feature::tickets, can)) return tl::unexpected(can.error());
-    return require(feature::halts, can.value_or(false), {feature});
-}
-
 std::string results_command(const Context& context, const std::string& queue,
                             const std::string& ticket) {
     auto text = "cmq results " + queue + ' ' + ticket + context.namespace_option();
@@ -257,13 +241,8 @@ void ResultCollector::explain_stall() {
 }
 
 Result<client::ResultPage> ResultCollector::read_page() {
-    if (window_.empty() && !is_named_ && !unread_.empty()) {
-        auto page = ticket_.results_after(through_);
-        if (!lacks(feature::result_pages, page)) return page;
-        CMQ_TRY(await_reader());  // An older broker has the next page only after the delete.
-        CMQ_TRY(acknowledge());
-    }
-    if (window_.empty()) return is_named_ ? ticket_.results_after(through_) : ticket_.results();
+    if (window_.empty())
+        return is_named_ || !unread_.empty() ? ticket_.results_after(through_) : ticket_.results();
     std::vector<std::uint64_t> jobs;
     for (page_end_ = page_after_; jobs.size() < broker::result_page_max;) {
         if (page_end_ == window_end_) window_.insert(++window_end_);
@@ -292,7 +271,8 @@ Result<bool> ResultCollector::take_page() {
     counts_ = page.counts;
     if (follows_new_ticket()) return true;
     if (!collected_earlier_) collected_earlier_ = sent_ > 0 ? 0 : counts_.collected;
-    CMQ_TRY(note_halt());
+    if (counts_.is_halted && !std::exchange(is_halted_, true))
+        progress_.say("halted after " + counted(counts_.failed, "failure"));
     while (!window_.empty() && *window_.begin() <= counts_.collected) {  // by another reader
         window_.erase(window_.begin());
         window_.insert(++window_end_);
@@ -341,23 +321,6 @@ void ResultCollector::skip_through(std::uint64_t job) {
     (unread_.empty() ? unacknowledged_ : unread_.back().through) = through_ = job;
 }
 
-/// An older broker neither halts a ticket, nor counts failed and cancelled jobs apart.
-Status ResultCollector::note_halt() {
-    is_broker_older_ |= !counts_.unchanged_for;
-    if (is_halted_) return {};
-    if (counts_.is_halted) {
-        progress_.say("halted after " + counted(counts_.failed, "failure"));
-    } else if (is_broker_older_ && options_.halt &&
-               std::cmp_greater_equal(counts_.finished - counts_.succeeded, *options_.halt)) {
-        CMQ_TRY(ticket_.cancel());
-        progress_.say("halted at the limit of " + counted(*options_.halt, "unsuccessful job"));
-    } else {
-        return {};
-    }
-    is_halted_ = true;
-    return {};
-}
-
 void ResultCollector::note_read(std::uint64_t bytes) {
     for (; !unread_.empty() && unread_.front().end <= bytes; unread_.pop_front())
         unacknowledged_ = unread_.front().through;
@@ -378,7 +341,7 @@ Status ResultCollector::await_reader() {
 
 /// Gives the client the time that a wait for the reader has added.
 void ResultCollector::follow_deadline() {
-    if (const auto at = deadline_.at(); at != Steady::max()) set_deadline(client_, at);
+    if (const auto at = deadline_.at(); at != Steady::max()) client_.set_deadline(at);
 }
 
 Status ResultCollector::acknowledge() {
@@ -443,8 +406,6 @@ Status ResultCollector::finish() {
         say_how_to_resume();
         return {};
     }
-    if (is_halted_ && is_broker_older_)  // More jobs may have been on their way.
-        if (const auto cancelled = ticket_.cancel(); !cancelled) failure_ = cancelled.error();
     is_waiting_ = is_waiting_ || is_named_ || sent_ == 0;  // The latest page may be outdated.
     poll([] { return false; });
     auto collected = failure_ ? Status(tl::unexpected(*failure_)) : Status();
@@ -477,8 +438,7 @@ Status ResultCollector::finish() {
 void ResultCollector::close_ticket() {
     if (!is_named_ && acknowledge()) (void)ticket_.close();  // It is empty, and otherwise expires.
     using enum client::Ticket::PrintedBy;
-    const bool is_news = is_sender_ ? counts_.unchanged_for && !counts_.is_printed
-                                    : is_named_ && counts_.is_read == false;
+    const bool is_news = is_sender_ ? !counts_.is_printed : is_named_ && counts_.is_read == false;
     if (!is_news || !context_.flush()) return;
     if (const auto marked = ticket_.mark_printed(printed_, is_sender_ ? sender : anybody); !marked)
         progress_.say("warning: --rerun may print these results again: " + marked.error().message);

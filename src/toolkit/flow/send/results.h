@@ -31,16 +31,6 @@ namespace cmq::cmd {
 std::vector<std::string> result_keys();  // Returns the result fields that templates may use.
 /// Fails with `invalid` and the text "{name} <reason>" if a placeholder is not one of `keys`.
 Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason);
-/// Returns the tickets (batches of jobs) of `queue`. Fails with `invalid` if the broker is too old.
-/// attempt   the action, as in the error text "could not <attempt> <queue>"
-/// features  a plural noun for what the user asked for, used in the error about an old broker
-Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
-                                                       const std::string& queue,
-                                                       std::string_view attempt,
-                                                       const std::string& features);
-/// Fails with `invalid` if the broker's version cannot cancel or restart a batch of jobs.
-Status check_broker_halts(client::Client& client, const std::string& queue,
-                          const std::string& feature);
 /// Returns `cmq results QUEUE TICKET`, with the options that reach the same broker and namespace.
 std::string results_command(const Context& context, const std::string& queue,
                             const std::string& ticket);
@@ -92,7 +82,6 @@ private:
     Status acknowledge();
     bool follows_new_ticket();
     void skip_through(std::uint64_t job);
-    Status note_halt();
     /// Returns whether to stop reading jobs from the input because --halt cancelled the batch. Jobs
     /// that the broker already has are still read, because only then are their results printed.
     bool refuses_input() const { return is_halted_ && printable_ >= counts_.jobs; }
@@ -138,8 +127,6 @@ private:
     std::uint64_t unacknowledged_ = 0;
     bool is_waiting_ = false;  // Some results are still outstanding.
     bool is_halted_ = false, is_sender_ = false;
-    /// The broker predates format version 18, so it cannot cancel a batch when jobs fail (--halt).
-    bool is_broker_older_ = false;
     Steady next_look_{};  // when to poll for results even if more jobs are waiting to be sent
     Steady stalled_since_ = clock_.steady();
     std::optional<Error> failure_{};  // the error that ended the collection of results

@@ -10,54 +10,12 @@
 namespace cmq::cmd {
 namespace {
 
-/// Receives until it has the `messages`, deletes them, and gives back the others as if nobody
-/// had received them. A message that lies far behind others, or behind one of its group, is
-/// cancelled; no rewind brings it back. The caller checks which messages are left.
-Status receive_and_delete(client::Client& client, const std::string& queue,
-                          std::span<const client::Selected> messages) {
-    constexpr std::size_t others_max = 256;
-    std::multiset<std::string> ids;  // dead letters may share an id
-    for (const auto& message : messages) ids.insert(message.id);
-    std::vector<std::string> others;  // handles
-    Status done;
-    while (done && !ids.empty() && others.size() < others_max) {
-        const auto received = client.receive(queue, {.count = 16, .wait = std::chrono::seconds{0}});
-        if (!received && received.error().code == Code::empty) break;
-        if (!received) {
-            done = explained(client, "receive from", queue, received.error());
-            break;
-        }
-        std::vector<std::string> wanted;
-        for (const auto& message : *received) {
-            const bool is_wanted = !ids.extract(message.id).empty();
-            (is_wanted ? wanted : others).push_back(message.handle);
-        }
-        if (wanted.empty()) continue;
-        if (const auto deleted = client.delete_messages(queue, wanted); !deleted)
-            done = explained(client, "delete from", queue, deleted.error());
-    }
-    for (const auto& handle : others)
-        if (const auto back = client.unreceive(queue, handle);
-            !back && is_silence(back.error().code))
-            break;  // Their leases end by themselves.
-    CMQ_TRY(done);
-    for (const auto& id : ids) {
-        // The broker refuses to cancel a message that was received before, or moved here.
-        const auto cancelled = client.cancel_message(queue, id, {});
-        if (!cancelled && cancelled.error().code != Code::exists)
-            return explained(client, "delete from", queue, cancelled.error());
-    }
-    return {};
-}
-
-/// Leases no message, unless the broker is too old for that. The caller checks which are left.
+/// Leases no message. The caller checks which are left.
 Status delete_ready(client::Client& client, const std::string& queue,
                     std::span<const client::Selected> messages) {
     while (!messages.empty()) {
         const auto some = messages.first(std::min(messages.size(), broker::selected_max));
         const auto deleted = client.delete_selected(queue, some, client::Client::Deletion::consume);
-        if (lacks(feature::consuming_deletes, deleted))
-            return receive_and_delete(client, queue, messages);
         if (!deleted && deleted.error().code != Code::unknown_outcome)
             return explained(client, "delete from", queue, deleted.error());
         messages = messages.subspan(some.size());

@@ -96,7 +96,7 @@ Status Expecting::start_hold() {
     CMQ_TRY(client_.admin().hold_clock(clock_hold_time));
     held_ = now();
     record_.add_observation(CMQ_TRY(observe()));
-    return require(feature::clock_holds, record_.last.activity.is_held);
+    return {};
 }
 
 /// After a failure the next call tries again, and a lasting error also fails the next round.
@@ -136,12 +136,6 @@ Status Expecting::start(std::size_t index) {
 bool Expecting::watches_any() const {
     return std::ranges::any_of(record_.entries,
                                [](const auto& one) { return one.health.has_value(); });
-}
-
-bool Expecting::is_sampling() const {
-    return std::ranges::any_of(sources_, [this](const auto& entry) {
-        return entry.second.watch.is_sampling() && !cases_[entry.second.cases.front()].live;
-    });
 }
 
 bool Expecting::is_listening(const Source& source) const {
@@ -373,8 +367,7 @@ Result<expect::Outcome> Expecting::check(std::size_t index) {
     if (busy > 0)
         details = "\n     in flight or delayed, so that --consume cannot delete them: " +
                   std::to_string(busy);
-    broker::Activity
-        activity;  // The verdict stands with an older broker, or a key with few rights.
+    broker::Activity activity;  // The verdict stands with a key that has few rights.
     if (ran && !interrupt_.happened()) activity = client_.admin().activity().value_or(activity);
     outcome.failure = testing::describe_failure(record_, index, details, std::move(activity));
     return outcome;

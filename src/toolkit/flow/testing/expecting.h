@@ -51,8 +51,6 @@ public:
               testing::Settings settings);
 
     bool watches_any() const;
-    /// Returns whether an older broker forces us to poll, which misses quickly deleted messages.
-    bool is_sampling() const;
     /// Reads new messages from the watched queues. Call it often, except while `check` is running.
     void poll();
     /// Waits for the verdict on the expectation with this index; call it for each in turn.

@@ -97,8 +97,6 @@ void add_leftover_doubts(const Record& record, std::vector<std::string>& all) {
         if (item.kind == broker::ActivityKind::no_room && record.named.contains(item.name) &&
             !record.is_ignored(item.name))
             all.push_back(describe_activity({.items = {item}}));
-    if (activity.is_held && !activity.tracks_leases)
-        all.emplace_back("this broker is too old to report failed deliveries; upgrade it");
 }
 
 void add_dead_letter_doubts(const Record& record, std::vector<std::string>& all) {

@@ -13,7 +13,7 @@ using broker::ActivityItem, broker::ActivityKind;
 
 constexpr std::uint64_t all_leases = UINT64_MAX;  // as the number of a lease
 
-/// If the broker is too old to list the leases, or has too many, one more stands for each queue.
+/// Unless the broker lists all leases, one more stands for each queue.
 std::vector<broker::ActiveLease> leases_in(const broker::Activity& activity) {
     auto all = activity.leases;
     if (activity.tracks_leases && all.size() < broker::activity_items_max) return all;

@@ -126,24 +126,18 @@ private:
         return {};
     }
 
-    /// The digest tells apart the copies of one publish, which share an id. Older brokers do not
-    /// number them, but dead letters also differ in their origins. The time of the first receive
-    /// would not do: releasing a message unseen resets it.
+    /// The digest tells apart the copies of one publish, which share an id. Those stored before
+    /// format 13 have no number, but dead letters also differ in their origins. The time of the
+    /// first receive would not do: releasing a message unseen resets it.
     MessageKey key_of(const client::Message& message) const {
-        const auto enqueued = static_cast<std::uint64_t>(milliseconds_of(message.enqueued));
         const std::string origin = message.origin ? message.origin->queue : "";
-        const auto seed = xxh3(origin, ends_.from.generation.value_or(enqueued)) + message.copy;
+        const auto seed = xxh3(origin, ends_.from.generation.value_or(0)) + message.copy;
         return {parse_digits(message.id).value_or(0), xxh3(message.body, seed)};
     }
 
-    /// Identifies a message among all brokers. With an older broker, times stand in for the queue's
-    /// generation, although they shift when its clock is moved.
+    /// Identifies a message among all brokers.
     std::string origin_of(const client::Message& message, MessageKey key) const {
-        const auto time = [this](Stamp stamp) {
-            return ends_.from.generation ? "" : ' ' + std::to_string(milliseconds_of(stamp));
-        };
-        return ends_.from.id + time(ends_.from.created) + ' ' + message.id + ' ' +
-               std::to_string(key.second) + time(message.first_received);
+        return ends_.from.id + ' ' + message.id + ' ' + std::to_string(key.second);
     }
 
     void confirm(std::span<const OutgoingMessage> messages) {
