@@ -61,7 +61,7 @@ void good(const Broker& at, const Words& words) {
     REQUIRE_MESSAGE(done.status == 0, done.err);
 }
 
-/// A broker from before the action Diagnose that answers as it is told, and is well at first.
+/// A broker that gives no diagnosis, answers as it is told, and is well at first.
 class Patient {
 public:
     Patient() {

@@ -260,6 +260,23 @@ TEST_SUITE("unit/broker") {
         CHECK(refused(broker.peek_rewind(begin)) == Reason::cannot_rewind);
     }
 
+    TEST_CASE("nothing is claimed of an old queue's history until it is known again") {
+        Broker broker;
+        REQUIRE(broker.apply(RaiseFormat{successor_format, {}}));
+        broker.create({.rewind = 3600});
+        broker.send_many(3);
+        broker.consume(3);
+        broker.now += 2h;
+        broker.set({.rewind = 4 * 3600});
+        REQUIRE(broker.apply(RaiseFormat{latest_format, {}}));
+        const auto complete_since = [&] {
+            return std::get<RewindPeeked>(*broker.peek_rewind(broker.now - 3h)).complete_since;
+        };
+        CHECK_FALSE(complete_since());
+        broker.now += 5h;
+        CHECK(complete_since());
+    }
+
     TEST_CASE("a message is found among more than a chunk of 65,536") {
         Broker broker;
         broker.create({.rewind = 10'000});
