@@ -17,6 +17,7 @@ struct FakeBroker::Parts {
     mutable std::mutex mutex;
     std::map<std::string, Reply> replies;
     std::map<std::string, std::pair<int, std::string>> pages;  // by path: status and body
+    std::map<std::string, std::string> headers;
     std::vector<Form> requests;
     std::set<int> client_ports;
 
@@ -34,6 +35,7 @@ void FakeBroker::Parts::answer(const httplib::Request& request, httplib::Respons
         requests.push_back(form);
         const auto found = replies.find(form["Action"]);
         if (found != replies.end()) reply = found->second;
+        for (const auto& [name, value] : headers) response.set_header(name, value);
     }
     response.set_content(
         reply ? reply(form)
@@ -74,6 +76,11 @@ void FakeBroker::on(const std::string& action, Reply reply) {
 void FakeBroker::on_get(const std::string& path, int status, const std::string& body) {
     const std::lock_guard lock(parts_->mutex);
     parts_->pages[path] = {status, body};
+}
+
+void FakeBroker::set_header(const std::string& name, const std::string& value) {
+    const std::lock_guard lock(parts_->mutex);
+    parts_->headers[name] = value;
 }
 
 std::string FakeBroker::url() const { return "http://127.0.0.1:" + std::to_string(port()); }

@@ -21,6 +21,8 @@ public:
     /// Answers `action` with a JSON text from now on; other actions get 4000 (10430).
     void on(const std::string& action, Reply reply);
     void on_get(const std::string& path, int status, const std::string& body = {});
+    /// Adds a header to the answers to actions from now on.
+    void set_header(const std::string& name, const std::string& value);
 
     std::string url() const;
     std::uint16_t port() const;

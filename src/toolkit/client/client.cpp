@@ -398,6 +398,16 @@ Status Client::unwatch(std::string_view queue, const std::string& cursor) {
     return decode_done(CMQ_TRY(session_->call("UnwatchMessages", parameters, Repeat::elsewhere)));
 }
 
+Result<broker::FormatVersion> Client::format() { return session_->format(); }
+
+Status Client::require_format(broker::FormatVersion needed, std::string_view what) {
+    const auto in_force = CMQ_TRY(format());
+    if (in_force >= needed) return {};
+    return fail(Code::exists, std::string(what) + " needs format " + std::to_string(needed.value) +
+                                  ", but the broker has format " + std::to_string(in_force.value) +
+                                  " in force; upgrade all nodes");
+}
+
 Result<std::unique_ptr<Pipeline>> Client::pipeline(Calls calls) const {
     return session_->pipeline(calls);
 }

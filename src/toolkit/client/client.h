@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "api/attribute_values.h"
+#include "api/format_version.h"
 #include "base/clock.h"
 #include "base/result.h"
 #include "client/admin.h"
@@ -193,6 +194,16 @@ public:
     /// errors  unavailable (11100): messages may have been missed.
     Result<Watched> watch(std::string_view queue, const WatchOptions& options);
     Status unwatch(std::string_view queue, const std::string& cursor);
+
+    /// Returns the format in force, as the latest answer over HTTP states it; one that states none
+    /// means format 19. Sends a request, which any key may make, only if no answer has told it yet.
+    /// errors  invalid: no endpoint speaks HTTP.
+    Result<broker::FormatVersion> format();
+    /// Checks that `needed` is in force. Call it before any change that needs it, as a broker
+    /// ignores the parameters that it does not know.
+    /// what    what the user asked for, such as "--option"; the error begins with it
+    /// errors  exists: an older format is in force; those of `format`.
+    Status require_format(broker::FormatVersion needed, std::string_view what);
 
     /// Opens a pipeline (client/pipeline.h) to the endpoint that worked last.
     Result<std::unique_ptr<Pipeline>> pipeline(Calls calls = Calls::usual) const;

@@ -483,6 +483,8 @@ Result<Connection::Answer> Connection::Parts::exchange(httplib::Request request,
     has_answered = true;
     answer.status = response.status;
     answer.date = parse_http_date(response.get_header_value("Date"));
+    if (const auto format = parse_digits(response.get_header_value("X-Cmq-Format")))
+        answer.format = broker::FormatVersion{*format};
     if (response.has_header("Alt-Svc"))
         offer = offered_by(endpoint, response.get_header_value("Alt-Svc"));
     return answer;

@@ -20,6 +20,7 @@
 #include <optional>
 #include <string>
 
+#include "api/format_version.h"
 #include "base/ids.h"
 #include "base/result.h"
 #include "client/endpoint.h"
@@ -51,7 +52,8 @@ public:
     struct Answer {
         int status = 0;
         std::string body;
-        std::optional<Stamp> date{};  // by the server's clock
+        std::optional<Stamp> date{};                    // by the server's clock
+        std::optional<broker::FormatVersion> format{};  // from the header X-Cmq-Format
     };
     /// How long a request may take.
     struct Limit {

@@ -69,6 +69,10 @@ std::chrono::seconds held(Time until) {
     return std::chrono::ceil<std::chrono::seconds>(std::max(milliseconds{0}, left));
 }
 
+bool speaks_http(const Connection& connection) {
+    return connection.endpoint().speaks == net::Speaks::http;
+}
+
 bool is_over(const std::optional<Time>& end) { return end && Time::clock::now() >= *end; }
 
 /// `limit`, or what is left until `end`: rounded up, so that it is over when that has passed.
@@ -104,6 +108,7 @@ public:
     bool await_repeat(const Error& why, Steady since) override;
     void set_deadline(Steady deadline) override { options_.deadline = deadline; }
     Status ready() override;
+    Result<broker::FormatVersion> format() override;
     Stamp broker_time() const override { return clock_.wall() + ahead_; }
     void cancel() override { waiting_.cancel(); }
 
@@ -118,6 +123,7 @@ private:
         bool settles = false;   // a received message: `cancel` does not end the search for a leader
         bool receives = false;  // messages in a lost answer are hidden from the next attempt
         const Call* sent = nullptr;  // if it stores messages
+        bool needs_http = false;
     };
     /// What the attempts at one question have found.
     struct Search {
@@ -172,8 +178,9 @@ private:
     milliseconds head_start_ = race_delay;  // grows while no winner can serve
     std::uint64_t lost_answers_ = 0;
     Time gave_up_at_ = Time::min();
-    bool has_announced_ = false;     // a wait, and not yet its end
-    std::chrono::seconds ahead_{0};  // of the broker's clock, compared with ours
+    bool has_announced_ = false;                   // a wait, and not yet its end
+    std::chrono::seconds ahead_{0};                // of the broker's clock, compared with ours
+    std::optional<broker::FormatVersion> format_;  // in force, by the latest answer that told it
     SystemClock clock_;
     Waiting waiting_;
 };
@@ -388,6 +395,9 @@ Result<std::string> NetworkSession::ask_current(const Question& question, Search
             corrects_clock(*answer, connections_[current_].endpoint()))
             continue;
         if (answer->date) ahead_ = ahead_of(*answer->date, clock_.wall());
+        // A refusal without the header may come from a node that does not know the format yet.
+        if (answer->format || (!error && speaks_http(connections_[current_])))
+            format_ = answer->format.value_or(broker::format_19);
         if (error && may_pass(*error)) return tl::unexpected(*error);
         return std::move(answer->body);
     }
@@ -396,6 +406,8 @@ Result<std::string> NetworkSession::ask_current(const Question& question, Search
 /// One round: the endpoint that worked last, then the others if they may do better.
 Result<std::string> NetworkSession::ask_each(const Question& question, Search& search) {
     search = {std::move(search.lost), round()};
+    if (question.needs_http)
+        std::erase_if(search.untried, [this](auto at) { return !speaks_http(connections_[at]); });
     std::optional<Error> best;
     while (!search.untried.empty() && !is_over(question.end)) {
         current_ = search.untried.front();
@@ -617,16 +629,13 @@ Result<std::unique_ptr<Pipeline>> NetworkSession::pipeline(Calls calls) const {
 
 Status NetworkSession::ready() {
     Status why_not = fail(Code::timed_out, "the time was up before the broker was asked");
-    const auto has_pages = [](const Connection& connection) {
-        return connection.endpoint().speaks == net::Speaks::http;
-    };
-    const bool has_any = std::ranges::any_of(connections_, has_pages);
+    const bool has_any = std::ranges::any_of(connections_, speaks_http);
     auto order = round();  // An endpoint that is overtaken gets a second turn, without rivals.
     for (std::size_t turn = 0; turn < order.size() && !is_over(options_.deadline); ++turn) {
         const auto left = order.size() - turn;
         current_ = order[turn];
         auto& connection = connections_[current_];
-        if (has_any && !has_pages(connection)) {
+        if (has_any && !speaks_http(connection)) {
             turn_to_next();
             continue;
         }
@@ -649,6 +658,20 @@ Status NetworkSession::ready() {
         turn_to_next();
     }
     return late(std::move(why_not), options_.deadline);
+}
+
+Result<broker::FormatVersion> NetworkSession::format() {
+    if (format_) return *format_;
+    if (std::ranges::none_of(connections_, speaks_http))
+        return fail(Code::invalid,
+                    "only answers over HTTP state the broker's format, which this needs; add the "
+                    "broker's https:// endpoint, after a comma");
+    const auth::Parameters parameters{{"skipFaults", "true"}};
+    Question question{"DescribeNode", parameters, Repeat::elsewhere, options_.deadline};
+    question.needs_http = true;
+    const auto answer = CMQ_TRY(answer_to(question));
+    if (!format_) CMQ_TRY(decode_done(answer));
+    return format_.value_or(broker::format_19);
 }
 
 }  // namespace cmq::client

@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/format_version.h"
 #include "base/clock.h"
 #include "base/result.h"
 #include "client/endpoint.h"
@@ -70,6 +71,8 @@ public:
 
     /// Whether the broker can acknowledge a durable send. errors  unavailable: it cannot.
     virtual Status ready() = 0;
+    /// As Client::format.
+    virtual Result<broker::FormatVersion> format() = 0;
     /// The broker's clock, by the last answer that had a date; ours until then. Whole seconds.
     virtual Stamp broker_time() const = 0;
     /// Ends a receive or `ready` with unknown_outcome, and a search for a leader; requests that

@@ -17,6 +17,7 @@ using support::FakeBroker;
 namespace {
 
 constexpr auto* done = R"({"code":0,"message":"","requestId":"1"})";
+constexpr auto* forbidden = R"({"code":4000,"message":"(10461)no cam authentication"})";
 constexpr auto* no_leader = R"({"code":6000,"message":"(10092)no leader, try again"})";
 
 Client connect(const std::string& endpoints) {
@@ -337,6 +338,57 @@ TEST_SUITE("unit/client") {
         CHECK(received.get().error().code == Code::unknown_outcome);
         CHECK(other.requests().empty());
         test_is_over.set_value();
+    }
+
+    TEST_CASE("the latest answer tells the format in force, without a request of its own") {
+        FakeBroker fake;
+        fake.on("DeleteQueue", [](const auto&) { return done; });
+        auto client = connect(fake.url());
+        REQUIRE(client.delete_queue("q"));
+        CHECK(client.format() == broker::format_19);
+        CHECK(client.require_format(broker::format_19, "--old"));
+        const auto refused = client.require_format(broker::format_20, "--new");
+        REQUIRE_FALSE(refused);
+        CHECK(refused.error().code == Code::exists);
+        CHECK(refused.error().message.starts_with("--new "));
+
+        fake.set_header("X-Cmq-Format", "20");
+        REQUIRE(client.delete_queue("q"));
+        CHECK(client.format() == broker::format_20);
+        CHECK(client.require_format(broker::format_20, "--new"));
+        CHECK(fake.requests().size() == 2);
+    }
+
+    TEST_CASE("before the first answer, the format costs one request") {
+        FakeBroker fake;
+        auto expected = broker::format_20;
+        auto endpoints = fake.url();
+        fake.on("DescribeNode", [](const auto&) { return done; });
+        SUBCASE("without the header") { expected = broker::format_19; }
+        SUBCASE("with the header") { fake.set_header("X-Cmq-Format", "20"); }
+        SUBCASE("with the header on a refusal") {
+            fake.set_header("X-Cmq-Format", "20");
+            fake.on("DescribeNode", [](const auto&) { return forbidden; });
+        }
+        SUBCASE("an endpoint for TCP is passed over") {
+            fake.set_header("X-Cmq-Format", "20");
+            endpoints = "tcp://127.0.0.1:" + std::to_string(fake.port()) + ',' + fake.url();
+        }
+        auto client = connect(endpoints);
+        CHECK(client.format() == expected);
+        CHECK(client.require_format(expected, "--option"));
+        CHECK(fake.requests().size() == 1);
+    }
+
+    TEST_CASE("a format that no answer tells is an error, and is not taken for 19") {
+        FakeBroker fake;
+        fake.on("DescribeNode", [](const auto&) { return forbidden; });
+        const auto refused = connect(fake.url()).require_format(broker::format_20, "--new");
+        REQUIRE_FALSE(refused);
+        CHECK(refused.error().code == Code::forbidden);
+        const auto over_tcp = connect("tcp://127.0.0.1:" + std::to_string(fake.port())).format();
+        REQUIRE_FALSE(over_tcp);
+        CHECK(over_tcp.error().code == Code::invalid);
     }
 
     TEST_CASE("all queues are read, page by page") {

@@ -181,6 +181,7 @@ public:
     }
     void set_deadline(Steady) override {}
     Status ready() override { return broker_.is_down() ? Status(no_connection()) : Status(); }
+    Result<broker::FormatVersion> format() override { return broker::latest_format; }
     Stamp broker_time() const override { return time_.wall(); }
     void cancel() override { ++cancels_; }
 
