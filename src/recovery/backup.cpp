@@ -317,11 +317,6 @@ struct BackupRun : BackupOptions {
                 "controls the broker; --without-secrets leaves them out");
             return {};
         }
-        if (CMQ_TRY(node::read_secrets_in_use(with.files, places.front())).old_tokens_until >
-            SystemClock().wall())
-            with.notify(
-                "warning: for a day after the upgrade, the backup can be used to make a join "
-                "token");
         for (const auto& place : places) CMQ_TRY(node::remove_secrets(with.files, place));
         return {};
     }

@@ -230,7 +230,7 @@ TEST_SUITE("cluster") {
 
     SCENARIO("a following backup that is silent holds up no new format") {
         namespace broker = cmq::broker;
-        cmq::engine::Formats formats(broker::newest_format(), broker::ledger_format);
+        cmq::engine::Formats formats(broker::newest_format(), broker::oldest_served_format);
         cmq::raft::GroupStatus group;
         group.leader = cmq::NodeId{1};
         broker::NodeEntry row;

@@ -424,30 +424,14 @@ TEST_SUITE("cluster") {
         again.stop();
     }
 
-    SCENARIO("secrets: a join token from before the upgrade admits a node after it") {
-        std::vector<cmq::chaos::Place> places(1);
-        places[0].program = cmq_previous_binary();
-        cmq::chaos::Nodes nodes(places);
-        const auto token = nodes.join_token();
+    SCENARIO("secrets: a node that must derive its root key does not start without the CA's key") {
+        cmq::chaos::Nodes nodes(std::vector<cmq::chaos::Place>(1));
         nodes.stop(0);
-
-        // A first start without the CA's key must not settle on another root key.
         const auto identity = nodes.data(0) / "identity";
-        for (const auto* name : {"secrets.pem", "secrets_in_use"}) fs::remove(identity / name);
-        fs::rename(identity / "ca_key.pem", nodes.directory() / "ca_key.pem");
+        for (const auto* name : {"secrets.pem", "secrets_in_use", "ca_key.pem"})
+            REQUIRE(fs::remove(identity / name));
         const Command local{{.environment = {{"HOME", nodes.directory()}}}};
         CHECK(local.cmq({"serve", "--dev", "--data", nodes.data(0), "--port", "0"}).status != 0);
         CHECK_FALSE(fs::exists(identity / "secrets.pem"));
-        fs::rename(nodes.directory() / "ca_key.pem", identity / "ca_key.pem");
-
-        nodes.place(0).program = cmq_binary();
-        nodes.start(0);
-        const Command admin{{.environment = nodes.environment()}};
-        await("the new format", [&] { return admin.cmq({"key", "show"}).status == 0; });
-        const auto data = nodes.directory() / "late";
-        good(admin.cmq({"cluster", "join", nodes.join_address(), "--token", token, "--data", data,
-                        "--port", "0"}));
-        CHECK(read_file(data / "identity/secrets.pem") ==
-              read_file(nodes.data(0) / "identity/secrets.pem"));
     }
 }

@@ -1,4 +1,4 @@
-// Real processes of two releases: `cmq`, and `cmq_previous`, which knows the formats before topics.
+// Real processes of two releases: `cmq`, and `cmq_previous`, which knows one format less.
 
 #include <doctest/doctest.h>
 
@@ -19,7 +19,8 @@ using namespace std::chrono_literals;
 
 namespace {
 
-const std::uint64_t newest = broker::latest_format.value, older = broker::topic_format.value - 1;
+const std::uint64_t newest = broker::latest_format.value,
+                    older = broker::oldest_served_format.value;
 const auto too_old = "this cluster uses format " + std::to_string(newest) + ", this cmq knows " +
                      std::to_string(older) + ": install the release that runs on the other nodes";
 
@@ -72,22 +73,6 @@ Outcome run_old(const chaos::Nodes& nodes, std::vector<std::string> words) {
     return run(words, nodes.options());
 }
 
-/// Before format 12, a message is not deleted by its id, and is released without its reason.
-void check_single_message_early(const chaos::Nodes& nodes, const std::string& queue) {
-    auto client = client::Client::open(nodes.broker());
-    REQUIRE(client);
-    REQUIRE(client->create_queue(queue, {}));
-    REQUIRE(client->send(queue, std::vector<std::string>{"job"}));
-    const auto first = client->receive(queue, {});
-    REQUIRE(first);
-    const std::vector<client::Selected> selected{{0, first->front().id}};
-    const auto deleted = client->delete_selected(queue, selected);
-    REQUIRE_FALSE(deleted);
-    CHECK(deleted.error().message.ends_with("(11032)"));
-    CHECK(client->release(queue, first->front().handle, {}, {"exit status 3"}));
-    CHECK(client->receive(queue, {}));
-}
-
 const client::Signer tenant{"AKIDtenant", "of all files"};
 
 /// Gives the nodes files that agree about `tenant`, and differ about more keys.
@@ -126,16 +111,6 @@ void check_imported_keys(const chaos::Nodes& nodes) {
     });
 }
 
-/// Only before format 14 did a node refuse a key that was missing from its own file.
-void check_omitted_key(const chaos::Nodes& nodes) {
-    await("doctor and the log name the key", [&] {
-        constexpr auto removed = "key AKIDremoved is not in the file of node 1";
-        const auto findings = nodes.cmq({"doctor"});
-        return findings.out.find(removed) != std::string::npos &&
-               (nodes.log(0) + nodes.log(1) + nodes.log(2)).find(removed) != std::string::npos;
-    });
-}
-
 /// Adds three spares, and gives them the namespace of `tenant`.
 void split_off_tenant(chaos::Nodes& nodes) {
     await("the number of replicas is set", [&] {
@@ -163,10 +138,9 @@ std::string last_release() {
     return std::getenv("CMQ_RELEASE_BINARY");
 }
 
-/// Results need format 16.
 void check_job_result(const chaos::Nodes& nodes, const std::string& queue,
                       const std::string& then = "") {
-    await("the queue's shard has the format", [&] {
+    await("the queue is created", [&] {
         return nodes.cmq({"queue", "create", queue, "--results", "on"}).status == 0;
     });
     Process worker({cmq_binary(), "receive", queue, "--wait", "5m", "--arg", "--", "sh", "-c",
@@ -185,29 +159,17 @@ void check_refused(const Outcome& outcome) {
 }  // namespace
 
 TEST_SUITE("cluster") {
-    SCENARIO("a file is judged through a follower, and as declared from format 19") {
-        auto old = chaos::steady_place();
-        old.program = cmq_previous_binary();
-        old.environment["CMQ_PREVIOUS_FORMAT"] = "18";
-        chaos::Nodes nodes(std::vector(3, old));
-        await("format 18 is in force", [&] { return in_force(nodes) == 18; });
-        const auto shell = [&nodes](const std::string& script) {
-            return nodes
-                .with({{"CMQ_ENDPOINT", nodes.url(nodes.other(nodes.await_leader()), "https")}})
-                .shell(script);
-        };
-        REQUIRE(shell("cmq topic create t && cmq subscribe t s && printf '%2000s\\n' x y | "
-                      "cmq publish t --lines")
-                    .status == 0);
-        const std::string diff =
+    SCENARIO("a file is judged through a follower, by the sizes that it declares") {
+        chaos::Nodes nodes(std::vector(3, chaos::steady_place()));
+        const auto follower =
+            nodes.with({{"CMQ_ENDPOINT", nodes.url(nodes.other(nodes.await_leader()), "https")}});
+        good(
+            follower.shell("cmq topic create t && cmq subscribe t s && printf '%2000s\\n' x y | "
+                           "cmq publish t --lines"));
+        const auto diff = follower.shell(
             "echo '{queues: {q: {max_message_size: 1KiB}}, topics: {t: {subscriptions: "
-            "{s: {to: \"queue:q\", max_messages: 1}}}}}' | cmq apply - --diff";
-        const auto early = shell(diff).out;
-        CHECK_MESSAGE(early.ends_with("! would drop 1 of 2 messages\n"), early);
-        for (chaos::Number node = 0; node < nodes.count(); ++node) replace_program(nodes, node);
-        await("the declared size counts", [&] {
-            return shell(diff).out.find("2 of 2 messages, too large") != std::string::npos;
-        });
+            "{s: {to: \"queue:q\", max_messages: 1}}}}}' | cmq apply - --diff");
+        CHECK_MESSAGE(diff.out.find("2 of 2 messages, too large") != std::string::npos, diff.out);
     }
 
     SCENARIO("three nodes are upgraded one after the other under load; the old program is out") {
@@ -219,15 +181,10 @@ TEST_SUITE("cluster") {
         chaos::Load load(as_tenant(nodes.broker()), chance);
         for (chaos::Number node = 0; node < nodes.count(); ++node) {
             CHECK(in_force(nodes) == older);
-            const auto early = nodes.cmq({"topic", "create", "news"});
-            CHECK_MESSAGE(early.err.find("once all nodes run") != std::string::npos, early.err);
-            CHECK(nodes.cmq({"key", "disable", tenant.secret_id}).status != 0);
-            check_single_message_early(nodes, "early-" + std::to_string(node));
             replace_program(nodes, node);
         }
         await("the newest format is in force", [&] { return in_force(nodes) == newest; });
         check_imported_keys(nodes);
-        check_omitted_key(nodes);
         await("all nodes are said to know it", [&] { return all_know_the_newest(nodes); });
         CHECK(nodes.cmq({"topic", "create", "news"}).status == 0);
         CHECK(nodes.cmq({"subscribe", "news", "all"}).status == 0);
@@ -272,7 +229,7 @@ TEST_SUITE("cluster") {
             replace_program(nodes, node);
             lead_for_a_while(nodes, node);
         }
-        if (before >= 16) check_job_result(nodes, "left-open", "sleep 2 &");
+        check_job_result(nodes, "left-open", "sleep 2 &");
         lead_for_a_while(nodes, 2);
         for (chaos::Number node = 0; node < 2; ++node) replace_program(nodes, node, release);
 
@@ -305,8 +262,6 @@ TEST_SUITE("cluster") {
 
     SCENARIO("the last release is replaced on two shards and a spare under load") {
         const auto release = last_release();
-        skip_if(run({release, "cluster", "--help"}).out.find("add-shard") == std::string::npos,
-                "this release has no shards; run make test-upgrade without RELEASE");
         Shards cluster(7, {}, place_of(release));
         auto& nodes = cluster.nodes();
         cluster.split({"1", "--queue", "far", "--queue", "far-inbox", "--queue", "far-jobs"});

@@ -48,17 +48,14 @@ TEST_SUITE("releases") {
         CHECK(broker.cmq({"queue", "peek", "copy"}).out == "b\nb\n");
     }
 
-    SCENARIO("stored ports keep the layout of the release that may come back") {
+    SCENARIO("the ports that the first release stored stay, and so do those that it lacked") {
         const TemporaryDirectory home;
         const auto file = home.path() / "data/ports";
         const auto first = ports_of_a_start(home.path());
-        CHECK(read_file(file) == port_line(first, {"https", "http", "peer", "tcp", "tcps"}));
-
         std::ofstream(file) << port_line(first, {"https", "http", "peer"});  // as 7916b5e4 does
-        const auto second = ports_of_a_start(home.path());
-        CHECK(read_file(file) == port_line(second, {"https", "http", "peer"}));
-        const auto third = ports_of_a_start(home.path());
-        CHECK(port_line(third, {"tcp", "tcps"}) == port_line(second, {"tcp", "tcps"}));
+        std::ofstream(home.path() / "data/tcp_ports") << port_line(first, {"tcp", "tcps"});
+        (void)ports_of_a_start(home.path());
+        CHECK(read_file(file) == port_line(first, {"https", "http", "peer", "tcp", "tcps"}));
     }
 
     SCENARIO("after a first start that fails, the previous release still opens the directory") {

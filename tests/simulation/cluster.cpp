@@ -51,11 +51,9 @@ Cluster::Cluster(std::uint64_t seed, Options options)
     support::Disk::seed_sqlite(static_cast<int>(seed & 0x7fffffff));
     draw_rates();
     customers_ = std::make_unique<Customers>(
-        seed + 1, clock_, coverage_,
-        [this](engine::Request request, engine::Continuation done) {
+        seed + 1, clock_, coverage_, [this](engine::Request request, engine::Continuation done) {
             ask(std::move(request), std::move(done));
-        },
-        options_.newest);
+        });
     next_act_ = next_second_ = clock_.ticks;
     mend_at_ = clock_right_at_ = Steady::max();
     add_node(founder, std::string(broker::node_key_bytes, 'f'), {});

@@ -12,34 +12,31 @@ constexpr std::chrono::seconds patience{15};
 }  // namespace
 
 Customers::Customers(std::uint64_t seed, const VirtualClock& clock, Coverage& coverage, Ask ask,
-                     broker::FormatVersion newest)
+                     bool has_shards)
     : chance_(seed), clock_(clock), began_(clock.ticks), coverage_(coverage), ask_(std::move(ask)) {
-    const bool has_all = newest >= broker::topic_format;
-    const bool has_sqs = newest >= broker::amazon_format && seed % 3 == 0;
+    const bool has_sqs = seed % 3 == 0;
     const Shop::Kind kinds[] = {{.queue = "orders"},
                                 {.queue = "reminders", .delays = true},
                                 {.queue = "ledger", .rewinds = true},
                                 {.queue = "scrap", .purges = true},
-                                {.queue = "news", .is_fed = has_all}};
+                                {.queue = "news", .is_fed = true}};
     for (auto kind : kinds) {
         seed += 7;
         // Each kind has priorities and fairness in every other run.
-        kind.is_ranked = newest >= broker::jobs_format && seed % 2 == 0;
+        kind.is_ranked = seed % 2 == 0;
         kind.has_sqs = has_sqs;
         shops_.emplace_back(std::move(kind), seed, *this);
     }
     for (const auto name : {"spring", "summer", "autumn"}) clerks_.emplace_back(name, *this);
-    if (!has_all) return;
     lines_.emplace_back(Line::Kind{"repairs", {}, has_sqs}, seed += 7, *this);
     lines_.emplace_back(Line::Kind{"claims", "disputes", has_sqs}, seed += 7, *this);
     timetables_.emplace_back("rounds", seed += 7, *this);
-    if (newest >= broker::ledger_format)
-        metered_.emplace(seed + 11, *this, newest >= broker::successor_format);
-    if (newest >= broker::ledger_format)
-        jobs_.emplace(seed + 13, *this, newest >= broker::successor_format && seed % 4 >= 2);
-    if (newest >= broker::outcome_format) batch_.emplace(seed + 17, *this);
     webhook_.emplace(seed + 3, *this);
-    if (newest >= broker::tenant_format) small_tenant_.emplace(seed + 5, *this);
+    if (has_shards) return;  // Only the real router merges the usage of quotas.
+    metered_.emplace(seed + 11, *this);
+    jobs_.emplace(seed + 13, *this, seed % 4 >= 2);
+    batch_.emplace(seed + 17, *this);
+    small_tenant_.emplace(seed + 5, *this);
 }
 
 Moment Customers::now() const { return std::chrono::duration_cast<Moment>(clock_.ticks - began_); }
@@ -89,8 +86,8 @@ bool Customers::is_open() const {
 
 void Customers::act() {
     if (draw(8) == 0) return clerks_[draw(clerks_.size())].act();
-    if (!lines_.empty() && draw(5) == 0) return lines_[draw(lines_.size())].act();
-    if (!timetables_.empty() && draw(16) == 0) return timetables_.front().act();
+    if (draw(5) == 0) return lines_[draw(lines_.size())].act();
+    if (draw(16) == 0) return timetables_.front().act();
     if (metered_ && draw(24) == 0) return metered_->act();
     if (jobs_ && draw(24) == 0) return jobs_->act();
     if (batch_ && draw(48) == 0) return batch_->act();

@@ -21,7 +21,7 @@ public:
     /// Puts a request to a node. The continuation may be forgotten: then no answer comes.
     using Ask = std::function<void(engine::Request, engine::Continuation)>;
     Customers(std::uint64_t seed, const VirtualClock& clock, Coverage& coverage, Ask ask,
-              broker::FormatVersion newest);  // that the nodes know
+              bool has_shards = false);
 
     void act();                       // somebody does something
     void give_up();                   // on calls that are too old

@@ -17,12 +17,8 @@ constexpr broker::Namespace customer{1};
 
 /// Three nodes under load, with a queue for transactions that is in every checkpoint.
 struct Replicas : Cluster {
-    explicit Replicas(broker::Planted planted,
-                      broker::FormatVersion release = broker::latest_format)
-        : Cluster(1, {.troubles = false,
-                      .forgets = true,
-                      .planted = {.broker = planted},
-                      .newest = release}) {
+    explicit Replicas(broker::Planted planted)
+        : Cluster(1, {.troubles = false, .forgets = true, .planted = {.broker = planted}}) {
         REQUIRE(grow());
         const broker::CreateQueue create{"payments", {.max_queries = 2}};
         ask(leader_number(), engine::request_of({customer, create}, {}),
@@ -99,19 +95,5 @@ TEST_SUITE("simulation") {
         replicas.restart(replicas.follower());
         replicas.live(15s);
         CHECK(replicas.problem().value_or("").find("digests differ") != std::string::npos);
-    }
-
-    SCENARIO("limits that were lost before an upgrade are repaired without an alarm") {
-        Replicas replicas(broker::Planted::lost_limit, {broker::digest_format.value - 1});
-        for (const std::size_t number : {1, 2, 3}) {
-            replicas.install(number, broker::latest_format);
-            replicas.restart(number);
-            CHECK(replicas.max_queries(number) == 0);
-            replicas.live(3s);
-        }
-        CHECK(replicas.all_match());
-        for (const std::size_t number : {1, 2, 3})
-            CHECK(replicas.max_queries(number) == broker::max_queries.usual);
-        replicas.end_well();
     }
 }

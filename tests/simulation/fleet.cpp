@@ -20,8 +20,6 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr std::uint64_t plenty_of_disk = std::uint64_t{1} << 40U;
-/// Customers of this format have no tenant with a quota, whose usage is merged by the real router.
-constexpr broker::FormatVersion fleet_customers_format = broker::amazon_format;
 
 broker::NodeEntry fleet_entry(NodeId id, const std::string& name, const std::string& zone) {
     auto key = name;
@@ -60,8 +58,8 @@ bool is_passing_refusal(const broker::Outcome& outcome) {
     using enum broker::Reason;
     if (outcome) return false;
     const auto reason = outcome.error().reason;
-    return reason == not_leader || reason == unknown_outcome || reason == format_too_old ||
-           reason == change_under_way || reason == node_missing || reason == copies_missing;
+    return reason == not_leader || reason == unknown_outcome || reason == change_under_way ||
+           reason == node_missing || reason == copies_missing;
 }
 
 }  // namespace
@@ -77,8 +75,7 @@ Fleet::Fleet(std::uint64_t seed, Options options)
         if (const auto number = any_node(); number != 0)
             ask(number, std::move(request), std::move(done));
     };
-    customers_ =
-        std::make_unique<Customers>(seed + 1, clock_, coverage_, ask_any, fleet_customers_format);
+    customers_ = std::make_unique<Customers>(seed + 1, clock_, coverage_, ask_any, true);
     add_node(fleet_entry(broker::node_id(1, 1), "first", zone_in_turn(0, options_.zones)));
     settings(1).first.voters = {id(1)};
     start(1);

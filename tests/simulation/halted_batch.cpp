@@ -59,7 +59,7 @@ void HaltedBatch::on_answer(const broker::Answer& answer) {
         is_in_doubt_ = true;
     } else if (!answer.outcome) {
         const auto reason = answer.outcome.error().reason;
-        if (reason == not_leader || reason == disk_low || reason == format_too_old) return;
+        if (reason == not_leader || reason == disk_low) return;
         is_in_doubt_ = reason != no_message || !step.may_find_nothing;
     } else if (step.is_right && !step.is_right(*answer.outcome)) {
         problem_ = jobs_ + ": a wrong answer to " + step.what;
@@ -172,7 +172,7 @@ void HaltedBatch::plan_withholding() {
     steps_.push_back({"a list of workers", list, [this](const broker::Reply& reply) {
                           was_peer_busy_ = lists_busy_peer(reply);
                           was_withheld_ = true;
-                          return std::get<broker::ConsumerList>(reply).tracks_workers;
+                          return true;
                       }});
     command("a receive", broker::Receive{.queue = jobs_, .worker = {{1}}},
             [this](const broker::Reply&) {

@@ -145,9 +145,7 @@ private:
         const broker::Query query{broker::Namespace{1}, broker::ReadTicket{queue, name, read_}};
         call(Operation::describe_queue, engine::Look{query, {}},
              [this](const broker::Answer& answer) {
-                 if (!answer.outcome && !says(answer, broker::Reason::ticket_missing) &&
-                     !says(answer, broker::Reason::format_too_old))
-                     return;
+                 if (!answer.outcome && !says(answer, broker::Reason::ticket_missing)) return;
                  const auto page =
                      answer.outcome ? std::get<broker::Peeked>(*answer.outcome) : broker::Peeked{};
                  for (std::size_t at = 0; at < page.items.size(); at += 2) {

@@ -38,7 +38,7 @@ void KeyHolder::act() {
     const auto chosen = draw(64);
     const auto node = chosen < 12 ? cluster_.leader_number() : 1 + draw(cluster_.count());
     if (node == 0 || !cluster_.is_up(node)) return;
-    if (cluster_.machine(node).tenants().as_of == LogIndex{}) return;  // an older format
+    if (cluster_.machine(node).tenants().as_of == LogIndex{}) return;  // it has no keys yet
     if (chosen >= 8) return use(node);
     if (chosen == 7) return declare(node);
     if (chosen == 6 && !keys_.empty())

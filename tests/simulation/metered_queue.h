@@ -17,8 +17,7 @@ namespace cmq::simulation {
 
 class MeteredQueue {
 public:
-    MeteredQueue(std::uint64_t seed, Counter& counter, bool edits)
-        : counter_(counter), chance_(seed), edits_(edits) {}
+    MeteredQueue(std::uint64_t seed, Counter& counter) : counter_(counter), chance_(seed) {}
 
     void act() {
         if (is_waiting_ || draining_since_) return;
@@ -27,7 +26,7 @@ public:
         if (chosen < 1) return pause_for(broker::forever);
         if (chosen < 4) return pause_for(chosen == 1 ? 1 : 0);
         if (chosen < 7) return look();
-        if (chosen < 10 && edits_) return peek_and_edit();
+        if (chosen < 10) return peek_and_edit();
         if (chosen < 16) return receive();
         call(Operation::send_batch, request_of(broker::Send{name, 0, {}, {"a", "b", "c"}}));
     }
@@ -142,7 +141,6 @@ private:
 
     Counter& counter_;
     std::mt19937_64 chance_;
-    bool edits_;
     std::map<std::uint64_t, std::string> edited_;  // acknowledged bodies, by id
     bool is_waiting_ = false, exists_ = false, is_purged_ = false;
     bool is_paused_ = false;   // for certain

@@ -3,8 +3,9 @@
 // A cluster has one version in force, which is part of the state. It covers the log entries with
 // their commands, the rows of the state and so its snapshots, and the messages between nodes. It
 // only rises, by a command, once every node is known to support the next version
-// (engine/core/formats.h): so nodes of two releases run together during an upgrade. The version is
-// the first byte of an entry and of the state's row, and stands at the head of each message
+// (engine/core/formats.h): so nodes of two releases run together during an upgrade. A state below
+// `oldest_served_format` rises at once, before any client is served. The version is the first byte
+// of an entry and of the state's row, and stands at the head of each message
 // (engine/core/journal_watch.h). Files that only one node reads, such as its log segments, have
 // versions of their own.
 //

@@ -419,7 +419,8 @@ void Engine::set_self(broker::NodeEntry self, broker::DirectoryView known) {
 
 broker::FormatVersion Engine::format() const {
     const std::lock_guard lock(parts_->figures_mutex);
-    return std::max(parts_->figures.group.format, parts_->figures.assumed_format);
+    return std::max({parts_->figures.group.format, parts_->figures.assumed_format,
+                     broker::oldest_served_format});
 }
 
 void Engine::assume(broker::FormatVersion in_force, const std::string& cluster_secret) {

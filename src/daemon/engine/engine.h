@@ -115,8 +115,9 @@ public:
     /// Sets this node's row in the directory, once it is known: how others find and know it.
     /// `known` is the directory that this node remembers.
     void set_self(broker::NodeEntry self, broker::DirectoryView known = {});
-    broker::FormatVersion format() const;  // in force
-    std::string secret() const;            // of the cluster; empty until the state has it
+    /// Returns the format in force, but at least the oldest in which requests are served.
+    broker::FormatVersion format() const;
+    std::string secret() const;  // of the cluster; empty until the state has it
     /// Has those two return what the node's copy of the directory says: the state of a spare is
     /// empty. A format that is too new is fatal.
     void assume(broker::FormatVersion in_force, const std::string& cluster_secret);

@@ -70,6 +70,16 @@ struct Overloaded : Cases... {
 template <class... Cases>
 Overloaded(Cases...) -> Overloaded<Cases...>;
 
+/// Whether a shard needs `request` to adopt the format of its cluster (engine/core/formats.h).
+bool serves_adoption(const Request& request) {
+    if (const auto* asked = std::get_if<ClusterRequest>(&request))
+        return holds<broker::DescribeShard>(*asked);
+    const auto* proposal = std::get_if<Proposal>(&request);
+    if (!proposal) return false;
+    const auto command = broker::decode(proposal->command);
+    return command && holds<broker::AdoptDirectory>(command->action);
+}
+
 /// Collects the track of a message from all replicas, which answer on any thread. `done` is called
 /// when no more answers can come, so also when this group ends first.
 class Gathering {
@@ -287,8 +297,10 @@ void Group::remember(const raft::Entry& entry) {
 void Group::submit(Submit&& event) {
     if (auto* poll = std::get_if<Poll>(&event.request); poll && !poll->asked)
         poll->asked = context_.now();
-    const bool is_served = commands_.is_open() && !commands_.holds_any() && !context_.stops;
-    is_served ? serve(std::move(event)) : commands_.hold(std::move(event));
+    const bool is_served = context_.has_working_format()
+                               ? commands_.is_open() && !commands_.holds_any()
+                               : consensus_.leads() && serves_adoption(event.request);
+    is_served && !context_.stops ? serve(std::move(event)) : commands_.hold(std::move(event));
 }
 
 /// A leader that serves has applied all earlier changes of keys. The node that admitted the request
@@ -500,7 +512,6 @@ Tidy Group::tidy_after_flush(const WriteBehind::Mark& mark) const {
         .durable_applied = context_.applied.index,
         .live = {context_.applied.index.value / live_stripe + 1, context_.state.stripes().counts()},
         .needed_after = snapshots_.needed_after()};
-    tidy.thins = context_.formats.in_force() >= broker::remainder_format;
     if (mark.is_disk_full) return tidy;
     const bool feeds = !consensus_.raft().configuration().incoming.empty();
     if (feeds || !consensus_.others().empty())

@@ -76,8 +76,7 @@ private:
 /// The state must know the client's key, which may be in a file that is just being declared.
 void KeyCalls::serve(cluster::Call call, engine::Continuation done) const {
     auto secret = add_secret(call);
-    if (router_.format() >= broker::successor_format)
-        add_revoked_digest(call, *keys_.keyring().table());
+    add_revoked_digest(call, *keys_.keyring().table());
     const engine::Continuation answered = [*this, secret = std::move(secret), client = call.client,
                                            deleted = namespace_to_delete(call),
                                            done = std::move(done)](broker::Answer heard) {

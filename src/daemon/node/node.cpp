@@ -98,7 +98,7 @@ std::vector<std::filesystem::path> identity_files(const Options& options, bool h
     return names;
 }
 
-/// A new log begins in the oldest format, which lacks most settings of --queue and --seed. If a
+/// Requests of --queue and --seed may need the newest format, which a new log rises to. If a
 /// failing disk keeps the format from rising, the requests that follow report that.
 void await_newest_format(const engine::Engine& engine, const Clock& clock) {
     const auto end = clock.steady() + std::chrono::seconds{10};
@@ -389,7 +389,8 @@ bool Node::responds(std::chrono::microseconds patience) const {
 
 Status Node::create_queue(const std::string& name) {
     const auto& keys = parts_->options.keys;
-    const auto create = [&](const broker::AttributeChanges& attributes) {
+    const broker::AttributeChanges attributes{.rewind = broker::usual_rewind, .sqs_sizes = true};
+    const auto create = [&] {
         const broker::Command command{keys.empty() ? broker::Namespace{1} : keys.front().space,
                                       broker::CreateQueue{name, attributes}};
         const auto heard = std::make_shared<std::promise<broker::Answer>>();
@@ -399,18 +400,14 @@ Status Node::create_queue(const std::string& name) {
             [heard](const broker::Answer& one) { heard->set_value(one); }));
         return answer.get();
     };
-    broker::AttributeChanges wanted{.rewind = broker::usual_rewind, .sqs_sizes = true};
-    auto made = create(wanted);
+    auto made = create();
     // A node that has just joined or restarted has yet to hear from the leader.
     const auto end = parts_->clock.steady() + std::chrono::seconds{10};
-    for (; !made.outcome && parts_->clock.steady() < end; made = create(wanted)) {
+    for (; !made.outcome && parts_->clock.steady() < end; made = create()) {
         const auto reason = made.outcome.error().reason;
-        if (reason == broker::Reason::format_too_old && wanted.sqs_sizes.has_value())
-            wanted.sqs_sizes.reset();
-        else if (reason == broker::Reason::not_leader || reason == broker::Reason::unknown_outcome)
-            ::poll(nullptr, 0, static_cast<int>(glance.count()));
-        else
+        if (reason != broker::Reason::not_leader && reason != broker::Reason::unknown_outcome)
             break;
+        ::poll(nullptr, 0, static_cast<int>(glance.count()));
     }
     if (made.outcome || made.outcome.error().reason == broker::Reason::queue_exists) return {};
     const bool is_name = made.outcome.error().reason == broker::Reason::queue_name_format;

@@ -45,8 +45,7 @@ public:
         std::string lacks_room;     // why it waits for free disk space; empty: it does not
     };
     Copied copied() const;
-    /// Whether the leader has answered the report of this node's file of keys, or the format in
-    /// force needs none. Ask only once the node has caught up: it may still replay an older format.
+    /// Whether the leader has answered the report of this node's file of keys.
     bool has_declared_keys() const;
 
     // For the backup of a cluster with shards. errors  unavailable: the shard's leader has refused,

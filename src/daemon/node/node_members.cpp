@@ -277,7 +277,7 @@ Result<cluster::ClusterSecrets> Node::Parts::household() {
     if (secret.empty()) return fail(Code::unavailable, "no leader yet, try again");
     const auto issuer = CMQ_TRY(secrets.authority());
     cluster::ClusterSecrets house{identity.cluster, issuer, keys->declared(), secret};
-    house.token_secrets = secrets.token_secrets(engine->format(), secret);
+    house.token_secrets = secrets.token_secrets();
     if (house.token_secrets.empty())
         return fail(Code::unavailable, "this node lacks the new cluster secrets; try another node");
     for (const auto& generation : secrets.in_force())

@@ -107,8 +107,7 @@ void Recurring::report(const broker::ScheduleView& schedule, const Result<Stamp>
     const auto failure = next ? "" : std::string(api::plan_failure) + next.error().message;
     const bool has_changed =
         next ? api::is_plan_failure(schedule.failure) : schedule.failure != failure;
-    if (has_changed && engine_.format() >= broker::content_format)
-        tell({schedule.id, schedule.next, schedule.next, {}, failure});
+    if (has_changed) tell({schedule.id, schedule.next, schedule.next, {}, failure});
 }
 
 /// Charges a run to its namespace, or returns why it must wait.

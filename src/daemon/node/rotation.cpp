@@ -95,8 +95,6 @@ void Rotation::stop() {
 }
 
 void Rotation::ask(broker::RotateSecrets wish, engine::Continuation done) {
-    if (ports_.engine.format() < broker::tenant_format)
-        return done({tl::unexpected(broker::Refusal{broker::Reason::format_too_old, {}}), {}});
     std::unique_lock lock(mutex_);
     if (has_stopped_) {
         lock.unlock();
@@ -153,8 +151,7 @@ void Rotation::work(const std::stop_token& stop) {
 
 /// `ticks` is 0 if the thread was woken. An idle node does not ask its engine.
 void Rotation::tend(unsigned ticks) {
-    const auto format = ports_.engine.format();
-    auto done = ports_.secrets.note_format(format);
+    auto done = ports_.secrets.note_active_key();
     const auto then = [&done](const Status& next) {
         if (done) done = next;
     };
@@ -164,7 +161,7 @@ void Rotation::tend(unsigned ticks) {
         if (!changed) then(tl::unexpected(changed.error()));
     }
     if (ticks == 0 || is_changed_ || present_step() != followed_) then(follow());
-    if (!ports_.engine.leads() || format < broker::tenant_format) {
+    if (!ports_.engine.leads()) {
         sweep_at_ = sweeps_ = 0;
     } else if (ticks > sweep_at_) {
         then(reseal());

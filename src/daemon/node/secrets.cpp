@@ -16,7 +16,6 @@ namespace fs = std::filesystem;
 
 constexpr std::string_view fingerprint_key_purpose = "fingerprint key";
 constexpr std::string_view previous_key_purpose = "previous root key";
-constexpr std::chrono::hours token_lifetime_max{24};
 
 /// The Base64 of a PEM key, whatever line ends its file has.
 std::string key_material(const std::string& pem) {
@@ -67,21 +66,18 @@ Status Secrets::open(const cluster::Identity& identity) {
                 return fail(Code::invalid, "the root key needs the cluster's CA and its key: " +
                                                checked.error().message);
         }
-        found.generations = {first_generation(identity, found.in_use)};
+        found.generations = {first_generation(identity)};
         const auto file = secrets_in_use_file(options_.data);
         CMQ_TRY(replace_if_different(files_, file, in_use_text(found.in_use)));
     }
     return store(std::move(found));
 }
 
-Generation Secrets::first_generation(const cluster::Identity& identity,
-                                     SecretsInUse& in_use) const {
-    const bool founds = identity.is_new && identity.node == cluster::founder &&
-                        broker::newest_format() >= broker::tenant_format;
+Generation Secrets::first_generation(const cluster::Identity& identity) const {
+    const bool founds = identity.is_new && identity.node == cluster::founder;
     if (founds) return {{}, random_bytes(auth::root_key_bytes)};
     const auto material = key_material(authority().value_or(net::Identity{}).key);
     if (material.empty()) return {{}, random_bytes(auth::root_key_bytes)};  // so it has no peers
-    in_use.old_tokens_until = Stamp::max();
     return {{}, auth::derive_key(material, "root key of " + identity.cluster)};
 }
 
@@ -154,19 +150,10 @@ Generations Secrets::in_force() const {
     return {held_->generations.rbegin(), held_->generations.rend()};
 }
 
-std::vector<std::string> Secrets::token_secrets(broker::FormatVersion format,
-                                                const std::string& cluster_secret) const {
-    const auto present = held();
-    const auto generations = in_force();
+std::vector<std::string> Secrets::token_secrets() const {
     std::vector<std::string> secrets;
-    for (const auto& generation : generations) secrets.push_back(token_secret_of(generation));
+    for (const auto& generation : in_force()) secrets.push_back(token_secret_of(generation));
     std::ranges::reverse(secrets);  // other nodes may not have read the newest yet
-    const bool is_unrotated = !generations.empty() && !present->in_use.has_rotated() &&
-                              generations.back().id() == present->generations.front().id();
-    if (format < broker::tenant_format)
-        secrets.insert(secrets.begin(), cluster_secret);
-    else if (is_unrotated && clock_.wall() < present->in_use.old_tokens_until)
-        secrets.push_back(cluster_secret);
     return secrets;
 }
 
@@ -241,14 +228,11 @@ Result<bool> Secrets::follow(const broker::RotationState& rotation) {
     return true;
 }
 
-Status Secrets::note_format(broker::FormatVersion format) {
+Status Secrets::note_active_key() {
     const auto present = held();
-    const bool takes_old_tokens = present->in_use.old_tokens_until == Stamp::max();
-    if (format < broker::tenant_format || (!takes_old_tokens && !present->in_use.active.empty()))
-        return {};
+    if (!present->in_use.active.empty()) return {};
     auto changed = *present;
     changed.in_use.active = changed.active().id();
-    if (takes_old_tokens) changed.in_use.old_tokens_until = clock_.wall() + token_lifetime_max;
     return store(std::move(changed));
 }
 

@@ -11,7 +11,6 @@
 #include <string>
 #include <vector>
 
-#include "api/format_version.h"
 #include "auth/root_keys.h"
 #include "base/clock.h"
 #include "base/result.h"
@@ -25,7 +24,7 @@
 namespace cmq::node {
 
 /// The cluster secrets (CA and root keys) of a running node. Any thread may read them. Only one
-/// thread at a time may call `reread`, `accept`, `follow` and `note_format`.
+/// thread at a time may call `reread`, `accept`, `follow` and `note_active_key`.
 class Secrets {
 public:
     Secrets(store::Files& files, const Options& options, const Clock& clock)
@@ -52,9 +51,7 @@ public:
     /// newest first. During a rotation it returns only the new version, or none if that is missing.
     Generations in_force() const;
     /// Returns the secrets that a valid join token may be signed with; the first signs new tokens.
-    /// `cluster_secret` is the replicated secret with which formats before version 14 sign tokens.
-    std::vector<std::string> token_secrets(broker::FormatVersion format,
-                                           const std::string& cluster_secret) const;
+    std::vector<std::string> token_secrets() const;
     HeldSecrets for_new_member() const;  // returns the secrets to send to a joining node
     /// Returns the built-in admin key's secret; empty if this node lacks a rotation's new secrets.
     std::string owner_secret() const;
@@ -64,12 +61,11 @@ public:
     Result<bool> accept(const Generation& next);
     /// Activates or retires secrets as `rotation` advances. Returns whether the secrets changed.
     Result<bool> follow(const broker::RotationState& rotation);
-    /// From format version 14 on, saves the id of the active encryption key, so that a missing key
-    /// is detected at start-up. Also sets an expiry for join tokens issued in older formats.
-    Status note_format(broker::FormatVersion format);
+    /// Saves the id of the active encryption key, so that a missing key is detected at start-up.
+    Status note_active_key();
 
 private:
-    Generation first_generation(const cluster::Identity& identity, SecretsInUse& in_use) const;
+    Generation first_generation(const cluster::Identity& identity) const;
     Result<net::Identity> listener_authority(const HeldSecrets& secrets) const;
     Status store(HeldSecrets next);
     Status update_certificates(HeldSecrets& next) const;

@@ -226,9 +226,9 @@ TEST_SUITE("unit/cluster") {
         CHECK(around.count_proposed<broker::SetNode>() == 1);
     }
 
-    SCENARIO("the format rises only when the spares know it, too, and never from 15 to 16") {
+    SCENARIO("the format rises only when the spares know it, too") {
         auto copy = copy_at(7);
-        copy.head.format = broker::shard_format;
+        copy.head.format = broker::oldest_served_format;
         Noted around(1);
         ShardAgent agent(around, nullptr);
         lead(around, agent, copy);
@@ -237,8 +237,7 @@ TEST_SUITE("unit/cluster") {
         };
         report(2, broker::newest_format());
         report(3, broker::newest_format());
-        report(4, broker::shard_format);
-        report(4, broker::ledger_format);
+        report(4, broker::oldest_served_format);
         CHECK(around.count_proposed<broker::RaiseFormat>() == 0);
         report(4, broker::newest_format());
         CHECK(around.count_proposed<broker::RaiseFormat>() == 1);

@@ -16,7 +16,9 @@ constexpr raft::NodeId two{2}, three{3};
 
 /// Node 1 leads, and node 2 has all that it writes.
 struct Leader : World {
-    Leader() : World(broker::newest_format(), {{1}, two, three}) { lead(); }
+    explicit Leader(bool at_once = true) : World(broker::newest_format(), {{1}, two, three}) {
+        if (at_once) lead();
+    }
 
     void lead() {
         clock.pass(1s);
@@ -51,8 +53,6 @@ struct Leader : World {
 
 /// A leader that cannot read one entry, and cannot reach the nodes that have it.
 struct AwayBody : Leader {
-    AwayBody() { write(broker::RaiseFormat{broker::newest_format(), {}}); }
-
     raft::Entry write(const broker::Action& action, broker::Namespace space = {1}) {
         group.handle(Submit{{++tickets},
                             request_of({space, action}, {}),
@@ -88,8 +88,9 @@ struct AwayBody : Leader {
 };
 
 raft::Entry entry_behind(const raft::Entry& last, std::uint64_t term,
-                         const std::vector<broker::Action>& actions) {
-    EntryWriter writer(Stamp{}, broker::newest_format());
+                         const std::vector<broker::Action>& actions,
+                         broker::FormatVersion format = broker::oldest_served_format) {
+    EntryWriter writer(Stamp{}, format);
     for (const auto& action : actions) {
         std::string command;
         broker::encode(broker::Command{broker::Namespace{1}, action}, command);
@@ -104,9 +105,102 @@ raft::Entry entry_behind(const raft::Entry& last, std::uint64_t term,
     return entry;
 }
 
+/// Node 1 has an entry of an old release in its log, and has not applied it. Node 3 stays down.
+struct Upgraded : Leader {
+    Upgraded(broker::FormatVersion format, std::vector<broker::Action> actions) : Leader(false) {
+        const auto secret = options().secret;
+        actions.insert(actions.begin(),
+                       {broker::FoundCluster{secret}, broker::RaiseFormat{format, {}}});
+        hear(two, 1, raft::Append{{}, {}, {entry_behind({}, 1, actions, format)}, {}, 0});
+        settle();
+        REQUIRE(disk.size() == 1);
+        REQUIRE(state.format() == broker::oldest_format);
+    }
+    /// Returns the commands of the entries that this node has written as the leader.
+    std::vector<std::vector<broker::Command>> written() const {
+        std::vector<std::vector<broker::Command>> entries;
+        for (const auto& entry : disk) {
+            if (entry.term == raft::Term{1} || entry.kind != raft::Kind::command) continue;
+            auto& commands = entries.emplace_back();
+            const auto view = read_entry(*entry.payload, newest).value();
+            for (const auto bytes : view.commands)
+                commands.push_back(broker::decode(bytes).value());
+        }
+        return entries;
+    }
+};
+
 }  // namespace
 
 TEST_SUITE("unit/engine") {
+    SCENARIO("a leader raises an old format in its first entry, without the node that is down") {
+        const auto founder = broker::node_id(1, 1), added = broker::node_id(2, 1);
+        Upgraded leader(broker::outcome_format, {broker::SetNode{founder, "a:1", "https://a:2", ""},
+                                                 broker::AddNode{"0123456789abcdef",
+                                                                 stamp_of(1'000),
+                                                                 "b:1",
+                                                                 "https://b:2",
+                                                                 "",
+                                                                 {},
+                                                                 broker::outcome_format}});
+        leader.clock.pass(900ms);
+        const auto created = leader.put(broker::CreateQueue{"orders", {}});
+        leader.lead();
+        CHECK(leader.answer(created).outcome);
+        CHECK(leader.state.format() == broker::oldest_served_format);
+        const auto first = leader.written().at(0);
+        REQUIRE(first.size() == 1);
+        const auto& raise = std::get<broker::RaiseFormat>(first.front().action);
+        CHECK(raise.to == broker::oldest_served_format);
+        CHECK(raise.heard == std::vector{founder, added});
+    }
+
+    SCENARIO("another shard in an old format serves only once it has adopted the directory") {
+        Upgraded leader(broker::shard_format, {broker::BecomeShard{ShardId{2}}});
+        leader.lead();
+        const auto early = leader.put(broker::CreateQueue{"orders", {}});
+        leader.live(10s);
+        CHECK(leader.refused(early) == broker::Reason::not_leader);
+        CHECK(leader.written().empty());
+
+        broker::AdoptDirectory adoption;
+        adoption.change.head = {LogIndex{9}, broker::oldest_served_format, leader.options().secret};
+        adoption.change.head.layout.settings.replicas = 3;
+        const auto adopted = leader.put(adoption);
+        leader.live(1s);
+        CHECK(leader.answer(adopted).outcome);
+        CHECK(leader.state.format() == broker::oldest_served_format);
+        const auto late = leader.put(broker::CreateQueue{"orders", {}});
+        leader.live(1s);
+        CHECK(leader.refused(late) == broker::Reason::moved);  // It owns no name yet.
+    }
+
+    SCENARIO("the limits of check-backs from before format 11 are repaired after the raise") {
+        Upgraded leader(broker::skip_format, {broker::CreateQueue{"payments", {.max_queries = 2}}});
+        leader.lead();
+        std::size_t repairs = 0;
+        for (const auto& entry : leader.written())
+            for (const auto& command : entry)
+                repairs += holds<broker::RepairQueryLimits>(command.action) ? 1 : 0;
+        CHECK(repairs == 1);
+        CHECK(leader.state.query_limits_to_repair().limits.empty());
+    }
+
+    SCENARIO("a peer that knows no served format is ignored, whatever format it writes in") {
+        for (const auto knows : {broker::outcome_format, broker::oldest_served_format}) {
+            Leader follower(false);
+            JournalNote note;
+            note.knows = knows;
+            note.format = broker::oldest_format;
+            follower.group.handle(
+                FromPeer{{two, {1}, {5}, raft::Append{}}, follower.clock.wall(), note});
+            follower.settle();
+            const bool is_heard = knows == broker::oldest_served_format;
+            CHECK((follower.group.figures().leader == two) == is_heard);
+            CHECK(follower.sent.empty() != is_heard);
+        }
+    }
+
     SCENARIO("a request that loses its permit while it waits is not served") {
         struct Revocable final : Permit {
             std::optional<broker::Reason> objection() const override { return reason; }

@@ -16,7 +16,7 @@ broker::NodeEntry row(std::uint64_t number, const std::string& address) {
 
 /// A lone node that has told who it is.
 struct Founder : World {
-    explicit Founder(broker::FormatVersion knows) : World(knows) {
+    Founder() {
         group.handle(SetSelf{row(1, "a")});
         settle();
     }
@@ -42,7 +42,7 @@ raft::NodeId raft_id(const broker::NodeEntry& entry) { return raft::NodeId{entry
 
 TEST_SUITE("unit/engine") {
     SCENARIO("the directory is given at first and when it changed") {
-        Founder world({2});
+        Founder world;
         DirectoryWatch watch({});
         const auto first = watch.news(world.state);
         REQUIRE(first);
@@ -60,7 +60,7 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("who moved is found where it says, until the directory has a row of it") {
-        Founder world({2});
+        Founder world;
         world.add_second();
         DirectoryWatch watch({});
         (void)watch.news(world.state);
@@ -88,7 +88,7 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("who starts with an old state learns where others are now") {
-        Founder world({2});
+        Founder world;
         DirectoryWatch watch(row(2, "b"));
         (void)watch.news(world.state);
         auto later = world.state.nodes();
@@ -113,7 +113,7 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("a new address that others know, too, still counts when the state has the old one") {
-        Founder elsewhere({2}), world({2});
+        Founder elsewhere, world;
         elsewhere.add_second();
         auto nodes = elsewhere.state.nodes();
         DirectoryWatch watch(row(1, "a"));
@@ -128,18 +128,8 @@ TEST_SUITE("unit/engine") {
         CHECK(watch.news(world.state)->nodes == nodes);
     }
 
-    SCENARIO("a node's key is in the directory once the format has it") {
-        Founder old({1});
-        REQUIRE(old.state.nodes().size() == 1);
-        CHECK(old.state.nodes().front().key.empty());
-        DirectoryWatch watch(row(1, "a"));
-        CHECK_FALSE(watch.correction(old.state, old.clock.ticks));  // right, as far as it can be
-        Founder world({2});
-        CHECK(world.state.nodes().front().key == key);
-    }
-
     SCENARIO("a row that is wrong is told again and again, until it is right") {
-        Founder world({2});
+        Founder world;
         DirectoryWatch watch(row(1, "moved"));
         const auto now = world.clock.ticks;
         CHECK(watch.correction(world.state, now) == row(1, "moved"));
@@ -154,7 +144,7 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("a leader writes the row of a member that asks for it, and of no other") {
-        Founder world({2});
+        Founder world;
         world.add_second();
         const auto moved = row(2, "moved");
         REQUIRE(world.ask(raft_id(moved), OwnRow{moved}));

@@ -464,50 +464,40 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("what the version in force does not have is refused, and never written") {
-        const broker::SetNode set{{65'537},
-                                  "a:1",
-                                  "https://a:2",
-                                  "",
-                                  std::string_view{"0123456789abcdef0123456789abcdef"}};
-        for (const auto knows : {broker::FormatVersion{1}, broker::FormatVersion{2}}) {
-            World world(knows);
-            const auto written = world.disk.size();
-            const auto ticket = world.put(set);
-            if (knows == broker::FormatVersion{1}) {
-                CHECK(world.refused(ticket) == broker::Reason::format_too_old);
-                CHECK(world.disk.size() == written);
-            } else {
-                world.settle();
-                CHECK(world.answer(ticket).outcome);
-            }
-        }
-        World world(broker::FormatVersion{broker::transaction_format.value - 1});
+        World world(broker::oldest_served_format);
         const auto written = world.disk.size();
-        Poll poll;
-        poll.queue = "q";
-        poll.visibility_timeout = 5'000;
-        CHECK(world.refused(world.poll(poll)) == broker::Reason::format_too_old);
+        auto request = request_of({{1}, broker::CreateQueue{"orders", {}}}, {});
+        auto& command = std::get<Proposal>(request).command;
+        command.buffer[command.headroom] =
+            static_cast<char>(broker::oldest_served_format.value + 1);
+        const Ticket ticket{1};
+        world.group.handle(Submit{ticket, std::move(request), [&](broker::Answer answer) {
+                                      world.answers.emplace(ticket, std::move(answer));
+                                  }});
+        world.settle();
+        CHECK(world.refused(ticket) == broker::Reason::format_too_old);
         CHECK(world.disk.size() == written);
     }
 
     SCENARIO(
         "who is alone writes the newest version it knows, and its checkpoint says so at once") {
-        World world(broker::FormatVersion{2});
-        CHECK(world.state.format() == broker::FormatVersion{2});
-        CHECK(world.group.figures().format == broker::FormatVersion{2});
-        CHECK(world.group.note_for(raft::NodeId{2}).format == broker::FormatVersion{2});
-        CHECK(broker::check_format(world.rows, broker::FormatVersion{2}));
-        const auto older = broker::check_format(world.rows, broker::FormatVersion{1});
+        World world;
+        CHECK(world.state.format() == broker::latest_format);
+        CHECK(world.group.figures().format == broker::latest_format);
+        CHECK(world.group.note_for(raft::NodeId{2}).format == broker::latest_format);
+        CHECK(broker::check_format(world.rows, broker::latest_format));
+        const auto older = broker::check_format(world.rows, broker::oldest_served_format);
         REQUIRE_FALSE(older);
         CHECK(older.error().code == Code::exists);
 
         world.put(broker::CreateQueue{"orders", {}});
         world.settle();
-        std::string versions;
+        std::vector<std::uint64_t> versions;
         for (const auto& entry : world.disk)
             if (entry.kind == raft::Kind::command)
-                versions += std::to_string(static_cast<int>(entry.payload->front()));
-        CHECK(versions == "12");  // what founded the log, and raised; then the queue
+                versions.push_back(static_cast<std::uint8_t>(entry.payload->front()));
+        // What founded the log, and raised; then the queue.
+        CHECK(versions == std::vector<std::uint64_t>{1, broker::latest_format.value});
     }
 }
 

@@ -69,7 +69,6 @@ struct AwaitedSearch {
         }
         flush.durable_applied = last.index;
         flush.live = {last.index.value / live_stripe + 1, {{0, {1}}}};
-        flush.thins = true;
         run(flush);
     }
 

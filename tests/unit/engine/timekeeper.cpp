@@ -14,11 +14,11 @@ using namespace std::chrono_literals;
 
 /// One node of three, and the state that it leads.
 struct Lead {
-    explicit Lead(broker::FormatVersion format = broker::timed_format) {
+    Lead() {
         timekeeper->lead_gained();
         CHECK_FALSE(look());
         apply(broker::FoundCluster{secret});
-        apply(broker::RaiseFormat{format, {}});
+        apply(broker::RaiseFormat{broker::latest_format, {}});
     }
 
     void apply(const broker::Action& action) {
@@ -211,26 +211,6 @@ TEST_SUITE("unit/engine") {
             follower.applied();
         }
         CHECK(follower.now() - lead.timekeeper->now() <= 100ms);
-    }
-
-    SCENARIO("before all nodes know how to tell the time, a new leader waits a second for it") {
-        Lead lead(broker::oldest_format);
-        const auto before = lead.timekeeper->now();
-        lead.restart(48h);
-        CHECK_FALSE(lead.look());
-        CHECK_FALSE(lead.timekeeper->is_sure());
-        lead.clock.pass(500ms);
-        WHEN("it comes") {
-            lead.apply(broker::RaiseFormat{broker::timed_format, {}});
-            CHECK(lead.look());
-            CHECK(lead.state.time().is_open());
-        }
-        WHEN("it does not") {
-            lead.clock.pass(500ms);
-            CHECK_FALSE(lead.look());
-            CHECK(lead.timekeeper->is_sure());
-            CHECK(lead.timekeeper->now() == before + 48h + 1s);
-        }
     }
 }
 

@@ -224,13 +224,6 @@ TEST_SUITE("unit/engine") {
         CHECK(watch.read() == "!");
         CHECK(watch.cause == "the queue was deleted and created again");
     }
-
-    SCENARIO("there are no watches until every node can serve them") {
-        World world(broker::FormatVersion{broker::watch_format.value - 1});
-        create_orders(world);
-        const auto ticket = world.ask(broker::Watch{"orders"});
-        CHECK(world.refused(ticket) == broker::Reason::format_too_old);
-    }
 }
 
 }  // namespace cmq::engine

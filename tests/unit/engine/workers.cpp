@@ -12,9 +12,7 @@ namespace {
 /// Worker 1 has failed a message, while worker 2 holds another one. By default, the message has one
 /// attempt left.
 struct TwoWorkers : World {
-    explicit TwoWorkers(broker::FormatVersion knows = broker::latest_format,
-                        std::int64_t attempts = 2)
-        : World(knows) {
+    explicit TwoWorkers(std::int64_t attempts = 2) {
         development = true;
         restart();
         run(broker::CreateQueue{"dead", {}});
@@ -90,7 +88,7 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("workers that have all failed a message do not wait for each other") {
-        TwoWorkers world(broker::latest_format, 3);
+        TwoWorkers world(3);
         const auto parked = world.receive(1, 30s);
         world.run(broker::ChangeVisibility{"orders", world.handle_in(world.receive(2))});
         CHECK(world.body(parked) == "failed");
@@ -98,7 +96,7 @@ TEST_SUITE("unit/engine") {
 
     SCENARIO(
         "a retry that is not the last waits for two seconds at most, also on a stopped clock") {
-        TwoWorkers world(broker::latest_format, 3);
+        TwoWorkers world(3);
         world.run(broker::MoveClock{.still = true});
         const auto parked = world.receive(1, 1h);
         world.pass(1s);
@@ -107,24 +105,15 @@ TEST_SUITE("unit/engine") {
         CHECK(world.body(parked) == "failed");
     }
 
-    SCENARIO("any retry waits if the worker has failed three messages in a row, or in format 18") {
-        for (const auto format : {broker::outcome_format, broker::format_19}) {
-            TwoWorkers world(format, 3);
-            if (format == broker::format_19)
-                for (const auto* body : {"second", "third"}) {
-                    world.run(broker::Send{"orders", 0, {}, {body}});
-                    world.run(
-                        broker::ChangeVisibility{"orders", world.handle_in(world.receive(1))});
-                }
-            const auto parked = world.receive(1, 1h);
-            world.pass(50s);
-            CHECK_FALSE(world.answered(parked));
+    SCENARIO("any retry waits if the worker has failed three messages in a row") {
+        TwoWorkers world(3);
+        for (const auto* body : {"second", "third"}) {
+            world.run(broker::Send{"orders", 0, {}, {body}});
+            world.run(broker::ChangeVisibility{"orders", world.handle_in(world.receive(1))});
         }
-    }
-
-    SCENARIO("before format 18, a worker's id has no effect") {
-        TwoWorkers world(broker::successor_format);
-        CHECK(world.body(world.receive(1)) == "failed");
+        const auto parked = world.receive(1, 1h);
+        world.pass(50s);
+        CHECK_FALSE(world.answered(parked));
     }
 }
 

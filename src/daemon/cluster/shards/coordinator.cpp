@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "broker/shards/owners.h"
 #include "cluster/shards/removal.h"
-#include "engine/core/formats.h"
 #include "engine/members/posts.h"
 
 namespace cmq::cluster {
@@ -254,7 +253,7 @@ std::optional<broker::RaiseFormat> Coordinator::next_format() const {
         if (!is_fresh(row.node)) return std::nullopt;
         raise.to = std::min(raise.to, reports_.at(row.node).report.knows);
     }
-    if (!engine::may_raise_format(head.format, raise.to)) return std::nullopt;
+    if (raise.to <= head.format) return std::nullopt;
     return raise;
 }
 

@@ -104,8 +104,6 @@ void note_answer(broker::ConfirmOutbox& confirmation, std::uint64_t first,
         refused.refusal = refusal.field;
     const bool is_from_state =
         refused.is_target_missing || refused.is_target_full || !refused.refusal.empty();
-    // A shard that cannot be probed yet gets the messages themselves.
-    if (refusal.reason == Reason::format_too_old) confirmation.next = 1;
     if (is_from_state && first >= confirmation.next) confirmation = std::move(refused);
 }
 

@@ -96,8 +96,6 @@ bool ShardRemoval::has_serving_parent() const {
 }
 
 void ShardRemoval::retire(NodeId leader) const {
-    if (directory->head.format < broker::ledger_format)
-        return done(removal_refused(broker::Reason::format_too_old));
     if (!wish.is_dry_run)
         return around.route({{}, broker::RetireShard{wish.shard}}, nullptr, conclusion());
     const auto described = [copy = directory, shard = wish.shard,
@@ -113,7 +111,6 @@ void ShardRemoval::give_up() const {
         if (broker::ends_with_shard(directory->head.layout, led.first, wish.shard))
             return done(removal_postponed("a shard has just split off it"));
     if (wish.is_dry_run) return done(owned_contents(*directory, wish.shard));
-    if (directory->head.format < broker::ledger_format) return unblock_upgrade();
     around.submit(engine::request_of({{}, broker::DropShard{wish.shard, true}}, {}), conclusion());
 }
 
@@ -128,23 +125,6 @@ void ShardRemoval::give_up_in_recovery() const {
         if (recovery->misses(numbered.first))
             why += ", and waits for shard " + std::to_string(numbered.first.value);
     done(removal_postponed(std::move(why)));
-}
-
-/// The format rises only when every listed node has reported, which lost nodes never do.
-void ShardRemoval::unblock_upgrade() const {
-    const auto& head = directory->head;
-    const broker::ChangeLayout change{.seen = head.version,
-                                      .dropped = nodes_removed_with(head.layout, wish.shard)};
-    for (const auto& [node, heard] : coordinator.reports())
-        if (heard.report.knows < broker::successor_format &&
-            std::ranges::count(change.dropped, node) == 0)
-            return done(removal_refused(broker::Reason::format_too_old));
-    // If the change is refused, the next request repeats it.
-    const auto wait = [then = done](const broker::Answer&) {
-        then(removal_postponed("the format must rise first; start or remove nodes that are down"));
-    };
-    if (change.dropped.empty()) return wait({});
-    around.submit(engine::request_of({{}, change}, {}), wait);
 }
 
 /// Returns what answers the request once its command has ended.

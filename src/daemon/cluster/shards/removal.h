@@ -31,7 +31,6 @@ private:
     void retire(NodeId leader) const;
     void give_up() const;
     void give_up_in_recovery() const;
-    void unblock_upgrade() const;
     bool has_serving_parent() const;
     engine::Continuation conclusion() const;
 };

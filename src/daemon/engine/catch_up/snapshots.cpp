@@ -71,7 +71,7 @@ void Snapshots::take(CopyRead event) {
     const auto& copy = *sending->second.copy;
     SnapshotChunk chunk{consensus_.raft().hard.term, copy.base, copy.size, event.offset,
                         std::move(event.bytes)};
-    // Older releases could not read the label, and know only the first shard.
+    // A chunk without a label is from the first shard, before any repair.
     if (const auto label = consensus_.label(); label != ShardLabel{broker::first_shard, {}})
         chunk.label = label;
     if (sending->second.is_for_incoming) *group_.pace.meter(to) += chunk.bytes.size();

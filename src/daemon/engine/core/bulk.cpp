@@ -54,7 +54,6 @@ void put(Encoder& out, const broker::NodeEntry& row) {
     out.text(row.zone).text(row.key);
 }
 
-/// A row has a name only from broker::tenant_format on: older releases could not read it.
 void put(Encoder& out, const OwnRow& own) {
     put(out, own.row);
     if (!own.row.name.empty()) out.text(own.row.name);

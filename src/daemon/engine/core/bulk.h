@@ -52,7 +52,7 @@ struct DirectoryWanted {};
 struct OwnRow {
     broker::NodeEntry row;
 };
-/// Answered with DigestsFound. Asked only once broker::digest_format is in force.
+/// Answered with DigestsFound.
 struct DigestsWanted {};
 /// QueryTrack is answered with TrackFound, ForkOrder with ForkProgress.
 using BulkRequest = std::variant<SnapshotChunk, BodiesWanted, StandBack, DirectoryWanted, OwnRow,

@@ -127,7 +127,7 @@ void Consensus::take(FromPeer event) {
 bool Consensus::has_room_for(const raft::Append& append, const JournalNote& note) const {
     const auto last = raft_.log.last();
     if (append.previous.value + append.entries.size() <= last.value) return true;
-    if (std::min(note.format, group_.formats.in_force()) < broker::ledger_format) return true;
+    if (note.format < broker::oldest_served_format) return true;  // it must raise the format
     const bool is_needed = note.disk != DiskLevel::ample;
     return (is_needed && append.commit <= last) || has_room_for(append.entries, is_needed);
 }
@@ -176,7 +176,7 @@ bool Consensus::listens_to(const FromPeer& event) {
     if (!listens_to_label(label(), event.note->label, event.message)) return false;
     switch (group_.journals.heard(node, *event.note)) {
         case JournalWatch::Verdict::listen:
-            group_.formats.heard(node, event.note->knows);
+            if (!group_.formats.heard(node, event.note->knows)) return false;
             low_disks_.erase(node);
             if (event.note->disk != DiskLevel::ample) low_disks_.emplace(node, *event.note);
             return true;
@@ -205,9 +205,7 @@ JournalNote Consensus::note_for(raft::NodeId to) const {
     note.label = label();
     if (group_.options.disk_floor_bytes > 0) note.disk = disk_level();
     if (group_.disk.is_full()) note.stored_bytes = group_.state.shard().stored_bytes();
-    // The label must go along even while the state is older than the configuration.
-    if (!raft::is_plain(raft_.configuration()))
-        note.format = std::max(note.format, broker::shard_format);
+    if (!raft::is_plain(raft_.configuration())) make_room_for_label(note);
     return note;
 }
 

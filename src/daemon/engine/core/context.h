@@ -150,6 +150,12 @@ struct GroupContext {
         ports.ask(to, std::move(request), questions.add(std::move(heard)));
     }
 
+    /// Whether the format in force lets a leader work. A shard that recovers from a repair serves
+    /// no queue, and its format cannot rise before it has recovered.
+    bool has_working_format() const {
+        return formats.in_force() >= broker::oldest_served_format || state.shard().is_recovering();
+    }
+
     /// The last entry that incoming nodes may get.
     raft::Index feed_limit() const {
         if (options.planted == Planted::snapshot_beyond_split) return applied.index;

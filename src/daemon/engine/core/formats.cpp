@@ -15,13 +15,26 @@ Status Formats::take(broker::FormatVersion in_force) {
     return {};
 }
 
+bool Formats::heard(raft::NodeId node, broker::FormatVersion knows) {
+    knows_[node] = knows;
+    if (knows >= broker::oldest_served_format) return true;
+    if (reported_.insert(node).second)
+        log::error("peer_too_old",
+                   {{"node", node.value},
+                    {"newest_format", knows.value},
+                    {"detail",
+                     "it runs a release before 0.6.0 and is ignored. Stop all nodes, upgrade them, "
+                     "and start them; or upgrade the cluster to 0.6.0 first"}});
+    return false;
+}
+
 std::optional<broker::FormatVersion> Formats::known_by(raft::NodeId node) const {
     const auto said = knows_.find(node);
     if (said == knows_.end()) return {};
     return said->second;
 }
 
-/// A node that was not heard counts as one that knows only the oldest version.
+/// A node that was not heard counts as one that knows only the oldest served version.
 std::optional<broker::RaiseFormat> Formats::raise(const raft::GroupStatus& group,
                                                   const std::vector<broker::NodeEntry>& directory) {
     broker::RaiseFormat raise{newest_, {}};
@@ -37,7 +50,8 @@ std::optional<broker::RaiseFormat> Formats::raise(const raft::GroupStatus& group
         take(node.node, true);
         raise.heard.push_back(node.node);
     }
-    if (!may_raise_format(in_force_, raise.to)) return {};
+    raise.to = std::max(raise.to, broker::oldest_served_format);
+    if (raise.to <= in_force_) return {};
     is_rising_ = true;
     return raise;
 }

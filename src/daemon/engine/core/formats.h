@@ -6,20 +6,21 @@
 // timeout. The command lists these nodes. If another node was added to the directory before it, the
 // command has no effect; a node added after it must know the new version. So every node can read
 // what is written.
+//
+// Clients are served only from `oldest_served_format` on, and a peer that knows less is ignored. So
+// the first shard's leader puts that version in force without hearing anybody, in its first entry.
+// The state of any other shard refuses RaiseFormat, in 0.6.0 too, which may be a replica: there the
+// first entry adopts the first shard's directory, and with it the version (cluster/shards/agent.h).
 #pragma once
 
 #include <map>
 #include <optional>
+#include <set>
 
 #include "broker/state.h"
 #include "raft/core.h"
 
 namespace cmq::engine {
-
-/// Version 15 never rises to 16, which drops messages that 15 has stored in outboxes.
-constexpr bool may_raise_format(broker::FormatVersion from, broker::FormatVersion to) {
-    return to > from && (from != broker::shard_format || to != broker::ledger_format);
-}
 
 class Formats {
 public:
@@ -30,7 +31,8 @@ public:
     /// errors  exists: this program does not know it, so this node must not go on.
     Status take(broker::FormatVersion in_force);
 
-    void heard(raft::NodeId node, broker::FormatVersion knows) { knows_[node] = knows; }
+    /// Returns false if the node must be ignored, because it knows no version that is served.
+    bool heard(raft::NodeId node, broker::FormatVersion knows);
     void forget() { knows_.clear(); }
     std::optional<broker::FormatVersion> known_by(raft::NodeId node) const;
 
@@ -45,6 +47,7 @@ private:
     broker::FormatVersion newest_;                         // that this program knows
     broker::FormatVersion in_force_;                       // as of the last command
     std::map<raft::NodeId, broker::FormatVersion> knows_;  // as others said since our role changed
+    std::set<raft::NodeId> reported_;                      // in the log, as too old
     bool is_rising_ = false;
 };
 

@@ -69,7 +69,6 @@ struct Tidy {
     LiveStripes live;
     std::uint64_t keep_log_bytes = 0;         // of sealed segments, for followers that were away
     std::optional<raft::Index> needed_after;  // a follower will need the entries after it
-    bool thins = false;                       // every node can read remainders of entries
     log::Archive::Thinned thinned{};          // by the last search (engine/storage/stragglers.h)
 };
 /// The live messages of some entries. One that lies in several queues counts once.

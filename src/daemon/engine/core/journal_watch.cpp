@@ -4,6 +4,10 @@
 
 namespace cmq::engine {
 
+void make_room_for_label(JournalNote& note) {
+    note.format = std::max(note.format, broker::shard_format);
+}
+
 void encode(const JournalNote& note, Encoder& out) {
     out.u8(broker::byte_of(note.knows)).u8(broker::byte_of(note.format));
     out.u64(note.life).varint(note.start.value).varint(note.now.value);

@@ -40,6 +40,8 @@ struct JournalNote {
     DiskLevel disk = DiskLevel::ample;  // see Consensus::disk_level
     std::uint64_t stored_bytes = 0;     // of the sender's messages, if its disk is full
 };
+/// Chooses a layout with the label, which must go along even while the state is older than shards.
+void make_room_for_label(JournalNote& note);
 void encode(const JournalNote& note, Encoder& out);
 JournalNote decode_journal_note(Decoder& in);
 

@@ -9,8 +9,6 @@ namespace cmq::engine {
 namespace {
 
 constexpr std::chrono::seconds time_check_interval{1};
-constexpr std::chrono::seconds format_patience{1};
-constexpr std::chrono::milliseconds format_interval{10};
 constexpr std::chrono::milliseconds round_sample_interval{50};
 constexpr std::size_t round_samples_max = 1'200;  // a minute or more
 constexpr auto late_reply = clock_error_max / 2;
@@ -74,7 +72,6 @@ void Timekeeper::lead_gained() {
     leads_ = true;
     sure_ = telling_ = false;
     next_look_ = holds_since_ = clock_.steady();
-    format_until_ = next_look_ + format_patience;
 }
 
 void Timekeeper::told() {
@@ -122,16 +119,6 @@ std::optional<broker::SetTime> Timekeeper::after_step(Stamp now, std::chrono::mi
     holds_since_ = clock_.steady();
     const bool was_off = !continuous_ && step.count() > 0;
     const auto later = was_off ? now + step : now;
-    if (state_.format() < broker::timed_format) {
-        // Nodes of the release before this one would not understand.
-        if (!sure_ && clock_.steady() < format_until_) {
-            next_look_ = clock_.steady() + format_interval;
-        } else {
-            stamper_.raise(later);
-            be_sure();
-        }
-        return {};
-    }
     if (was_off)
         log::info("time_resumed", {{"milliseconds", step.count()}});
     else

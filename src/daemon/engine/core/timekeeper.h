@@ -81,7 +81,6 @@ private:
     Steady next_look_;
     std::optional<Steady> held_until_;
     bool stood_still_ = false;  // when the last entry was applied
-    Steady format_until_;       // a new leader waits until then for a format with SetTime
     Steady holds_since_;
     std::chrono::milliseconds own_error_{0};
     bool is_off_ = false;  // our clock is off, and the log says so

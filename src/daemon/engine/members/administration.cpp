@@ -59,12 +59,14 @@ Postings present_postings(const GroupContext& group, const raft::State& raft,
 void Administration::advance() {
     tell_directory();
     tell_push();
-    correct_own_row();
-    tell_the_silent();
-    change_members();
     raise_format();
-    repair_query_limits();
-    digests_.advance();
+    tell_the_silent();
+    if (group_.has_working_format()) {
+        correct_own_row();
+        change_members();
+        repair_query_limits();
+        digests_.advance();
+    }
     end_transfers();
     give_up_lead();
 }
@@ -353,14 +355,11 @@ void Administration::tell_push() {
     if (news && group_.ports.push) group_.ports.push(*std::move(news));
 }
 
-/// Only the leader can write the row; the first one founds the directory. Other nodes ask the
-/// leader, once the version in force tells that all know this request.
+/// Only the leader can write the row; the first one founds the directory. Other nodes ask it.
 void Administration::correct_own_row() {
     const bool leads = consensus_.leads();
     const auto leader = raft::leader(consensus_.raft());
-    const bool can_ask =
-        leader != raft::NodeId{} && group_.formats.in_force() >= broker::FormatVersion{2};
-    if (group_.stops || (!leads && !can_ask)) return;
+    if (group_.stops || (!leads && leader == raft::NodeId{})) return;
     const auto row = directory_.correction(group_.state, group_.now());
     if (!row) return;
     if (!leads) return group_.ask(leader, OwnRow{*row}, [](const Result<BulkAnswer>&) {});
@@ -380,13 +379,13 @@ void Administration::tell_the_silent() {
         if (now - peer.heard >= group_.options.raft.election) reached(peer.id);
 }
 
-/// Tells `node` where this one is, and learns from it where others are. An older release answers
-/// with an error.
+/// Tells `node` where this one is, and learns from it where others are.
 void Administration::reached(raft::NodeId node) {
     if (group_.stops || self().peer_address.empty()) return;
     OwnRow own{self()};
     const auto format = std::max(group_.formats.in_force(), group_.cluster_format);
-    if (format < broker::tenant_format) own.row.name.clear();
+    // A leader of 0.6.0 writes the row at once, even in a format that cannot express the name.
+    if (format < broker::oldest_served_format) own.row.name.clear();
     group_.ask(node, own, [this](const Result<BulkAnswer>& answer) {
         const auto* found = answer ? std::get_if<DirectoryFound>(&*answer) : nullptr;
         if (found) directory_.heard(group_.state, found->directory);
@@ -398,8 +397,8 @@ void Administration::answer(raft::NodeId from, const OwnRow& own, const BulkRepl
     if (row.node != from) return reply(fail(Code::invalid, "the row of another node"));
     directory_.heard(group_.state, row);
     const bool is_right = std::ranges::count(group_.state.nodes(), row) > 0;
-    const bool can_write = consensus_.leads() && group_.state.shard().id() == broker::first_shard &&
-                           group_.formats.in_force() >= broker::FormatVersion{2};
+    const bool can_write =
+        commands_.may_write() && group_.state.shard().id() == broker::first_shard;
     if (is_right || !can_write) return reply(DirectoryFound{directory_.view(group_.state)});
     const auto written = [reply](const broker::Answer& answer) {
         if (answer.outcome) return reply(RowTaken{});
@@ -419,7 +418,6 @@ void Administration::answer(raft::NodeId, const DigestsWanted&, const BulkReply&
 /// The state remembers which queues need the repair, so the next leader finishes what one began.
 void Administration::repair_query_limits() {
     if (!checks_query_limits_ || group_.stops || !consensus_.leads()) return;
-    if (group_.formats.in_force() < broker::digest_format) return;
     checks_query_limits_ = false;
     auto repair = group_.state.query_limits_to_repair();
     if (repair.limits.empty()) return;
@@ -429,10 +427,12 @@ void Administration::repair_query_limits() {
         Origin{[this](const broker::Answer&) { checks_query_limits_ = true; }, {}, 0});
 }
 
+/// A raise that is refused, because an earlier entry has added a node, is made again.
 void Administration::raise_format() {
     auto& formats = group_.formats;
     if (!formats.may_rise() || group_.stops || !consensus_.leads()) return;
-    if (group_.state.shard().id() != broker::first_shard) return;  // it adopts the format
+    const auto shard = group_.state.shard();
+    if (shard.id() != broker::first_shard || shard.is_recovering()) return;  // it would refuse
     auto raise = formats.raise(raft::status(consensus_.raft(), group_.now()), group_.state.nodes());
     if (!raise) return;
     commands_.enqueue(broker::Command{{}, *std::move(raise)},

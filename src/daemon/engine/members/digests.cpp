@@ -72,8 +72,9 @@ void Digests::entry_applied() {
     take_digest();
 }
 
+/// Replicas may differ in an old format, until Administration has repaired their query limits.
 void Digests::take_digest() {
-    if (group_.formats.in_force() < broker::digest_format) return;
+    if (!group_.has_working_format()) return;
     if (!own_.empty() && own_.back().index == group_.state.applied()) return;
     if (own_.size() == digests_kept) own_.erase(own_.begin());
     own_.push_back(group_.state.digest());
@@ -87,7 +88,6 @@ std::vector<broker::Digest> Digests::latest() {
 void Digests::advance() {
     const auto now = group_.now();
     if (now < compare_at_ || group_.stops || !consensus_.leads()) return;
-    if (group_.formats.in_force() < broker::digest_format) return;
     conclude();  // without the nodes that have not answered
     const auto speedup = group_.options.timer_speedup;
     compare_at_ = now + Steady::duration{digest_interval} / speedup;

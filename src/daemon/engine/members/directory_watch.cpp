@@ -94,20 +94,17 @@ void DirectoryWatch::heard(const broker::State& state, const broker::DirectoryVi
 std::optional<broker::NodeEntry> DirectoryWatch::correction(const broker::State& state,
                                                             Steady now) {
     if (state.shard().id() != broker::first_shard) return std::nullopt;  // its reports do that
-    const Seen seen{state.revisions().nodes, state.format()};
+    const auto seen = state.revisions().nodes;
     if (self_.peer_address.empty() || (looked_at_ == seen && now < look_again_))
         return std::nullopt;
     looked_at_ = seen;
-    auto row = self_;
-    if (state.format() < broker::FormatVersion{2}) row.key.clear();
-    if (state.format() < broker::tenant_format) row.name.clear();
     const auto nodes = state.nodes();
-    const auto present = std::ranges::find(nodes, row.node, &broker::NodeEntry::node);
+    const auto present = std::ranges::find(nodes, self_.node, &broker::NodeEntry::node);
     const bool is_out = !nodes.empty() && present == nodes.end();  // taken out, or not in yet
-    const bool is_right = is_out || (present != nodes.end() && *present == row);
+    const bool is_right = is_out || (present != nodes.end() && *present == self_);
     look_again_ = is_right ? Steady::max() : now + correction_pause;
     if (is_right) return std::nullopt;
-    return row;
+    return self_;
 }
 
 }  // namespace cmq::engine

@@ -39,8 +39,6 @@ private:
     broker::DirectoryView newest(const broker::State& state) const;  // without what nodes reported
     void note(const broker::State& state, broker::NodeEntry row, bool by_itself);
 
-    using Seen = std::pair<std::uint64_t, broker::FormatVersion>;  // node_changes; format
-
     struct Said {
         broker::NodeEntry row;
         broker::NodeEntry before;  // its row in the directory then
@@ -50,8 +48,8 @@ private:
     std::optional<broker::DirectoryView> ahead_;  // from a node whose state is newer
     broker::NodeEntry self_;                      // no address: not known yet
     std::optional<std::uint64_t> given_;
-    std::optional<Seen> looked_at_;  // as of the last check of our own row
-    Steady look_again_;              // even if nothing changed; max: the row was right
+    std::optional<std::uint64_t> looked_at_;  // the revision at the last check of our own row
+    Steady look_again_;                       // even if nothing changed; max: the row was right
 };
 
 }  // namespace cmq::engine

@@ -27,7 +27,7 @@ constexpr std::uint64_t origin_bytes = 256;
 }  // namespace
 
 bool Commands::is_open() const {
-    if (!consensus_.leads() || !group_.time.is_sure()) return false;
+    if (!may_write() || !group_.time.is_sure()) return false;
     const auto& raft = consensus_.raft();
     // The first test spares the usual request a look at the clock.
     return !raft::lacks_copies(raft) || !raft::awaits_copies(raft, group_.now());
@@ -128,7 +128,7 @@ void Commands::hold(Proposals::Pending pending) {
 }
 
 void Commands::tell_time() {
-    if (group_.stops || !consensus_.leads()) return;
+    if (group_.stops || !may_write()) return;
     auto& time = group_.time;
     if (group_.now() >= time.next_look())
         if (const auto news = time.look(consensus_.raft().configuration().voters))
@@ -199,6 +199,7 @@ std::optional<Steady> Commands::next_wake() const {
         if (may_propose()) return now;
         if (const auto at = proposals_.gathers_until(now)) sooner(*at);
     }
+    if (!may_write()) return wake;
     if (!group_.stops) sooner(group_.time.next_look());
     const auto due = group_.state.next_due();
     const auto time = group_.time.now();

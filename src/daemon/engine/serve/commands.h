@@ -23,9 +23,11 @@ public:
     Commands(GroupContext& group, Consensus& consensus, Bodies& bodies)
         : group_(group), consensus_(consensus), bodies_(bodies) {}
 
-    /// Whether clients may be served: this node leads, the state knows what time it is, and the
-    /// replicas have had time to acknowledge a new leader.
+    /// Whether clients may be served: this node leads, the format is recent enough, the state
+    /// knows what time it is, and the replicas have had time to acknowledge a new leader.
     bool is_open() const;
+    /// Whether this node may write commands other than those that raise the format.
+    bool may_write() const { return consensus_.leads() && group_.has_working_format(); }
 
     std::optional<broker::Reason> refuses(const Proposal& proposal) const;
     void submit(Proposal&& proposal, Continuation&& done);

@@ -64,7 +64,6 @@ void Receives::submit(Poll&& poll, Ticket ticket, Continuation&& done) {
                         state.attributes(*queue).value_or(broker::Attributes{}).polling_wait};
     const bool begins_anew = group_.options.planted == Planted::polls_begin_anew;
     const auto deadline = (begins_anew ? group_.now() : *poll.asked) + wait;
-    if (group_.formats.in_force() < broker::outcome_format) poll.worker = {};
     Waiter waiter{ticket, std::move(poll), *queue, deadline, std::move(done)};
     workers_.note_poll(waiter, group_.now());
     const auto due = state.next_due();
@@ -137,7 +136,7 @@ Continuation Receives::naming_consumers(const broker::Query& query, Continuation
             table_.name_holders(id, *page);
         if (auto* list = std::get_if<broker::ConsumerList>(&*answer.outcome)) {
             table_.complete(id, *list, waiting_, group_.clock.wall());
-            list->tracks_workers = group_.formats.in_force() >= broker::outcome_format;
+            list->tracks_workers = true;
             auto in_flight = list->unattributed;
             for (const auto& one : list->consumers) in_flight += one.held;
             list->healthy_workers = workers_.healthy(id, group_.now(), in_flight);

@@ -46,8 +46,6 @@ bool end_at_gap(broker::Watched& watched) {
 
 void Watches::submit(Look look, Continuation done) {
     if (!consensus_.leads()) return commands_.refuse(done, broker::Reason::not_leader);
-    if (group_.formats.in_force() < broker::watch_format)
-        return commands_.refuse(done, broker::Reason::format_too_old);
     consensus_.confirm_lead([this, look = std::move(look), done = std::move(done)](bool leads) {
         if (!leads) return commands_.hold(Submit{{}, look, done, {}, look.permit});
         serve(look.query, done);

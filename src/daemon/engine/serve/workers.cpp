@@ -137,7 +137,7 @@ void WorkerTable::complete(broker::QueueId queue, broker::Receive& receive, Stea
     }
     const bool has_streak =
         found->second.workers.at(receive.worker.id).failed.size() == failure_streak;
-    if (has_streak || state_.format() < broker::format_19) return;
+    if (has_streak) return;
     auto& just_failed = receive.just_failed.emplace();
     for (const auto& [at, message] : found->second.failures)
         if (now < at + brief_withholding) just_failed.push_back(message);
@@ -147,7 +147,7 @@ std::vector<broker::Withholding> WorkerTable::withholdings(broker::QueueId queue
                                                            Steady now) const {
     std::vector<broker::Withholding> found;
     const auto ready = state_.ready(queue);
-    if (ready == 0 || state_.format() < broker::format_19) return found;
+    if (ready == 0) return found;
     for (const auto& [worker, is_busy, is_asking] : active(queue, now)) {
         if (!is_asking || worker.id == broker::WorkerId{}) continue;
         broker::Receive receive{.queue = {}, .worker = worker};

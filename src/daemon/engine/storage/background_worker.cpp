@@ -279,7 +279,7 @@ Status BackgroundWorker::tidy() {
     const auto live = [&](raft::Index from, raft::Index to) { return tidy.live.any(from, to); };
     const auto given = circumstances();
     // A segment waits to be thinned, unless its space is needed at once.
-    const bool waits = tidy.thins && !tidying.search_failed && !given.is_space_short;
+    const bool waits = !tidying.search_failed && !given.is_space_short;
     const auto decided = tidying.stragglers.last_decided_segment();
     const auto more = archive_.tidy_up({last, tidy.durable_applied, waits ? decided : UINT64_MAX},
                                        live, &tidy.thinned);

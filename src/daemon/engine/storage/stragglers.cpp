@@ -216,7 +216,6 @@ std::optional<FindLiving> Stragglers::look(log::Archive& archive, const Tidy& ti
                                            const Circumstances& given) {
     next_look_ = Steady::max();
     was_space_short_ = given.is_space_short;
-    if (!tidy.thins) return {};
     segments_ = archive.segments_to_copy(std::bind_front(&LiveStripes::any, &tidy.live));
     update(archive, tidy, given.now);
     auto wanted = plan_search(archive, given);

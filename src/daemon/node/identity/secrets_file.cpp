@@ -80,11 +80,7 @@ Result<Generations> read_stored_secrets(store::Files& files, const fs::path& dat
 
 /// Returns whether `name` and `value` are a line of the file "secrets_in_use".
 bool take_in_use_line(SecretsInUse& in_use, const std::string& name, const std::string& value) {
-    if (name == "old_tokens_until") {
-        const auto time = parse_digits(value);
-        in_use.old_tokens_until = stamp_of(static_cast<std::int64_t>(time.value_or(0)));
-        return time.has_value();
-    }
+    if (name == "old_tokens_until") return true;  // Releases up to 0.6.0 may have written it.
     if (name == "stored") {
         in_use.is_elsewhere = true;
         return value == "elsewhere";
@@ -177,9 +173,6 @@ std::string in_use_text(const SecretsInUse& in_use) {
         text += "fingerprint_key " + hex_encode(in_use.sealed_fingerprint_key) + '\n';
     if (!in_use.sealed_previous_key.empty())
         text += "previous_key " + hex_encode(in_use.sealed_previous_key) + '\n';
-    if (in_use.old_tokens_until != Stamp{})
-        text +=
-            "old_tokens_until " + std::to_string(milliseconds_of(in_use.old_tokens_until)) + '\n';
     return text;
 }
 

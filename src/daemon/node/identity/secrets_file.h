@@ -57,8 +57,6 @@ struct SecretsInUse {
     /// The previous root encryption key, encrypted under the active one. It authenticates nobody,
     /// and is kept only to decrypt old secrets in the log and the last checkpoint.
     std::string sealed_previous_key{};
-    /// Join tokens that were issued before format version 14 stay valid until this time.
-    Stamp old_tokens_until{};
 
     bool has_rotated() const { return !sealed_fingerprint_key.empty(); }
 };

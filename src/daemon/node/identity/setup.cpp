@@ -177,18 +177,11 @@ Result<std::optional<StoredPorts>> read_ports(store::Files& files, const fs::pat
     return StoredPorts{numbers[0], numbers[1], numbers[2], numbers[3], numbers[4]};
 }
 
-/// Keeps the layout that it finds, so that the release that wrote it can come back: the first one
-/// refuses a file "ports" with more than three numbers, the second looks for all five there.
 Status write_ports(store::Files& files, const fs::path& directory, StoredPorts ports) {
-    const auto file = directory / "ports";
-    const auto first = std::to_string(ports.https) + ' ' + std::to_string(ports.http) + ' ' +
-                       std::to_string(ports.peer);
-    const auto tcp = std::to_string(ports.tcp) + ' ' + std::to_string(ports.tcps) + '\n';
-    const auto present = CMQ_TRY(read_port_numbers(files, file)).size();
-    if (present == 0 || present > first_release_ports)
-        return write_whole(files, file, first + ' ' + tcp);
-    CMQ_TRY(write_whole(files, directory / "tcp_ports", tcp));
-    return write_whole(files, file, first + '\n');
+    std::ostringstream text;
+    text << ports.https << ' ' << ports.http << ' ' << ports.peer << ' ' << ports.tcp << ' '
+         << ports.tcps << '\n';
+    return write_whole(files, directory / "ports", text.str());
 }
 
 Result<StoredPorts> choose_ports(store::Files& files, const fs::path& directory,
@@ -214,8 +207,7 @@ Result<StoredPorts> choose_ports(store::Files& files, const fs::path& directory,
     return ports;
 }
 
-/// One line for each node; only zone and key may be empty. The previous release reads the first
-/// four words.
+/// One line for each node; only zone and key may be empty.
 Status write_nodes(store::Files& files, const fs::path& directory,
                    const broker::DirectoryView& known) {
     std::ostringstream text;

@@ -53,8 +53,7 @@ void log_file_operators(const std::vector<auth::Credential>& file, const auth::C
 
 bool is_unanswered(broker::Reason reason) {
     using enum broker::Reason;
-    return reason == not_leader || reason == unknown_outcome || reason == stopping ||
-           reason == format_too_old;
+    return reason == not_leader || reason == unknown_outcome || reason == stopping;
 }
 
 bool is_passing(broker::Reason reason) {
@@ -67,7 +66,6 @@ bool is_passing(broker::Reason reason) {
 
 Keys::Keys(Options options, const Clock& clock)
     : options_(std::move(options)), clock_(clock), file_(options_.file) {
-    declaration_.is_due = broker::newest_format() >= broker::tenant_format;
     refresh();
 }
 
@@ -103,9 +101,8 @@ void Keys::rebuild() {
     woken_.notify_one();
 }
 
-void Keys::start(cluster::Router& router, engine::Engine& engine, bool is_in_first_shard) {
+void Keys::start(cluster::Router& router, const engine::Engine& engine, bool is_in_first_shard) {
     router_ = &router;
-    engine_ = &engine;
     leads_alone_ = is_in_first_shard && engine.leads();
     thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
     if (leads_alone_ && !table_matches_file()) await_declaration();
@@ -125,7 +122,7 @@ void Keys::redeclare(std::vector<auth::Credential> file) {
         const std::lock_guard lock(mutex_);
         file_ = std::move(file);
         ++declaration_.reading;
-        declaration_.is_due = broker::newest_format() >= broker::tenant_format;
+        declaration_.is_due = true;
         rebuild();
     }
     await_declaration();
@@ -143,10 +140,8 @@ std::vector<std::string> Keys::unreadable() const {
 
 /// The answer to the first declaration tells how recent the table must be.
 Status Keys::ready() const {
-    const bool has_state = !engine_->secret().empty();
-    const bool needs_only_file = has_state && engine_->format() < broker::tenant_format;
     const std::lock_guard lock(mutex_);
-    was_ready_ = was_ready_ || leads_alone_ || needs_only_file || is_met({{}, 1});
+    was_ready_ = was_ready_ || leads_alone_ || is_met({{}, 1});
     if (was_ready_) return {};
     return fail(Code::unavailable, "it has not caught up with the keys of its cluster");
 }
@@ -167,8 +162,6 @@ bool Keys::table_matches_file() const {
 void Keys::when_current(LogIndex index, Then then) { wait({index, 0, {}, std::move(then)}); }
 
 void Keys::when_declared(Then then) {
-    const bool can_declare = leads_alone_ || engine_->format() >= broker::tenant_format;
-    if (!can_declare || broker::newest_format() < broker::tenant_format) return then(true);
     std::unique_lock lock(mutex_);
     const auto reading = declaration_.reading;
     lock.unlock();
@@ -247,9 +240,7 @@ std::optional<Steady> Keys::next_wake() const {
 
 /// Always sends the whole file: the state knows what this node read last.
 void Keys::declare() {
-    const bool is_possible = engine_->format() >= broker::tenant_format;
     std::unique_lock lock(mutex_);
-    if (!is_possible) return try_again();
     declaration_.is_due = false;
     declaration_.is_under_way = true;
     const auto reading = declaration_.reading;

@@ -47,7 +47,7 @@ public:
     void refresh();
     /// Starts replicating the access keys in this node's key file. If this node is already the
     /// leader of the first shard, which stores all keys, it waits until the file's keys are active.
-    void start(cluster::Router& router, engine::Engine& engine, bool is_in_first_shard);
+    void start(cluster::Router& router, const engine::Engine& engine, bool is_in_first_shard);
     void stop();
     /// Reports a reloaded key file to the cluster, and waits a limited time for it to take effect.
     void redeclare(std::vector<auth::Credential> file);
@@ -101,7 +101,6 @@ private:
     const Clock& clock_;
     cluster::Keyring keyring_;
     cluster::Router* router_ = nullptr;
-    engine::Engine* engine_ = nullptr;
     bool leads_alone_ = false;  // this node was the first shard's leader when `start` was called
 
     mutable std::mutex mutex_;

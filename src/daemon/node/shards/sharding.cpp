@@ -285,12 +285,10 @@ bool Sharding::should_set_replicas() const {
     return options_.replicas != 0 && local_.leads && !local_.directory && !agent_->directory();
 }
 
-/// It waits until all nodes know the format, and while the cluster has more nodes than `replicas`:
+/// It waits while the cluster has more nodes than `replicas`:
 /// only an operator's command may make a node give up its copy. A refusal is repeated like that.
 void Sharding::set_replicas() {
     if (!should_set_replicas() || now() < next_proposal_) return;
-    next_proposal_ = now() + replicas_retry_pause;
-    if (ports_->engine.format() < broker::shard_format) return;
     next_proposal_ = Steady::max();
     submit(engine::ClusterRequest{broker::DescribeCluster{}}, [this](const broker::Answer& answer) {
         next_proposal_ = now() + replicas_retry_pause;
