@@ -37,27 +37,12 @@ void log_drops(const broker::QueueLedger& drops) {
                    {"dropped", count}});
 }
 
-/// A new leader first applies the entries of earlier terms, which is no traffic.
-bool measures_traffic(const GroupContext& group, const Consensus& consensus) {
-    return consensus.leads() && group.applied.term == consensus.raft().hard.term;
-}
-
 Continuation adding_traffic(const TrafficRecorder& traffic, const Clock& clock, Continuation done) {
     return [&traffic, &clock, done = std::move(done)](broker::Answer answer) {
         if (answer.outcome)
             traffic.complete(std::get<broker::TrafficHistory>(*answer.outcome), clock.steady());
         done(std::move(answer));
     };
-}
-
-/// Asserts that a checkpoint at `index` has only entries that are applied and in this node's
-/// durable log, from which a restart goes on, and that it is not older than the last one (D5).
-void check_checkpoint(const GroupContext& group, const Consensus& consensus, raft::Index index) {
-    if (!checks_orderings(group.options)) return;
-    CMQ_CHECK(group.flushes.is_under_way());
-    CMQ_CHECK(index <= group.applied.index);
-    CMQ_CHECK(index <= consensus.raft().durable);
-    CMQ_CHECK(index >= group.flushes.durable().index);
 }
 
 /// How long a leader that stops waits for others to have what it proposed.
@@ -224,7 +209,7 @@ void Group::advance() {
             commands_.refuse(event.done, broker::Reason::not_leader);
         }
     }
-    if (measures_traffic(context_, consensus_) && traffic_.is_due(context_.now()))
+    if (measures_traffic() && traffic_.is_due(context_.now()))
         traffic_.record(context_.now(), context_.applied.index.value,
                         context_.state.shard().traffic());
     administration_.advance();
@@ -243,6 +228,11 @@ void Group::advance() {
     shard_watch_.advance();
 }
 
+/// A new leader first applies the entries of earlier terms, which is no traffic.
+bool Group::measures_traffic() const {
+    return consensus_.leads() && context_.applied.term == consensus_.raft().hard.term;
+}
+
 std::optional<Steady> Group::wake_at() const {
     if (installing_) return {};
     const auto now = context_.now();
@@ -254,8 +244,7 @@ std::optional<Steady> Group::wake_at() const {
     sooner(watches_.next_deadline());
     sooner(administration_.next_wake());
     sooner(splits_.next_wake());
-    if (measures_traffic(context_, consensus_))
-        sooner(traffic_.next_wake(context_.applied.index.value));
+    if (measures_traffic()) sooner(traffic_.next_wake(context_.applied.index.value));
     sooner(raft::next_wake(consensus_.raft()));
     sooner(context_.flushes.next_wake(context_.state, context_.disk.is_low(), now));
     if (!context_.stops) sooner(bodies_.next_fetch());
@@ -482,7 +471,7 @@ void Group::flush() {
     const bool is_planted = context_.options.planted == Planted::flush_ahead_of_log;
     const auto own_log = is_planted ? context_.applied.index : consensus_.raft().durable;
     if (auto job = flushes.go_on(state, own_log, now)) {
-        check_checkpoint(context_, consensus_, job->position.index);
+        check_checkpoint(job->position.index);
         context_.ports.flush(*std::move(job));
     }
     const bool is_written = !commands_.has_pending() && consensus_.writing() == 0;
@@ -525,8 +514,18 @@ Tidy Group::tidy_after_flush(const WriteBehind::Mark& mark) const {
     return tidy;
 }
 
+/// Asserts that a checkpoint at `index` has only entries that are applied and in this node's
+/// durable log, from which a restart goes on, and that it is not older than the last one (D5).
+void Group::check_checkpoint(raft::Index index) const {
+    if (!checks_orderings(context_.options)) return;
+    CMQ_CHECK(context_.flushes.is_under_way());
+    CMQ_CHECK(index <= context_.applied.index);
+    CMQ_CHECK(index <= consensus_.raft().durable);
+    CMQ_CHECK(index >= context_.flushes.durable().index);
+}
+
 void Group::flushed(const Flushed& event) {
-    check_checkpoint(context_, consensus_, event.position.index);
+    check_checkpoint(event.position.index);
     ++context_.figures.flushes;
     auto configuration = raft::configuration_at(consensus_.raft(), event.position.index);
     auto tidy = context_.flushes.written(context_.state, event, std::move(configuration));

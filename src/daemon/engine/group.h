@@ -83,6 +83,7 @@ private:
                 broker::Outcome&& outcome);
     void notice_role();
     void lose_lead();
+    bool measures_traffic() const;
 
     void submit(Submit&& event);
     void serve(Submit&& event);
@@ -94,6 +95,7 @@ private:
     void flush();
     std::uint64_t cleared_bytes() const;
     Tidy tidy_after_flush(const WriteBehind::Mark& mark) const;
+    void check_checkpoint(raft::Index index) const;
     void flushed(const Flushed& event);
 
     void take_chunk(raft::NodeId from, SnapshotChunk chunk, BulkReply reply) const;
