@@ -18,7 +18,7 @@ from waiting import TIMEOUT, wait_until
 TCP_PORT, HOOK_PORT, UNUSED_PORT, PUSH_PORT = 7802, 7898, 7899, 8000
 HOUR = 3600
 TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, JOBS_FORMAT, TENANT_FORMAT, SHARD_FORMAT = 3, 7, 9, 12, 14, 15
-LEDGER_FORMAT, SUCCESSOR_FORMAT, OUTCOME_FORMAT = 16, 17, 18
+LEDGER_FORMAT, SUCCESSOR_FORMAT, OUTCOME_FORMAT, FORMAT_19 = 16, 17, 18, 19
 FOREVER = 2 ** 31 - 1
 TICKET, SECOND_TICKET, CLOSED_TICKET = "0123456789abcdef" * 2, "2" * 32, "c" * 32
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
@@ -562,6 +562,53 @@ def fill_renamed_team(api, name):
     return {"parent": parent}
 
 
+def fill_read_tickets(api, name):
+    """Leaves a ticket that was read, and a cancelled one whose job then failed and became a dead letter."""
+    queue, dead = f"{name}-reading", f"{name}-reading-dead"
+    read, cancelled = ({"queueName": queue, "ticket": one} for one in ("read", "cancelled"))
+    api("CreateQueue", queueName=dead)
+    api("CreateQueue", queueName=queue, results="true", visibilityTimeout=12 * HOUR, deadLetterQueueName=dead,
+        maxReceiveCount=5)
+    api("SendMessage", firstJob=1, msgBody="read", **read)
+    api("DeleteMessage", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"], exitStatus=0)
+    for operation in ("endInput", "markRead"):
+        api("ChangeTicket", operation=operation, afterJob=1, **read)
+    api("SendMessage", firstJob=1, msgBody="failed after the cancel", **cancelled)
+    running = receive(api, queue)["receiptHandle"]
+    api("ChangeTicket", operation="cancel", **cancelled)
+    api("ChangeMessageVisibility", queueName=queue, receiptHandle=running, visibilityTimeout=0, reason="exit status 3",
+        exitStatus=3)
+    wait_until("a dead letter", lambda: count_ready(api, dead) == 1)
+
+
+def fill_early_subscriptions(api, name):
+    """Subscribes a queue that does not exist yet, a webhook that gets envelopes, and a watcher that expires."""
+    topic = f"{name}-early"
+    api("CreateTopic", topicName=topic)
+    sns(api, "Subscribe", TopicArn=ARN.format("sns", topic), Protocol="sqs", Endpoint=ARN.format("sqs", f"{name}-late"),
+        Attributes_entry_1_key="RawMessageDelivery", Attributes_entry_1_value="true")
+    api("Subscribe", topicName=topic, subscriptionName="enveloped", protocol="http", filterTag=["never"],
+        endpoint=f"http://127.0.0.1:{UNUSED_PORT}/enveloped", notifyContentFormat="ENVELOPE")
+    api("Subscribe", topicName=topic, subscriptionName="live-1", protocol="pull", lifetimeSeconds=10)
+    api("PublishMessage", topicName=topic, msgBody="before the queue")
+    api("MoveClock", milliseconds=10000)
+    wait_until("the watcher expires", lambda: (topic, "live-1") not in subscriptions_of(api))
+
+
+def fill_followers(api, name):
+    """Leaves a send that names its predecessor, and a retry that is withheld from the worker that failed it."""
+    queue = f"{name}-followed"
+    api("CreateQueue", queueName=queue, fifo="true", visibilityTimeout=12 * HOUR)
+    api("SendMessage", queueName=queue, msgBody="first", msgGroup="a", dedupId="1")
+    api("SendMessage", queueName=queue, msgBody="second", msgGroup="a", dedupId="2", follows="1")
+    api("SendMessage", queueName=queue, msgBody="of another group", msgGroup="b", dedupId="3")
+    failed = api("ReceiveMessage", queueName=queue, pollingWaitSeconds=30, workerId=1)["receiptHandle"]
+    api("ReceiveMessage", queueName=queue, pollingWaitSeconds=30, workerId=2)
+    api("ChangeMessageVisibility", queueName=queue, receiptHandle=failed, visibilityTimeout=0, reason="exit status 3")
+    api("SendMessage", queueName=queue, msgBody="instead of the retry", msgGroup="c", dedupId="4")
+    api("ReceiveMessage", queueName=queue, pollingWaitSeconds=30, workerId=1)
+
+
 def far_queues(name):
     """The names that must belong to another shard than the rest."""
     return [f"{name}-{suffix}" for suffix in ("far", "far-full", "far-missing")]
@@ -647,6 +694,10 @@ def fill(api, other, name, version):
     if version >= OUTCOME_FORMAT:
         kept |= fill_halts(api, name) | fill_renamed_team(api, name)
         fill_attempts(api, name)
+    if version >= FORMAT_19:
+        fill_read_tickets(api, name)
+        fill_early_subscriptions(api, name)
+        fill_followers(api, name)
     if version >= TENANT_FORMAT:
         fill_amazon_policies(api, name)
         kept |= fill_tenants(api, name, version)
@@ -762,6 +813,9 @@ def show(api, other, cmq, kept, version):
     if version >= OUTCOME_FORMAT:
         for name, its in kept.items():
             answers |= show_outcomes(api, name, its)
+    if version >= FORMAT_19:
+        for name in kept:
+            answers[f"read tickets {name}"] = read_tickets(api, f"{name}-reading")
     return answers
 
 
@@ -846,6 +900,17 @@ def resume_halts(api, name, its):
                       "finished": read_tickets(api, queue)}
 
 
+def resume_early(api, name):
+    """Restarts the ticket that was read, and creates the queue that a subscription awaits."""
+    answers = Answers()
+    answers.ask(api, "ChangeTicket", queueName=f"{name}-reading", operation="restartIfRead", ticket="read")
+    api("CreateQueue", queueName=f"{name}-late")
+    api("PublishMessage", topicName=f"{name}-early", msgBody="after the queue")
+    late = receive(api, f"{name}-late")
+    api("DeleteQueue", queueName=f"{name}-late")
+    return answers | {"late": late["msgBody"], "tickets": read_tickets(api, f"{name}-reading")}
+
+
 def resume(api, kept, version):
     """Lifts pauses and limits, and finishes jobs, from format 16 on. A restored backup gives the same answers."""
     answers = Answers()
@@ -870,6 +935,8 @@ def resume(api, kept, version):
             answers[f"rest of the burst {name}"] = drain(api, f"{name}-burst")
         if version >= OUTCOME_FORMAT:
             answers[f"halts {name}"] = resume_halts(api, name, its)
+        if version >= FORMAT_19:
+            answers[f"early {name}"] = resume_early(api, name)
     far = [far_queues(name)[1:] for name, its in kept.items() if "in outboxes" in its]
     for full, missing in far:  # All at once, because each outbox notices it only at its next attempt.
         api("SetQueueAttributes", queueName=full, maxMsgHeapNum=1000000)

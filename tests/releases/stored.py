@@ -49,6 +49,15 @@ def nodes_of(version):
     return NODES if version >= objects.SHARD_FORMAT else NODES[:3]
 
 
+def port_of(name):
+    return 7800 + 10 * NODES.index(name)
+
+
+def name_of(member):
+    """Returns the name of a node in the cluster's status."""
+    return NODES[(int(member["endpoint"].rpartition(":")[2]) - port_of(NODES[0])) // 10]
+
+
 def check_that_ports_are_free():
     for port in (*range(7800, 7900), objects.PUSH_PORT):
         socket.create_server(("127.0.0.1", port)).close()  # fails if another program listens there
@@ -70,8 +79,7 @@ class Cluster:
 
     def start(self, *names, options=()):
         for name in names:
-            port = 7800 + 10 * NODES.index(name)
-            self.nodes[name] = Broker(self.cmq, "--dev", "--data", self.cmq.home / name, "--port", port,
+            self.nodes[name] = Broker(self.cmq, "--dev", "--data", self.cmq.home / name, "--port", port_of(name),
                                       "--zone", f"zone-{name}", *options, name=name, dev=False)
         for name in names:
             self.nodes[name].ready()

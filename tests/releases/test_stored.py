@@ -1,7 +1,8 @@
 """Opens the data directories that each release really wrote, and compares with what that release showed.
 
 releases.txt lists the commit of every release, oldest first; stored.py says what their archives hold. The answers are
-compared before and after the format upgrade, and in the restored backup. Later formats add steps:
+compared in the killed cluster with a node missing, on new nodes that join it after a clean stop, on one killed node of
+each shard alone, and in the restored backup. Later formats add steps:
 
     from 16  lifts pauses, finishes jobs and makes room for waiting messages, in the cluster and in the backup
     from 17  retries named tickets, and uses up bursts
@@ -25,10 +26,11 @@ import pytest
 import objects
 import waiting_messages
 from needs import need, need_tools, preloading
-from stored import HERE, NODES, RECORDING, Cluster, check_that_ports_are_free, nodes_of, tar
+from stored import HERE, NODES, RECORDING, Cluster, check_that_ports_are_free, name_of, nodes_of, port_of, tar
 from waiting import wait_until
 
 RELEASES = (HERE / "releases.txt").read_text().split()
+OLDEST_SERVED_FORMAT = 19
 DEFAULT_MAX_QUERIES = 15
 LOSSY_FORMAT = 10  # that of e75e2e40, see `repaired`
 
@@ -100,26 +102,66 @@ def verify_nodes(cmq, version):
         cmq("verify", name)
 
 
+def replicas_by_shard(members):
+    shards = {}
+    for member in members:
+        if member.get("duty") != "spare" and "backup_key_id" not in member:
+            shards.setdefault(member.get("shard", 1), []).append(name_of(member))
+    return [sorted(names) for names in shards.values()]
+
+
+def lead_with_new_nodes(cluster):
+    """Replaces one node of each shard with an empty one, and makes that the leader, so that it gives the answers."""
+    cmq = cluster.cmq
+    ids = {name_of(member): member["id"] for member in cluster.members() if "backup_key_id" not in member}
+    for *_, name in replicas_by_shard(cluster.members()):
+        cluster.nodes.pop(name).kill()
+        shutil.rmtree(cmq.home / name)
+        joined = cmq.json("cluster", "replace", ids[name], *cluster.join_options(), "--data", name,
+                          "--port", port_of(name), "--zone", f"zone-{name}")
+        cluster.start(name)
+
+        def leads():
+            cmq("cluster", "transfer", joined["id"], statuses=None)  # It is refused until the node votes.
+            return (joined["id"], "leader") in [(node["id"], node["role"]) for node in cluster.status()["nodes"]]
+        wait_until("the new node leads", leads)
+
+
 def compare_nodes(cmq, expected):
-    version, kept, shown = expected["format"], expected["kept"], repaired(expected["shown"])
+    version, kept = expected["format"], expected["kept"]
+    shown = with_outboxes(repaired(expected["shown"]), kept, version)
     nodes = nodes_of(version)
     cluster = Cluster(cmq)
-    cluster.start(*nodes[:2], *nodes[3:])  # The missing node keeps the old format in force.
-    yield version, cluster.status()["format_version"], "the format"
+    cluster.start(*nodes[:2], *nodes[3:])  # The missing node keeps the newest format out of force.
+    await_repair(cluster.api)
+    yield max(version, OLDEST_SERVED_FORMAT), cluster.status()["format_version"], "the format"
     yield expected["repeated"], objects.repeat(cluster.api, kept, version), "repeated"
-    yield shown, repaired(cluster.show(kept, version)), "in the old format"
+    yield shown, cluster.show(kept, version), "with a node missing"
     cluster.start(nodes[2])
     cluster.await_newest_format()
-    await_repair(cluster.api)
     cluster.stop()
     cluster.start(*nodes)
     yield expected["members"], cluster.members(), "members"
-    yield with_outboxes(shown, kept, version), cluster.show(kept, version), "in the new format"
+    lead_with_new_nodes(cluster)
+    yield shown, cluster.show(kept, version), "on new nodes"
     if "resumed" in expected:
         yield expected["resumed"], objects.resume(cluster.api, kept, version), "resumed"
     yield expected["used"], objects.use(cluster.api, cmq, kept, version), "used"
     cluster.stop()
     verify_nodes(cmq, version)
+
+
+def compare_alone(cmq, expected):
+    """One killed node of each shard continues without the others."""
+    version, kept = expected["format"], expected["kept"]
+    survivors = [names[0] for names in replicas_by_shard(expected["members"])]
+    for name in survivors:
+        cmq("repair", name, "--alone", "--apply")
+    cluster = Cluster(cmq)
+    cluster.start(*survivors)
+    await_repair(cluster.api)
+    yield with_outboxes(repaired(expected["shown"]), kept, version), cluster.show(kept, version), "alone"
+    cluster.kill()
 
 
 def restore(cmq):
@@ -174,6 +216,7 @@ def compare_waiting(cmq, expected):
     cluster.stop()
     verify_nodes(cmq, expected["format"])
     cluster.start(*NODES)
+    lead_with_new_nodes(cluster)  # The logs are complete, so these replay them from the first entry.
     yield expected["delivered"], waiting_messages.collect(cluster.api), "delivered"
     cluster.kill()
 
@@ -227,7 +270,7 @@ def check(cmq, archive, steps):
     for compare in steps + [compare_weights] * (expected["format"] == LOSSY_FORMAT):
         if compare is compare_backup and not (cmq.home / "backups").exists():
             continue
-        if compare is compare_weights:
+        if compare in (compare_alone, compare_weights):
             extract(cmq, archive)  # The other steps have consumed the messages.
         cmq.environment = dict(environment)
         set_clock(cmq, expected["time"])  # A slow step thus lets nothing expire for the next.
@@ -240,9 +283,9 @@ def check(cmq, archive, steps):
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_what_a_release_stored_opens_whole(cmq, release):
-    assert len(RELEASES) >= 6
+    assert len(RELEASES) >= 7
     need(Path("/usr/share/zoneinfo/Europe").exists(), "tzdata")
-    check(cmq, release, [compare_nodes, compare_backup])
+    check(cmq, release, [compare_nodes, compare_backup, compare_alone])
 
 
 def test_every_message_that_63365e8a_would_deliver_arrives_after_an_upgrade_or_a_restore(cmq):
