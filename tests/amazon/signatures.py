@@ -92,6 +92,13 @@ def check_canonical_forms(at):
     date = dated.headers["Date"]
     dated.headers.replace_header("Date", f"{date[:23]}{(int(date[23:25]) + 1) % 60:02}{date[25:]}")
     check_refused(dated, 403, "SignatureDoesNotMatch")
+    for wrong in ("20260230T120000Z", "20261301T120000Z", "20260101T240000Z", "20260101T126000Z", "20260101T120061Z",
+                  "20260101T+20000Z", "20260101-120000Z", "20260101T1200000"):
+        request = listing()
+        headers = request.headers
+        headers.replace_header("Authorization", headers["Authorization"].replace(headers["X-Amz-Date"][:8], wrong[:8]))
+        headers.replace_header("X-Amz-Date", wrong)
+        check_refused(request, 400, "IncompleteSignature")
 
 
 def check_namespaces(at):

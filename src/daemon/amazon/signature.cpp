@@ -54,14 +54,17 @@ bool is_region(std::string_view name) {
     return name.size() <= region_bytes_max && has_only(name, "-_");
 }
 
+/// Reads 20261123T100000Z. Every request has such a time, and parse_rfc3339 costs too much (D16).
 std::optional<Stamp> time_in(std::string_view text) {
-    if (text.size() != 16) return {};
-    auto extended = std::to_array("....-..-.....:..:...");
-    std::size_t used = 0;
-    for (auto& place : extended)
-        if (place == '.') place = text[used++];
-    const auto time = parse_rfc3339({extended.data(), extended.size() - 1});
-    return time ? std::optional(*time) : std::nullopt;
+    if (text.size() != 16 || text[8] != 'T' || text[15] != 'Z') return {};
+    const auto date = parse_digits(text.substr(0, 8)), time = parse_digits(text.substr(9, 6));
+    if (!date || !time) return {};
+    const auto day = std::chrono::year(static_cast<int>(*date / 10'000)) /
+                     static_cast<int>(*date / 100 % 100) / static_cast<int>(*date % 100);
+    const auto hour = *time / 10'000, minute = *time / 100 % 100, second = *time % 100;
+    if (!day.ok() || hour > 23 || minute > 59 || second > 60) return {};
+    return Stamp{std::chrono::sys_days{day}} +
+           std::chrono::seconds(hour * 3'600 + minute * 60 + second);
 }
 
 /// Returns the field Date in the form of X-Amz-Date. It is in the same form or in that of HTTP;
