@@ -100,12 +100,20 @@ say   := @$(if $(V),:,echo)
 # source that uses it is compiled with the header of its source package. Without poll() that cannot use descriptors
 # above 1023. Warnings are off, since they would be the library's: the usual build checks our source.
 http_client := src/toolkit/client/connection.cpp
-static_parts := $(BUILD)/static/connection.o $(BUILD)/src/make/arc4random.o
+static_parts := $(BUILD)/static/connection.o $(BUILD)/src/make/arc4random.o $(BUILD)/static/libisal.a
 build/sources/httplib.h: third_party/fetch.sh
 	+@$< httplib
 $(BUILD)/static/connection.o: $(http_client) build/sources/httplib.h $(libraries).cflags
 	@mkdir -p $(@D)
 	$(say) compile $< for static linking
 	$(quiet)$(CCACHE) $(CXX) -isystem build/sources $(CPPFLAGS) -DCPPHTTPLIB_USE_POLL $(CXXFLAGS) -w -c $< -o $@
+# Nor has Debian an archive of ISA-L. Its own makefile builds the checksums, and must not inherit our options.
+build/sources/isal/Makefile.unx: third_party/fetch.sh
+	+@$< isal
+$(BUILD)/static/libisal.a: build/sources/isal/Makefile.unx
+	@rm -rf $@ $(@D)/isal && mkdir -p $(@D)
+	$(say) compile ISA-L for static linking
+	$(quiet)env -i PATH="$$PATH" make -C $(<D) -f $(<F) lib units=crc have_threads=n O=$(abspath $(@D))/isal lib_name=$(abspath $@) \
+	    $(if $(CROSS),host_cpu=aarch64 CC=$(triplet)-gcc AR=$(triplet)-ar) >/dev/null
 $(BUILD)/cmq_static: private LDFLAGS += -static-libstdc++ -static-libgcc
 $(BUILD)/cmq_static: private LDLIBS = $(shell PKG_CONFIG='$(PKG_CONFIG)' third_party/libraries.sh --static)

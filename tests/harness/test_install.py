@@ -10,7 +10,7 @@ from process import ROOT
 THIRD_PARTY = ROOT / "third_party"
 
 LIBRARIES = set("""libcpp-httplib-dev libssl-dev libsqlite3-dev libyaml-cpp-dev libexpected-dev libcli11-dev
-                   rapidjson-dev nlohmann-json3-dev libre2-dev libabsl-dev libxxhash-dev""".split())
+                   rapidjson-dev nlohmann-json3-dev libre2-dev libabsl-dev libxxhash-dev libisal-dev""".split())
 TRY = LIBRARIES | {"pkgconf", "mold"}
 BUILD = {"g++", "ccache", "go-md2man"}
 TEST = set("doctest-dev python3 python3-jsonschema python3-boto3 curl jq openssl tzdata git strace".split())

@@ -141,7 +141,7 @@ class Packages(unittest.TestCase):
                 text = (prefix / "share/doc/cmq/copyright").read_text()
                 headings = " ".join(re.findall(r"^==== (.*) ====$", text, re.M))
                 for library in ("boost", "ssl", "sqlite", "yaml-cpp", "httplib", "absl", "expected", "rapidjson",
-                                "nlohmann", "re2", "xxhash"):
+                                "nlohmann", "re2", "xxhash", "isal"):
                     self.assertIn(library, headings)
                 self.assertIn("TERMS AND CONDITIONS FOR USE, REPRODUCTION, AND DISTRIBUTION", text)  # Apache 2.0
 

@@ -1,13 +1,12 @@
 #include "base/hash.h"
 
+#include <isa-l/crc.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/provider.h>
 #include <xxhash.h>
-#if defined(__aarch64__)
-#include <sys/auxv.h>
-#endif
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstring>
@@ -20,82 +19,12 @@ namespace {
 
 constexpr std::uint32_t polynomial = 0x82f63b78;  // the lowest power in the highest bit
 
-constexpr auto crc_table = [] {
-    std::array<std::uint32_t, 256> table{};
-    for (std::uint32_t byte = 0; byte < 256; ++byte) {
-        auto crc = byte;
-        for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ ((crc & 1) ? polynomial : 0u);
-        table[byte] = crc;
-    }
-    return table;
-}();
-
-std::uint32_t crc_by_table(const char* data, std::size_t size, std::uint32_t crc) {
-    for (std::size_t at = 0; at < size; ++at)
-        crc = (crc >> 8) ^ crc_table[(crc ^ static_cast<unsigned char>(data[at])) & 0xff];
-    return crc;
+/// Unlike base64_encode, allocates nothing. Writes a NUL after the text, and returns its address.
+char* write_base64(char* out, std::string_view bytes) {
+    return out + EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out),
+                                 reinterpret_cast<const unsigned char*>(bytes.data()),
+                                 static_cast<int>(bytes.size()));
 }
-
-#if defined(__x86_64__)
-std::uint64_t add_word(std::uint64_t crc, const char* data) {
-    std::uint64_t word;
-    std::memcpy(&word, data, 8);
-    asm("crc32q %1, %0" : "+r"(crc) : "r"(word));  // the intrinsic would make callers need SSE 4.2
-    return crc;
-}
-
-bool has_crc_instruction() { return __builtin_cpu_supports("sse4.2"); }
-#elif defined(__aarch64__)
-std::uint64_t add_word(std::uint64_t crc, const char* data) {
-    std::uint64_t word;
-    std::memcpy(&word, data, 8);
-    // g++ and clang do not agree on how to enable the intrinsic for one function.
-    asm(".arch_extension crc\ncrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(word));
-    return crc;
-}
-
-bool has_crc_instruction() { return (::getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
-#endif
-
-#if defined(__x86_64__) || defined(__aarch64__)
-constexpr std::size_t lane_bytes = 4096;
-
-/// For each bit of a CRC, from the highest: what `lane_bytes` zeros turn it into.
-constexpr auto bits_after_lane = [] {
-    std::uint32_t crc = 1U << 31;
-    for (std::size_t at = 0; at < lane_bytes; ++at) crc = (crc >> 8) ^ crc_table[crc & 0xff];
-    std::array<std::uint32_t, 32> bits{};
-    for (auto& bit : bits) {
-        bit = crc;
-        crc = (crc >> 1) ^ ((crc & 1) != 0 ? polynomial : 0);
-    }
-    return bits;
-}();
-
-/// Returns what `crc` becomes after `lane_bytes` zeros.
-std::uint64_t skip_lane(std::uint64_t crc) {
-    std::uint64_t skipped = 0;
-    for (std::size_t at = 0; at < bits_after_lane.size(); ++at)
-        skipped ^= (crc >> (31 - at) & 1) * bits_after_lane[at];
-    return skipped;
-}
-
-/// The instruction takes three cycles, but a new one can start in each. So three adjacent lanes are
-/// summed side by side and then combined, which works because a CRC is linear.
-std::uint32_t crc_by_instruction(const char* data, std::size_t size, std::uint64_t crc) {
-    for (; size >= 3 * lane_bytes; data += 3 * lane_bytes, size -= 3 * lane_bytes) {
-        std::uint64_t second = 0, third = 0;
-        for (std::size_t at = 0; at < lane_bytes; at += 8) {
-            crc = add_word(crc, data + at);
-            second = add_word(second, data + lane_bytes + at);
-            third = add_word(third, data + 2 * lane_bytes + at);
-        }
-        crc = skip_lane(skip_lane(crc) ^ second) ^ third;
-    }
-    for (; size >= 8; data += 8, size -= 8) crc = add_word(crc, data);
-    return crc_by_table(data, size, static_cast<std::uint32_t>(crc));
-}
-#endif
 
 }  // namespace
 
@@ -175,11 +104,14 @@ std::string hex_md5(std::string_view bytes) {
 }
 
 std::uint32_t crc32c(std::string_view bytes, std::uint32_t crc) {
-#if defined(__x86_64__) || defined(__aarch64__)
-    static const bool fast = has_crc_instruction();
-    if (fast) return ~crc_by_instruction(bytes.data(), bytes.size(), ~crc);
-#endif
-    return ~crc_by_table(bytes.data(), bytes.size(), ~crc);
+    constexpr std::size_t part_max = 1U << 30U;  // ISA-L takes the size as an int
+    while (!bytes.empty()) {
+        const auto size = std::min(bytes.size(), part_max);
+        auto* const data = reinterpret_cast<unsigned char*>(const_cast<char*>(bytes.data()));
+        crc = ~crc32_iscsi(data, static_cast<int>(size), ~crc);
+        bytes.remove_prefix(size);
+    }
+    return crc;
 }
 
 std::uint64_t xxh3(std::string_view bytes, std::uint64_t seed) {

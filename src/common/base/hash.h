@@ -13,7 +13,7 @@
 
 namespace cmq {
 
-/// CRC32C (Castagnoli) of `bytes`, continuing from `crc` (0 to begin). Uses SSE 4.2 if available.
+/// CRC32C (Castagnoli) of `bytes`, continuing from `crc` (0 to begin).
 std::uint32_t crc32c(std::string_view bytes, std::uint32_t crc = 0);
 
 /// XXH3-64 of `bytes` with `seed`. A chain is xxh3(payload, previous chain).

@@ -1,5 +1,9 @@
 #include "base/text.h"
 
+#include <absl/strings/escaping.h>
+#include <absl/time/time.h>
+#include <re2/re2.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -14,12 +18,7 @@
 namespace cmq {
 namespace {
 
-constexpr std::array weekday_names{"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
-constexpr std::array<const char*, 12> month_names{"Jan", "Feb", "Mar", "Apr", "May", "Jun",
-                                                  "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
-
-constexpr std::string_view alphabet =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+constexpr auto http_date_form = "%a, %d %b %E4Y %H:%M:%S GMT";
 
 unsigned byte_at(std::string_view text, std::size_t at) {
     return static_cast<unsigned char>(text[at]);
@@ -40,41 +39,19 @@ std::size_t sequence_length(std::string_view text) {
     return overlong || surrogate || beyond ? 0 : length;
 }
 
-int value_of(char c) {
-    const auto at = alphabet.find(c);
-    return at == std::string_view::npos ? -1 : static_cast<int>(at);
+/// Abseil's own type for a view is not std::string_view in every build of it.
+absl::string_view view_of(std::string_view text) { return {text.data(), text.size()}; }
+
+std::string format_time(const char* form, Stamp stamp) {
+    return absl::FormatTime(form, absl::FromUnixMillis(milliseconds_of(stamp)),
+                            absl::UTCTimeZone());
 }
 
-std::optional<int> number(std::string_view text, std::size_t at, std::size_t count) {
-    if (text.size() < at + count) return {};
-    const auto digits = parse_digits(text.substr(at, count));
-    if (!digits) return {};
-    return static_cast<int>(*digits);
-}
-
-/// Minutes east of UTC of `zone` ("Z", "+08:00").
-std::optional<int> zone_minutes(std::string_view zone) {
-    if (zone == "Z" || zone == "z") return 0;
-    if (zone.starts_with(' ')) zone.remove_prefix(1);
-    // ISO 8601 also has +01 and +0100, as PostgreSQL and `date +%z` print them.
-    const bool has_minutes = zone.size() == 5 || (zone.size() == 6 && zone[3] == ':');
-    if ((zone.size() != 3 && !has_minutes) || (zone[0] != '+' && zone[0] != '-')) return {};
-    const auto hours = number(zone, 1, 2);
-    const auto minutes = has_minutes ? number(zone, zone.size() - 2, 2) : 0;
-    if (!hours || !minutes || *hours > 23 || *minutes > 59) return {};
-    return (*hours * 60 + *minutes) * (zone[0] == '-' ? -1 : 1);
-}
-
-/// Removes a fraction such as ".123456" from the front of `rest`. Returns its whole milliseconds.
-std::optional<int> take_fraction(std::string_view& rest) {
-    if (!rest.starts_with('.') && !rest.starts_with(',')) return 0;
-    std::size_t digits = 1;
-    while (digits < rest.size() && rest[digits] >= '0' && rest[digits] <= '9') ++digits;
-    if (digits == 1) return {};
-    std::string three(rest.substr(1, std::min<std::size_t>(digits - 1, 3)));
-    three.resize(3, '0');
-    rest.remove_prefix(digits);
-    return number(three, 0, 3);
+/// Also accepts blanks, numbers of any width and "infinite-future", so callers check the shape.
+std::optional<Stamp> parse_time(const char* form, std::string_view text) {
+    absl::Time time;
+    if (!absl::ParseTime(form, view_of(text), &time, nullptr)) return {};
+    return stamp_of(absl::ToUnixMillis(time));
 }
 
 /// Length of the control character at the start of `text`; 0 when there is none.
@@ -157,61 +134,25 @@ std::string to_utf8_lossy(std::string_view bytes) {
     return text;
 }
 
-char* write_base64(char* out, std::string_view bytes) {
-    const auto write = [&out](unsigned group) {
-        *out++ = alphabet[group >> 18];
-        *out++ = alphabet[group >> 12 & 63];
-        *out++ = alphabet[group >> 6 & 63];
-        *out++ = alphabet[group & 63];
-    };
-    for (; bytes.size() >= 3; bytes.remove_prefix(3))
-        write(byte_at(bytes, 0) << 16 | byte_at(bytes, 1) << 8 | byte_at(bytes, 2));
-    if (bytes.empty()) return out;
-    write(byte_at(bytes, 0) << 16 | (bytes.size() > 1 ? byte_at(bytes, 1) << 8 : 0));
-    std::fill(out - (3 - bytes.size()), out, '=');
-    return out;
-}
-
-std::string base64_encode(std::string_view bytes) {
-    std::string text((bytes.size() + 2) / 3 * 4, '=');
-    write_base64(text.data(), bytes);
-    return text;
-}
+std::string base64_encode(std::string_view bytes) { return absl::Base64Escape(view_of(bytes)); }
 
 Result<std::string> base64_decode(std::string_view text) {
-    const auto wrong = [] { return fail(Code::invalid, "not base64"); };
-    if (text.size() % 4 != 0) return wrong();
-    const std::size_t padding = text.ends_with("==") ? 2 : text.ends_with("=") ? 1 : 0;
     std::string bytes;
-    unsigned group = 0;
-    for (std::size_t at = 0; at < text.size() - padding; ++at) {
-        const int value = value_of(text[at]);
-        if (value < 0) return wrong();
-        group = group << 6 | static_cast<unsigned>(value);
-        if (at % 4 == 1) bytes += static_cast<char>(group >> 4);
-        if (at % 4 == 2) bytes += static_cast<char>(group >> 2);
-        if (at % 4 == 3) bytes += static_cast<char>(group);
-    }
-    const unsigned unused = padding == 2 ? 15u : padding == 1 ? 3u : 0u;
-    if ((group & unused) != 0) return wrong();
+    // Abseil skips blanks and needs no padding. Only the text that it would write is accepted.
+    if (!absl::Base64Unescape(view_of(text), &bytes) || base64_encode(bytes) != text)
+        return fail(Code::invalid, "not base64");
     return bytes;
 }
 
 std::string base64url_encode(std::string_view bytes) {
-    auto text = base64_encode(bytes);
-    while (text.ends_with('=')) text.pop_back();
-    std::ranges::replace(text, '+', '-');
-    std::ranges::replace(text, '/', '_');
-    return text;
+    return absl::WebSafeBase64Escape(view_of(bytes));
 }
 
 Result<std::string> base64url_decode(std::string_view text) {
-    if (text.find_first_of("+/=") != text.npos) return fail(Code::invalid, "not base64url");
-    std::string padded(text);
-    padded.resize((text.size() + 3) / 4 * 4, '=');
-    std::ranges::replace(padded, '-', '+');
-    std::ranges::replace(padded, '_', '/');
-    return base64_decode(padded);
+    std::string bytes;
+    if (!absl::WebSafeBase64Unescape(view_of(text), &bytes) || base64url_encode(bytes) != text)
+        return fail(Code::invalid, "not base64url");
+    return bytes;
 }
 
 char* write_hex(char* out, std::string_view bytes) {
@@ -232,18 +173,17 @@ std::string hex_encode(std::string_view bytes) {
     return text;
 }
 
+// Newer versions of Abseil prefer an overload that reports errors, which Debian 12 lacks.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+
 Result<std::string> hex_decode(std::string_view text) {
-    constexpr std::string_view digits = "0123456789abcdef";
-    std::string bytes;
-    if (text.size() % 2 != 0) return fail(Code::invalid, "not hex");
-    for (std::size_t at = 0; at < text.size(); at += 2) {
-        const auto high = digits.find(text[at]);
-        const auto low = digits.find(text[at + 1]);
-        if (high == digits.npos || low == digits.npos) return fail(Code::invalid, "not hex");
-        bytes += static_cast<char>(high << 4 | low);
-    }
+    auto bytes = absl::HexStringToBytes(view_of(text));
+    if (hex_encode(bytes) != text) return fail(Code::invalid, "not hex");
     return bytes;
 }
+
+#pragma GCC diagnostic pop
 
 std::optional<std::uint64_t> parse_digits(std::string_view text) {
     std::uint64_t value = 0;
@@ -254,13 +194,9 @@ std::optional<std::uint64_t> parse_digits(std::string_view text) {
 }
 
 std::optional<std::uint64_t> parse_hex(std::string_view text) {
-    if (text.empty() || text.size() > 8) return {};
     std::uint64_t value = 0;
-    for (const char c : text) {
-        const auto digit = std::string_view("0123456789abcdef").find(lower({&c, 1}));
-        if (digit == std::string_view::npos) return {};
-        value = value * 16 + digit;
-    }
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, 16);
+    if (text.size() > 8 || error != std::errc{} || end != text.data() + text.size()) return {};
     return value;
 }
 
@@ -302,73 +238,30 @@ bool is_trace_parent(std::string_view text) {
     return has_trace && has_parent;
 }
 
-std::string to_rfc3339(Stamp stamp) {
-    const auto days = std::chrono::floor<std::chrono::days>(stamp);
-    const std::chrono::year_month_day date{days};
-    const std::chrono::hh_mm_ss time{stamp - days};
-    std::array<char, 64> text;
-    const int size = std::snprintf(
-        text.data(), text.size(), "%04d-%02u-%02uT%02d:%02d:%02d.%03dZ",
-        static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
-        static_cast<unsigned>(date.day()), static_cast<int>(time.hours().count()),
-        static_cast<int>(time.minutes().count()), static_cast<int>(time.seconds().count()),
-        static_cast<int>(time.subseconds().count()));
-    return {text.data(), static_cast<std::size_t>(size)};
-}
+std::string to_rfc3339(Stamp stamp) { return format_time("%E4Y-%m-%dT%H:%M:%E3SZ", stamp); }
 
-std::string to_http_date(Stamp stamp) {
-    const auto days = std::chrono::floor<std::chrono::days>(stamp);
-    const std::chrono::year_month_day date{days};
-    const std::chrono::hh_mm_ss time{std::chrono::floor<std::chrono::seconds>(stamp) - days};
-    std::array<char, 64> text;
-    const int size = std::snprintf(
-        text.data(), text.size(), "%s, %02u %s %04d %02d:%02d:%02d GMT",
-        weekday_names[std::chrono::weekday(days).c_encoding()], static_cast<unsigned>(date.day()),
-        month_names[static_cast<unsigned>(date.month()) - 1], static_cast<int>(date.year()),
-        static_cast<int>(time.hours().count()), static_cast<int>(time.minutes().count()),
-        static_cast<int>(time.seconds().count()));
-    return {text.data(), static_cast<std::size_t>(size)};
-}
+std::string to_http_date(Stamp stamp) { return format_time(http_date_form, stamp); }
 
 std::optional<Stamp> parse_http_date(std::string_view text) {
-    if (text.size() != 29) return {};
-    const auto day = number(text, 5, 2), year = number(text, 12, 4), hour = number(text, 17, 2),
-               minute = number(text, 20, 2), second = number(text, 23, 2);
-    const auto* const month = std::ranges::find(month_names, text.substr(8, 3));
-    if (!day || !year || !hour || !minute || !second || month == month_names.end()) return {};
-    const auto months = static_cast<unsigned>(month - month_names.begin()) + 1;
-    const std::chrono::year_month_day date{std::chrono::year{*year}, std::chrono::month{months},
-                                           std::chrono::day{static_cast<unsigned>(*day)}};
-    if (!date.ok()) return {};
-    const auto stamp = Stamp{std::chrono::sys_days{date}} + std::chrono::hours{*hour} +
-                       std::chrono::minutes{*minute} + std::chrono::seconds{*second};
-    if (to_http_date(stamp) != text) return {};
+    const auto stamp = parse_time(http_date_form, text);
+    if (!stamp || text.size() != 29 || to_http_date(*stamp) != text) return {};
     return stamp;
 }
 
+/// Also reads what PostgreSQL, `date` and people write: a blank before the time or the offset, no
+/// seconds, a decimal comma, and the offsets +01 and +0100.
 Result<Stamp> parse_rfc3339(std::string_view text) {
-    const auto wrong = [&] {
-        return fail(Code::invalid,
-                    "\"" + std::string(text) + "\" is not a time like 2026-11-23T10:00:00Z");
-    };
-    if (text.size() < 17 || text[4] != '-' || text[7] != '-' || text[13] != ':') return wrong();
-    const bool has_seconds = text.size() >= 20 && text[16] == ':';
-    if (text[10] != 'T' && text[10] != 't' && text[10] != ' ') return wrong();
-    const auto year = number(text, 0, 4), month = number(text, 5, 2), day = number(text, 8, 2);
-    const auto hour = number(text, 11, 2), minute = number(text, 14, 2),
-               second = has_seconds ? number(text, 17, 2) : 0;
-    if (!year || !month || !day || !hour || !minute || !second) return wrong();
-    auto rest = text.substr(has_seconds ? 19 : 16);
-    const auto fraction = has_seconds ? take_fraction(rest) : 0;
-    const auto zone = zone_minutes(rest);
-    if (!fraction || !zone || *hour > 23 || *minute > 59 || *second > 60) return wrong();
-    const std::chrono::year_month_day date{std::chrono::year{*year},
-                                           std::chrono::month{static_cast<unsigned>(*month)},
-                                           std::chrono::day{static_cast<unsigned>(*day)}};
-    if (!date.ok()) return wrong();
-    return Stamp{std::chrono::sys_days{date}} + std::chrono::hours{*hour} +
-           std::chrono::minutes{*minute - *zone} + std::chrono::seconds{*second} +
-           std::chrono::milliseconds{*fraction};
+    static const RE2 shape(R"((\d{4}-\d\d-\d\d)[Tt ](\d\d:\d\d)(?::(\d\d)(?:[.,](\d+))?)?)"
+                           R"((?:[Zz]| ?([-+]\d\d(?::?\d\d)?)))");
+    std::string day, minute, second, fraction, offset;
+    std::optional<Stamp> stamp;
+    if (RE2::FullMatch(std::string(text), shape, &day, &minute, &second, &fraction, &offset))
+        stamp = parse_time(absl::RFC3339_full,
+                           day + 'T' + minute + ':' + (second.empty() ? "00" : second) + '.' +
+                               fraction + '0' + (offset.empty() ? "Z" : offset));
+    if (stamp) return *stamp;
+    return fail(Code::invalid,
+                "\"" + std::string(text) + "\" is not a time like 2026-11-23T10:00:00Z");
 }
 
 std::string lower(std::string_view text) {

@@ -22,8 +22,7 @@ std::string base64url_encode(std::string_view bytes);
 Result<std::string> base64url_decode(std::string_view text);
 std::string hex_encode(std::string_view bytes);         // lower case
 Result<std::string> hex_decode(std::string_view text);  // lower case only
-/// Both encode into `out`, which must have room for the text, and return the end of the text.
-char* write_base64(char* out, std::string_view bytes);
+/// Encodes into `out`, which must have room for the text, and returns the end of the text.
 char* write_hex(char* out, std::string_view bytes);
 
 /// All of `text` as a decimal number: digits only, no sign, no blanks. Returns nothing on overflow.

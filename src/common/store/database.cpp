@@ -6,6 +6,7 @@
 #include <cerrno>
 
 #include "base/result.h"
+#include "base/text.h"
 #include "store/appender.h"
 
 namespace cmq::store {
@@ -79,20 +80,11 @@ tl::unexpected<Error> failed_statement(sqlite3* handle, int result, std::string_
 
 /// A URI, because only that can request `immutable`. All but plain characters are escaped.
 std::string uri_of(const std::filesystem::path& path, std::string_view query) {
-    constexpr auto digits = "0123456789ABCDEF";
     constexpr std::string_view plain =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
     std::string uri = "file:";
-    for (const char c : path.string()) {
-        if (plain.find(c) != plain.npos) {
-            uri += c;
-            continue;
-        }
-        const auto byte = static_cast<unsigned char>(c);
-        uri += '%';
-        uri += digits[byte >> 4];
-        uri += digits[byte & 15];
-    }
+    for (const char c : path.string())
+        uri += plain.find(c) != plain.npos ? std::string(1, c) : '%' + hex_encode({&c, 1});
     uri += query;
     return uri;
 }

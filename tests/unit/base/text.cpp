@@ -39,7 +39,8 @@ TEST_SUITE("unit/base") {
             REQUIRE(base64_decode(text));
             CHECK(*base64_decode(text) == bytes);
         }
-        for (const auto* bad : {"Z", "Zg=", "Zg", "Zh==", "Z g=", "Zm9v\n", "===="})
+        for (const auto* bad : {"Z", "Zg=", "Zg", "Zh==", "Z g=", "Zm9v\n", "====", "Zg..",
+                                "Zg= =", " Zm9v   ", "Zg==Zg==", "__4="})
             CHECK_FALSE(base64_decode(bad));
     }
 
@@ -51,7 +52,7 @@ TEST_SUITE("unit/base") {
             REQUIRE(base64url_decode(text));
             CHECK(*base64url_decode(text) == bytes);
         }
-        for (const auto* bad : {"Z", "Zg==", "Zh", "//4", "++8", "Z g", "Zm9vZ"})
+        for (const auto* bad : {"Z", "Zg==", "Zh", "//4", "++8", "Z g", "Zm9vZ", "Zg..", "Zg\n"})
             CHECK_FALSE(base64url_decode(bad));
     }
 
@@ -61,6 +62,13 @@ TEST_SUITE("unit/base") {
         CHECK(*hex_decode("01ab") == "\x01\xab");
         CHECK(hex_decode("")->empty());
         for (const auto* bad : {"0", "0g", "AB", " 1"}) CHECK_FALSE(hex_decode(bad));
+    }
+
+    SCENARIO("a hexadecimal number is one to eight digits, and nothing else") {
+        CHECK(parse_hex("0") == 0);
+        CHECK(parse_hex("fffFFFfe") == 0xfffffffe);
+        for (const auto* bad : {"", "000000001", "0x1", "+1", "-1", " 1", "1 ", "g"})
+            CHECK_FALSE_MESSAGE(parse_hex(bad), bad);
     }
 
     SCENARIO("times are RFC 3339") {
@@ -76,13 +84,42 @@ TEST_SUITE("unit/base") {
             CHECK_FALSE(parse_rfc3339(bad));
     }
 
+    SCENARIO("a time has the same width in every year, and is rounded down") {
+        for (const auto* text :
+             {"0001-01-01T00:00:00.000Z", "1969-12-31T23:59:59.999Z", "9999-12-31T23:59:59.999Z"})
+            CHECK(to_rfc3339(parse_rfc3339(text).value()) == text);
+        CHECK(parse_rfc3339("1969-12-31T23:59:59.9999Z").value() == stamp_of(-1));
+    }
+
+    SCENARIO("a time may be written as other programs and people do") {
+        for (const auto* text :
+             {"2026-11-18t11:07:00z", "2026-11-18 11:07Z", "2026-11-18T11:06:60Z",
+              "2026-11-18T11:07:00,0Z", "2026-11-18 12:07:00+01", "2026-11-18 12:07:00 +0100",
+              "2026-11-18T09:37-01:30"})
+            CHECK_MESSAGE(parse_rfc3339(text).value() == stamp_of(1'795'000'020'000), text);
+    }
+
+    SCENARIO("a time has no blanks around it, no words, and only fields of full width") {
+        for (const auto* bad :
+             {"infinite-future", "infinite-past", " 2026-11-18T11:06:40Z", "2026-11-18T11:06:40Z ",
+              "2026-11-18T11:06:40Z\n", "2026-11-18T11:06:40 Z", "2026-1-18T11:06:40Z",
+              "2026-11-18T1:06:40Z", "12026-11-18T11:06:40Z", "-2026-11-18T11:06:40Z",
+              "2026-11-18T11:06:61Z", "2026-11-18T11:60:40Z", "2026-11-18T11:06:40.Z",
+              "2026-11-18T11:06.5Z", "2026-11-18T11:06:40+24:00", "2026-11-18T11:06:40+01:60",
+              "2026-11-18T11:06:40+01:", "2026-11-18T11:06:40+01:00:00"})
+            CHECK_FALSE_MESSAGE(parse_rfc3339(bad), bad);
+    }
+
     SCENARIO("times in HTTP headers are read as they are written, and no others") {
         const auto stamp = stamp_of(1'795'000'000'123);
         CHECK(to_http_date(stamp) == "Wed, 18 Nov 2026 11:06:40 GMT");
         CHECK(parse_http_date("Wed, 18 Nov 2026 11:06:40 GMT") == stamp_of(1'795'000'000'000));
-        for (const auto* bad : {"", "Thu, 18 Nov 2026 11:06:40 GMT",
-                                "Wed, 18 Nov 2026 24:06:40 GMT", "Wed, 31 Feb 2026 11:06:40 GMT",
-                                "Wed, 18 Now 2026 11:06:40 GMT", "Wednesday, 18-Nov-26 11:06:40"})
+        for (const auto* bad :
+             {"", "Thu, 18 Nov 2026 11:06:40 GMT", "Wed, 18 Nov 2026 24:06:40 GMT",
+              "Wed, 31 Feb 2026 11:06:40 GMT", "Wed, 18 Now 2026 11:06:40 GMT",
+              "Wednesday, 18-Nov-26 11:06:40", "infinite-future", "Wed, 18 Nov 2026 11:06:60 GMT",
+              "wed, 18 nov 2026 11:06:40 GMT", "Wed, 18 Nov 2026 11:06:40 GMT ",
+              "Sun,  1 Nov 2026 11:06:40 GMT", "Sat, 01 Jan 10000 00:00:00 GMT"})
             CHECK_FALSE(parse_http_date(bad));
     }
 
