@@ -12,7 +12,7 @@ folders_of = $(wildcard $(foreach module,$(1),$(include_roots:%=%/$(module))))
 # The large units, the longest first. A source belongs to the first one that names its folder, or a folder above it.
 units            := commands node engine broker toolkit protocol base
 folders.commands := cmd $(call folders_of,config expect launch recovery schedule)
-folders.node     := $(call folders_of,node broker/repair $(addprefix cluster/,join legacy shards) $(addprefix engine/,members repair split))
+folders.node     := $(call folders_of,node broker/repair $(addprefix cluster/,join shards) $(addprefix engine/,members repair split))
 folders.engine   := $(call folders_of,engine cluster server push)
 folders.broker   := $(call folders_of,broker auth)
 folders.toolkit  := $(call folders_of,cli flow client load check diagnosis)

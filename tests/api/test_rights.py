@@ -82,7 +82,6 @@ def add_cmq_queues():
     cmq("ClearQueue", MANAGE, queueName="@.sub")
     cmq("RewindQueue", MANAGE, startConsumeTime=RECENTLY, **queue)
     cmq("PeekChange", INSPECT, change="SetQueueAttributes", msgRetentionSeconds=60, **queue)
-    cmq("PeekLoss", INSPECT, msgRetentionSeconds=60, **queue)
     cmq("PeekRewind", INSPECT, startConsumeTime=RECENTLY, **queue)
     cmq("GetQueueAttributes", INSPECT, **queue)
     cmq("ListConsumers", INSPECT, **queue)

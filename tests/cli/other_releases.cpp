@@ -37,17 +37,17 @@ TEST_SUITE("cli") {
         newer.answers("ListKeys", R"("totalCount":1,"warningList":[],"keyList":[{
             "keyId":"AKIDa","namespaceId":1,"namespaceName":"default","description":"",
             "role":"auditor","allow":["replay:q","send:q"],"enabled":true,"parentKeyId":"",
-            "console":false,"createTimeMs":1,"fromFile":false}])");
+            "keyName":"","console":false,"createTimeMs":1,"fromFile":false}])");
         CHECK(good(newer.shell("cmq key list -o 'template={role} {allow}'")).out == "- send:q\n");
 
         newer.answers("GetKey", R"("totalCount":1,"warningList":[],"keyList":[{
             "keyId":"AKIDtest","namespaceId":1,"namespaceName":"default","description":"",
             "role":"operator","allow":[],"enabled":true,"parentKeyId":"",
-            "console":false,"createTimeMs":1,"fromFile":true}])");
+            "keyName":"","console":false,"createTimeMs":1,"fromFile":true}])");
         for (const auto* action : {"ListNamespaces", "GetNamespace"})
             newer.answers(action, R"("totalCount":1,"namespaceList":[{"namespaceName":"default",
                 "namespaceId":1,"createTimeMs":1,"queueNum":0,"topicNum":0,"keyNum":1,
-                "storedBytes":0}])");
+                "storedBytes":0,"subscriptionNum":0,"scheduleNum":0,"delayedNum":0}])");
         for (const auto* action :
              {"namespace:ListQueue", "namespace:ListTopic", "namespace:ListSchedule"})
             newer.answers(action,

@@ -213,14 +213,14 @@ export const fullRunOnly = {
     await broker.shell("for name in {a..g}; do cmq receive $name-dead; done");
     await tab.shows(tab.main, "Nothing needs attention");
 
-    test.step("a broker of an older release");
+    test.step("a diagnosis that is refused");
     await tab.page.route("**/v2/index.php", (route) =>
-      /Action=(Diagnose|DescribeNode|GetTraffic)/.test(route.request().postData())
+      /Action=Diagnose/.test(route.request().postData())
         ? route.fulfill({ json: { code: 4000, message: "(10430)action name is not existed" } })
         : route.fallback(),
     );
     await tab.page.reload();
-    await tab.shows(tab.main, "Could not check anything", "older release", "g-dead");
+    await tab.shows(tab.main, "Could not check anything", "10430", "g-dead");
     assert.doesNotMatch(await tab.main.innerText(), /Nothing needs attention/);
   },
 

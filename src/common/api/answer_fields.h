@@ -71,17 +71,17 @@ void fields(auto& visit, Extends<QueueView> auto& queue) {
     visit("qps", 5'000);
     visit("tags", std::vector<std::string>{});
     visit("transaction", queue.transactions ? 1 : 0);
-    visit({14, Since{10}}, "retryMsgNum", queue.retrying);
-    visit({15, Since{14}}, "sentMsgNum", queue.sent);
-    visit({17, Since{15}}, "dropList", queue.drops);
-    visit({18, Since{17}}, "generation", queue.generation);
-    visit({19, Since{17}}, "failureSummary", queue.failures);
-    visit({20, Since{18}}, "purgedMsgNum", queue.purged);
-    visit({21, Since{18}}, "allGroupsBlocked", queue.is_blocked);
+    visit(14, "retryMsgNum", queue.retrying);
+    visit(15, "sentMsgNum", queue.sent);
+    visit(17, "dropList", queue.drops);
+    visit(18, "generation", queue.generation);
+    visit(19, "failureSummary", queue.failures);
+    visit(20, "purgedMsgNum", queue.purged);
+    visit(21, "allGroupsBlocked", queue.is_blocked);
     if (visit.has("undecidedMsgNum", queue.transactions.has_value()))
-        visit({13, Since{8}}, "undecidedMsgNum", queue.undecided);
-    visit({12, Since{6}}, "transactionPolicy", queue.transactions);
-    visit({16, Since{15}}, "unlistedShardList", queue.unlisted_shards, Shown::if_set);
+        visit(13, "undecidedMsgNum", queue.undecided);
+    visit(12, "transactionPolicy", queue.transactions);
+    visit(16, "unlistedShardList", queue.unlisted_shards, Shown::if_set);
     visit(11, "deadLetterSource", queue.sources, Shown::if_set);
 }
 
@@ -89,7 +89,7 @@ void fields(auto& visit, Extends<QueueCounts> auto& queue) {
     name_fields(visit, queue.id, queue.name);
     if (visit.within(Shown::topics)) {
         visit("sentMsgNum", queue.sent);
-        visit("subscriptionCount", queue.subscriptions, Shown::added);
+        visit("subscriptionCount", queue.subscriptions);
         return;
     }
     visit(3, "activeMsgNum", queue.ready);
@@ -101,13 +101,13 @@ void fields(auto& visit, Extends<QueueCounts> auto& queue) {
     visit(9, "takesDeadLetters", queue.takes_dead_letters);
     visit(10, "createTimeMs", queue.created);
     visit(11, "lastModifyTimeMs", queue.modified);
-    visit({12, Since{14}}, "deadLetterQueueName", queue.dead_letters, Shown::if_set);
-    visit({13, Since{14}}, queue.subscriptions);
-    visit({15, Since{15}}, "paused", queue.is_paused, Shown::if_set);
-    visit({16, Since{15}}, "storedBytes", queue.bytes);
-    visit({14, Since{15}}, "dropList", queue.drops, Shown::if_set);
-    visit({17, Since{17}}, "failureSummary", queue.failures);
-    visit({18, Since{18}}, "consumerNum", queue.consumers);
+    visit(12, "deadLetterQueueName", queue.dead_letters, Shown::if_set);
+    visit(13, queue.subscriptions);
+    visit(15, "paused", queue.is_paused, Shown::if_set);
+    visit(16, "storedBytes", queue.bytes);
+    visit(14, "dropList", queue.drops, Shown::if_set);
+    visit(17, "failureSummary", queue.failures);
+    visit(18, "consumerNum", queue.consumers);
 }
 
 /// Visits a topic, which is stored as the internal queue `queue` and holds `waiting` messages.
@@ -169,21 +169,21 @@ void subscription_fields(auto& visit, auto& queue, auto& view) {
     visit("bindindKey", std::as_const(view.bindings));  // The PHP SDK reads this spelling.
     visit(9, view.attributes);
     visit.computed(view.attributes, view.queue);
-    visit(8, "lifetimeSeconds", view.lifetime, Shown::added);
+    visit(8, "lifetimeSeconds", view.lifetime);
     visit(12, "droppedMsgNum", view.dropped);
-    visit({21, Since{10}}, "deliveredMsgNum", view.delivered);
-    visit({22, Since{10}}, "deadLetterMsgNum", view.dead_lettered);
+    visit(21, "deliveredMsgNum", view.delivered);
+    visit(22, "deadLetterMsgNum", view.dead_lettered);
     visit("dropList", view.queue.drops);
     visit("failureSummary", view.queue.failures);
     visit.computed(view, view.attributes);  // adds hashes of the webhook's headers and password
-    visit({19, Since{7}}, "filterPolicy", view.policy, Shown::if_set | Shown::free_text);
-    visit({20, Since{7}}, "filterBody", view.policy_of_body, Shown::if_set);
+    visit(19, "filterPolicy", view.policy, Shown::if_set | Shown::free_text);
+    visit(20, "filterBody", view.policy_of_body, Shown::if_set);
     visit(5, view.secret);
-    visit({17, Since{15}}, view.old_secret.value);
-    visit({23, Since{16}}, view.former_secrets);
+    visit(17, view.old_secret.value);
+    visit(23, view.former_secrets);
     visit.computed(view);  // adds the webhook's signing secret, and hashes of its former ones
     if (visit.has("oldSecretExpireTime", !view.old_secret.value.empty()))
-        visit({18, Since{15}}, "oldSecretExpireTime", view.old_secret.expires, Shown::seconds);
+        visit(18, "oldSecretExpireTime", view.old_secret.expires, Shown::seconds);
     if (visit.has("failure", !view.failure.empty())) {
         visit(13, "failure", view.failure, Shown::free_text);
         visit(14, "failingSince", view.failed_at, Shown::seconds | Shown::required);
@@ -217,7 +217,7 @@ void subscription_item_fields(auto& visit, auto& item) {
     visit(2, "subscriptionName", item.name);
     visit(3, "protocol", item.protocol);
     visit(4, "endpoint", item.address);
-    visit({5, Since{10}}, item.counts);
+    visit(5, item.counts);
     visit.flatten("deliveredMsgNum", item.counts);
 }
 
@@ -270,15 +270,15 @@ void fields(auto& visit, Extends<Withholding> auto& withholding) {
 void fields(auto& visit, Extends<ConsumerList> auto& list) {
     visit(1, "consumerList", list.consumers);
     visit(2, "unattributedMsgNum", list.unattributed);
-    visit({3, Since{17}}, "tracksWorkers", list.tracks_workers, Shown::if_set);
-    visit({4, Since{17}}, "healthyWorkerList", list.healthy_workers, Shown::if_set);
-    visit({5, Since{18}}, "withholdingList", list.withholdings, Shown::if_set);
+    visit(3, "tracksWorkers", list.tracks_workers, Shown::if_set);
+    visit(4, "healthyWorkerList", list.healthy_workers, Shown::if_set);
+    visit(5, "withholdingList", list.withholdings, Shown::if_set);
 }
 
 /// Visits the extra fields of a peeked message, which follow those of a received message.
 void peeked_fields(auto& visit, auto& message) {
-    visit({11, Since{15}}, "blocked", message.is_blocked, Shown::if_set);
-    visit({13, Since{15}}, "holder", message.holder, Shown::brief);
+    visit(11, "blocked", message.is_blocked, Shown::if_set);
+    visit(13, "holder", message.holder, Shown::brief);
 }
 
 void fields(auto& visit, Extends<TicketCounts> auto& counts) {
@@ -286,24 +286,24 @@ void fields(auto& visit, Extends<TicketCounts> auto& counts) {
     visit(2, "finishedJobNum", counts.finished);
     visit(3, "succeededJobNum", counts.succeeded);
     visit(4, "collectedJobNum", counts.collected);
-    visit({5, Since{16}}, "ticket", counts.name, Shown::if_set);
-    visit({6, Since{16}}, "owner", counts.owner, Shown::if_set);
-    visit({7, Since{16}}, "storedBytes", counts.bytes, Shown::if_set);
-    visit({8, Since{16}}, "ageSeconds", counts.age, Shown::if_set);
-    visit({9, Since{16}}, "inputEnded", counts.is_complete, Shown::if_set);
-    visit({10, Since{17}}, "haltAfter", counts.halt_after, Shown::if_set);
-    visit({11, Since{17}}, "failedJobNum", counts.failed, Shown::if_set);
-    visit({12, Since{17}}, "cancelledJobNum", counts.cancelled, Shown::if_set);
-    visit({13, Since{17}}, "halted", counts.is_halted, Shown::if_set);
-    visit({14, Since{17}}, "printed", counts.is_printed, Shown::if_set);
-    visit({15, Since{17}}, "unchangedSeconds", counts.unchanged_for);
-    visit({16, Since{18}}, "read", counts.is_read);
+    visit(5, "ticket", counts.name, Shown::if_set);
+    visit(6, "owner", counts.owner, Shown::if_set);
+    visit(7, "storedBytes", counts.bytes, Shown::if_set);
+    visit(8, "ageSeconds", counts.age, Shown::if_set);
+    visit(9, "inputEnded", counts.is_complete, Shown::if_set);
+    visit(10, "haltAfter", counts.halt_after, Shown::if_set);
+    visit(11, "failedJobNum", counts.failed, Shown::if_set);
+    visit(12, "cancelledJobNum", counts.cancelled, Shown::if_set);
+    visit(13, "halted", counts.is_halted, Shown::if_set);
+    visit(14, "printed", counts.is_printed, Shown::if_set);
+    visit(15, "unchangedSeconds", counts.unchanged_for);
+    visit(16, "read", counts.is_read);
 }
 
 void fields(auto& visit, Extends<TicketList> auto& list) {
     visit(1, "ticketList", list.tickets);
     visit(2, "nextSequence", list.next);
-    visit({3, Since{17}}, "canHalt", list.can_halt, Shown::if_set);
+    visit(3, "canHalt", list.can_halt, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<RemainingDeadLetter> auto& letter) {
@@ -319,15 +319,15 @@ void fields(auto& visit, Extends<Moved> auto& moved) {
     visit("pendingMsgNum", moved.pending, Shown::if_set);
     visit(3, "nextSequence", moved.next);
     visit(4, "fullQueueName", moved.full, Shown::if_set);
-    visit({5, Since{17}}, "uncommittedMsgNum", moved.uncommitted, Shown::if_set);
-    visit({6, Since{17}}, "removedDeadLetterNum", moved.removed_dead_letters, Shown::if_set);
-    visit({7, Since{17}}, "remainingDeadLetterList", moved.remaining, Shown::if_set);
+    visit(5, "uncommittedMsgNum", moved.uncommitted, Shown::if_set);
+    visit(6, "removedDeadLetterNum", moved.removed_dead_letters, Shown::if_set);
+    visit(7, "remainingDeadLetterList", moved.remaining, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<RewindPeeked> auto& peeked) {
     visit(1, "startConsumeTime", peeked.to);
     visit(2, "rewindMsgNum", peeked.count);
-    visit({3, Since{17}}, "completeSinceTime", peeked.complete_since);
+    visit(3, "completeSinceTime", peeked.complete_since);
 }
 
 void fields(auto& visit, Extends<PredictedLoss> auto& loss) {
@@ -343,7 +343,7 @@ void fields(auto& visit, Extends<LossPeeked> auto& loss) {
     visit(2, "droppedMsgNum", loss.dropped);
     visit(3, "rewindMsgNum", loss.rewindable);
     visit(4, "outlastedSeconds", loss.outlasted);
-    visit({5, Since{17}}, "lossList", loss.losses);
+    visit(5, "lossList", loss.losses);
 }
 
 void fields(auto& visit, Extends<TraceEntry> auto& entry) {
@@ -360,8 +360,8 @@ void fields(auto& visit, Extends<TraceEntry> auto& entry) {
 
 void fields(auto& visit, Extends<NodeHealth> auto& health) {
     visit("disk_free_bytes", health.disk_free_bytes);
-    visit("disk_reserve_bytes", health.disk_reserve_bytes, Shown::added);
-    visit("disk_low", health.is_disk_low, Shown::added);
+    visit("disk_reserve_bytes", health.disk_reserve_bytes);
+    visit("disk_low", health.is_disk_low);
     visit("certificate_expires", health.certificate_expires, Shown::seconds);
     visit("backup_state", health.backup_state, Shown::if_set);
     visit("backup_lag_ms", health.backup_lag);
@@ -382,17 +382,17 @@ void fields(auto& visit, Extends<NodeView> auto& node) {
     visit(10, node.percent);
     visit.computed(node, node.catching);  // how far the node has caught up
     visit(11, "newest_format", node.knows);
-    visit({12, Since{9}}, "digest", node.digest);
+    visit(12, "digest", node.digest, Shown::added);
     if (!visit.within(Shown::brief)) {
-        visit({14, Since{13}}, "shard", node.shard);
-        visit({15, Since{13}}, "duty", node.duty);
+        visit(14, "shard", node.shard);
+        visit(15, "duty", node.duty);
     }
-    visit({13, Since{12}}, "name", node.name, Shown::if_set | Shown::free_text);
+    visit(13, "name", node.name, Shown::if_set | Shown::free_text);
     constexpr auto if_known = Shown::if_set | Shown::any_bytes;
-    visit({16, Since{17}}, "backup_key_id", node.backup_key.id, if_known);
-    visit({17, Since{17}}, "backup_key_name", node.backup_key.name, if_known);
-    visit({18, Since{17}}, "backup_key_origin", node.backup_key.series, if_known);
-    visit({19, Since{17}}, "backup_key_revoked", node.backup_key.revoked, Shown::if_set);
+    visit(16, "backup_key_id", node.backup_key.id, if_known);
+    visit(17, "backup_key_name", node.backup_key.name, if_known);
+    visit(18, "backup_key_origin", node.backup_key.series, if_known);
+    visit(19, "backup_key_revoked", node.backup_key.revoked, Shown::if_set);
     visit.flatten("disk_free_bytes", node.health);
 }
 
@@ -445,8 +445,8 @@ void fields(auto& visit, Extends<ClusterView> auto& cluster) {
     visit.computed(cluster);  // adds the JSON field "groups": each Raft group's status
     visit(6, "format_version", cluster.format);
     if (has_shards) {
-        visit({7, Since{13}}, "shards", cluster.shards, Shown::required);
-        visit({8, Since{13}}, "settings", cluster.settings, Shown::required);
+        visit(7, "shards", cluster.shards);
+        visit(8, "settings", cluster.settings);
     }
 }
 
@@ -515,7 +515,7 @@ void fields(auto& visit, Extends<ActivityItem> auto& item) {
     visit(4, "dueInMs", item.due_in);
     visit(6, item.queue);
     visit(7, item.target_space);
-    visit({8, Since{16}}, "touches", item.touches, Shown::if_set);
+    visit(8, "touches", item.touches, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<Incident> auto& incident) {
@@ -540,11 +540,11 @@ void fields(auto& visit, Extends<Activity> auto& activity) {
     visit(2, "frozen", activity.is_frozen);
     visit(1, "activityList", activity.items);
     visit(3, activity.progress);
-    visit({4, Since{16}}, activity.incidents);
-    visit({5, Since{16}}, "held", activity.is_held, Shown::if_set);
-    visit({6, Since{17}}, "tracksLeases", activity.tracks_leases, Shown::if_set);
-    visit({7, Since{17}}, "leaseList", activity.leases, Shown::if_set);
-    visit({8, Since{17}}, "remarkList", activity.remarks, Shown::if_set);
+    visit(4, activity.incidents);
+    visit(5, "held", activity.is_held, Shown::if_set);
+    visit(6, "tracksLeases", activity.tracks_leases, Shown::if_set);
+    visit(7, "leaseList", activity.leases, Shown::if_set);
+    visit(8, "remarkList", activity.remarks, Shown::if_set);
     if (!visit.has("held", activity.is_held)) return;
     visit("progress", activity.progress);
     visit("incidentList", activity.incidents);
@@ -586,7 +586,7 @@ void fields(auto& visit, Extends<Finding> auto& finding) {
     visit(7, "subject", finding.subject, Shown::free_text);
     visit(8, "namespace", finding.namespace_name);
     visit(9, "more", finding.more);
-    visit({10, Since{16}}, "attention", finding.attention);
+    visit(10, "attention", finding.attention);
 }
 
 void fields(auto& visit, Extends<Diagnosis> auto& diagnosis) {
@@ -599,8 +599,8 @@ void fields(auto& visit, Extends<TrafficSample> auto& sample) {
     visit(2, "in", sample.counts.in);
     visit(3, "out", sample.counts.out);
     visit(4, "held", sample.counts.held);
-    visit({5, Since{17}}, "dropped", sample.counts.dropped, Shown::if_set);
-    visit({6, Since{17}}, "failed", sample.counts.failed, Shown::if_set);
+    visit(5, "dropped", sample.counts.dropped, Shown::if_set);
+    visit(6, "failed", sample.counts.failed, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<TrafficSeries> auto& series) {
@@ -627,19 +627,19 @@ void fields(auto& visit, Extends<NamespaceView> auto& view) {
     visit("topicNum", view.usage.topics);
     visit("keyNum", view.usage.keys);
     visit("storedBytes", view.usage.stored_bytes);
-    visit("subscriptionNum", view.usage.subscriptions, Shown::added);
-    visit("scheduleNum", view.usage.schedules, Shown::added);
-    visit("delayedNum", view.usage.delayed, Shown::added);
+    visit("subscriptionNum", view.usage.subscriptions);
+    visit("scheduleNum", view.usage.schedules);
+    visit("delayedNum", view.usage.delayed);
     visit("quotaScope", view.quotas.scope);
     visit("suspended", view.quotas.suspended, Shown::if_set);
     for (const auto& row : quota_rows) visit(std::string(row.name).c_str(), view.quotas.*row.limit);
-    visit({6, Since{13}}, "shardList", view.shards, Shown::if_set);
+    visit(6, "shardList", view.shards, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<NamespaceList> auto& list) {
     visit(1, "totalCount", list.total);
     visit(2, "namespaceList", list.namespaces);
-    visit({3, Since{15}}, list.index);
+    visit(3, list.index);
 }
 
 void fields(auto& visit, Extends<KeyView> auto& view) {
@@ -656,11 +656,11 @@ void fields(auto& visit, Extends<KeyView> auto& view) {
     visit("parentKeyId", view.key.parent, Shown::any_bytes);
     visit("console", view.key.for_console);
     visit(4, "fromFile", view.is_from_file);
-    visit("keyName", view.key.name, Shown::added | Shown::any_bytes);
+    visit("keyName", view.key.name, Shown::any_bytes);
     visit("originKeyId", view.key.origin, Shown::if_set | Shown::any_bytes);
     visit("successorKeyId", view.key.successor, Shown::if_set | Shown::any_bytes);
-    visit({6, Since{16}}, "originFromFile", view.has_origin_in_file, Shown::if_set);
-    visit({7, Since{16}}, "removed", view.was_removed, Shown::if_set);
+    visit(6, "originFromFile", view.has_origin_in_file, Shown::if_set);
+    visit(7, "removed", view.was_removed, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<KeyList> auto& list) {
@@ -691,7 +691,7 @@ void fields(auto& visit, Extends<AuditRecord> auto& record) {
     visit(3, "namespaceId", record.space, Shown::digits);
     visit(5, "keyId", record.key, Shown::any_bytes);
     visit(6, "client", record.client, Shown::any_bytes);
-    visit({10, Since{15}}, "parentKeyId", record.parent_key, Shown::any_bytes);
+    visit(10, "parentKeyId", record.parent_key, Shown::any_bytes);
     visit(7, "actionName", record.action, Shown::any_bytes);
     visit(8, "target", record.target, Shown::any_bytes);
     visit(9, "detail", record.detail, Shown::any_bytes);

@@ -102,13 +102,6 @@ struct SubscriptionChanges {
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
 
-/// Asks how many messages would be dropped if these settings were applied. Since format version 17.
-struct PeekLoss {
-    std::string queue{};
-    std::optional<std::int64_t> retention{}, rewind{}, pause{}, max_age{};  // seconds
-    std::optional<std::int64_t> max_messages{}, max_bytes{};  // a subscription's backlog limits
-    std::optional<bool> has_dead_letters{};
-};
 /// Asks what data a command would lose, without running it. Since format version 18.
 struct PeekChange {
     std::string queue{};    // the queue, topic or subscription whose change is to be assessed
@@ -127,7 +120,7 @@ struct LossPeeked {
     std::uint64_t rewindable = 0;  // deleted messages that the change makes impossible to replay
     /// The message retention in seconds, if a delivery pause would outlast the retention; else 0.
     std::int64_t outlasted = 0;
-    std::vector<PredictedLoss> losses{};  // data at risk, by cause; needs format version 18
+    std::vector<PredictedLoss> losses{};  // data at risk, by cause
 };
 
 /// Name-value pairs that clients attach to a queue. The broker does not interpret them.

@@ -81,8 +81,8 @@ std::string kind_of(Error::Subject subject);
 /// Adds the queue or topic that `error` concerns, since a broker's answer does not name it.
 Error about(Error error, Error::Subject subject, std::string_view name);
 
-/// A prefix for the action name of a request that has the parameter `namespace`. An older broker
-/// then refuses the action, instead of ignoring the parameter and acting in the key's namespace.
+/// A prefix for the action name of a request that has the parameter `namespace`. The signature does
+/// not show where a value ends, so without the prefix the parameter could be split off a value.
 inline constexpr std::string_view namespace_guard = "namespace:";
 /// The prefix of a schedule's failure text if its next run time could not be computed.
 inline constexpr std::string_view plan_failure = "cannot compute the next run: ";

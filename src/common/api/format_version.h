@@ -60,7 +60,7 @@
 //         a hold on the clock
 //         the burst of a rate
 //         EditMessage; ReleaseSelected::attempts
-//         accepted findings; the question PeekLoss; JobRun::is_open; ChangeVisibility::needs_lease
+//         accepted findings; JobRun::is_open; ChangeVisibility::needs_lease
 //         webhooks remember their former secrets, and namespaces their former names
 //     18  outcome_format: answers say how a lease ended; a retry goes to another worker
 //         tickets halt, are renewed only by a change, and are open to a temporary key's parent

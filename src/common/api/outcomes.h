@@ -29,7 +29,7 @@ inline constexpr auto take_back = "takeBack";  // The receive was undone.
 }  // namespace lease_ends
 
 struct LeaseOutcome {
-    std::string outcome{};       // a constant from `outcomes`; empty before format version 18
+    std::string outcome{};       // a constant from `outcomes`
     std::int64_t delay = 0;      // seconds from the end of the lease until the message is ready
     std::string dead_letters{};  // the dead-letter queue to which the message went, or will go
     /// If the lease was already over, why: "release", "timeout" or "takeBack" (receive undone).

@@ -82,7 +82,7 @@ struct TicketCounts {
     std::uint64_t failed = 0, cancelled = 0;
     bool is_halted = false;
     bool is_printed = false;  // The client that submitted the jobs has printed all their results.
-    /// Seconds since the batch of jobs last changed; empty before format version 18.
+    /// Seconds since the batch of jobs last changed.
     std::optional<std::int64_t> unchanged_for{};
     /// Whether the CLI has shown a user all results of this batch of jobs since the batch last
     /// changed. Empty until the cluster uses format version 19.

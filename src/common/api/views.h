@@ -30,20 +30,20 @@ struct QueueView {
     /// The transaction settings; nothing if the queue was never set up or used for transactions.
     std::optional<TransactionPolicy> transactions{};
     std::uint64_t undecided = 0;  // messages whose transaction awaits commit or rollback
-    /// How many `delayed` messages wait for a retry; nothing if the leader runs an older release.
+    /// How many `delayed` messages wait for a retry.
     std::optional<std::uint64_t> retrying{};
-    std::optional<std::uint64_t> sent{};  // messages ever added; older brokers omit it
+    std::optional<std::uint64_t> sent{};  // messages ever added
     std::optional<DropCounts> drops{};    // dropped messages; empty before cluster format 16
     /// Shards that did not answer when asked which of their queues dead-letter into this queue.
     std::vector<ShardId> unlisted_shards{};
     std::uint64_t undeleted() const { return ready + in_flight + delayed; }
-    /// Changes whenever the queue is rewound to replay messages; older brokers omit it.
+    /// Changes whenever the queue is rewound to replay messages.
     std::optional<std::uint64_t> generation{};
     std::optional<FailureSummary> failures{};  // empty until the cluster uses format version 18
-    /// How many messages were ever purged. Unset if unknown, as it is before format version 19.
+    /// How many messages were ever purged.
     std::optional<std::uint64_t> purged{};
     /// Whether every ready message of a FIFO queue waits for an earlier one of its message group.
-    /// Empty for other kinds of queue, and if the leader runs an older release.
+    /// Empty for other kinds of queue.
     std::optional<bool> is_blocked{};
 };
 
@@ -61,9 +61,9 @@ struct QueueCounts {
     std::uint64_t subscriptions = 0;  // the topic's subscriptions; 0 for a queue
     DropCounts drops{};
     bool is_paused = false;
-    std::optional<std::uint64_t> bytes{};      // stored bytes; older brokers omit it
+    std::optional<std::uint64_t> bytes{};      // stored bytes
     std::optional<FailureSummary> failures{};  // empty until the cluster uses format version 18
-    std::optional<std::uint64_t> consumers{};  // consumers seen recently; older brokers omit it
+    std::optional<std::uint64_t> consumers{};  // consumers seen recently
 };
 
 struct ScheduleView {

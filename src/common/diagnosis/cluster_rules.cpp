@@ -249,9 +249,8 @@ std::set<LinkEnds> broken_links(const ClusterView& cluster) {
         }
     }
     for (const auto& node : cluster.nodes)
-        if (const auto number = broker::number_of(node.id); node.knows >= broker::format_19 &&
-                                                            !reporting.contains(number) &&
-                                                            reached.contains(number))
+        if (const auto number = broker::number_of(node.id);
+            !reporting.contains(number) && reached.contains(number))
             vouched_for.insert(number);
     std::set<LinkEnds> broken;
     for (const auto& [ends, is_up] : lasting) {

@@ -50,7 +50,7 @@ bool may_succeed_alone(const broker::Outcome& outcome) {
     if (outcome) return false;
     const auto reason = outcome.error().reason;
     return reason == body_too_large || reason == queue_full || reason == too_many_held ||
-           reason == format_too_old || outcome.error().field == broker::follows_field;
+           outcome.error().field == broker::follows_field;
 }
 
 /// Returns the outcome for the entry at `place` of a merged command.
@@ -86,9 +86,8 @@ public:
             }
         }
         const auto has_order = [](const Entry& entry) { return !entry.work.order.empty(); };
-        may_follow_ = talk_.dialect != Dialect::sns_query &&
-                      std::ranges::any_of(entries_, has_order) &&
-                      format_in_force(talk_) >= broker::ledger_format;
+        may_follow_ =
+            talk_.dialect != Dialect::sns_query && std::ranges::any_of(entries_, has_order);
         if (!without_id || !has_id) return next_round();
         CMQ_TRY(talk_.permits(*without_id));
         const auto* send = std::get_if<broker::Send>(without_id);
@@ -203,7 +202,7 @@ private:
     const Talk& talk_;
     std::vector<Entry> entries_;
     bool is_first_round_ = true;
-    bool may_follow_ = false;  // Its commands are sends, and the broker knows Send::follows.
+    bool may_follow_ = false;  // Its commands are sends, which have Send::follows.
 };
 
 }  // namespace

@@ -74,8 +74,6 @@ void add_priority(Talk& talk, const Attribute& attribute, broker::Properties& pr
     const auto priority = parse_digits(attribute.value);
     if (!priority || *priority > broker::priority_max || attribute.is_binary()) {
         talk.unapplied = "cmq.priority is not a number from 0 to 9";
-    } else if (format_in_force(talk) < broker::jobs_format) {
-        talk.unapplied = "cmq.priority needs all nodes to be upgraded";
     } else {
         properties.priority = static_cast<std::uint8_t>(*priority);
     }

@@ -20,11 +20,6 @@ inline constexpr std::size_t trace_bytes_max = 1'024;  // of AWSTraceHeader
 Checked<MessageAttributes> attributes_in(Input input, std::string_view name,
                                          Dialect dialect = Dialect::sqs_json);
 
-/// Only the first step of an action may ask.
-inline broker::FormatVersion format_in_force(const Talk& talk) {
-    return talk.options->format ? talk.options->format() : broker::latest_format;
-}
-
 /// A message as a client gives it.
 struct Content {
     std::string_view body;

@@ -85,8 +85,6 @@ struct Options {
     std::string account_id{};                 // empty: the default
     /// Whether subscriptions may not push to a host. Null: they may push to any.
     std::function<bool(const std::string& host)> refuses_host{};
-    /// Returns the version that is in force. Null: the latest.
-    std::function<broker::FormatVersion()> format{};
     /// Set by --strict-aws: see amazon/leniencies.h.
     std::optional<RecentEvents> strict{};
 };

@@ -157,19 +157,16 @@ struct DeliverySettings {
     std::string unapplied{};
 };
 
-DeliverySettings delivery_settings(std::string_view topic_policy, std::string_view own,
-                                   broker::FormatVersion format) {
+DeliverySettings delivery_settings(std::string_view topic_policy, std::string_view own) {
     constexpr std::int64_t hour = 3'600, per_second_max = broker::delivery_rate.most / hour;
     auto of_topic = object_or_empty(topic_policy);
     auto policy = take_delivery(of_topic, own);
     DeliverySettings settings;
     settings.content_type = take_content_type(policy["requestPolicy"]);
-    if (format >= broker::ledger_format) {
-        settings.retry_delays = take_retry_delays(policy["healthyRetryPolicy"]);
-        const auto per_second =
-            take_integer(policy["throttlePolicy"], "maxReceivesPerSecond", 1, per_second_max);
-        settings.rate = hour * per_second.value_or(0);
-    }
+    settings.retry_delays = take_retry_delays(policy["healthyRetryPolicy"]);
+    const auto per_second =
+        take_integer(policy["throttlePolicy"], "maxReceivesPerSecond", 1, per_second_max);
+    settings.rate = hour * per_second.value_or(0);
     if (const auto rest = remaining_members(of_topic) + remaining_members(policy); !rest.empty())
         settings.unapplied = "DeliveryPolicy:" + protocol::echo(rest);
     return settings;
@@ -178,7 +175,7 @@ DeliverySettings delivery_settings(std::string_view topic_policy, std::string_vi
 /// Returns the parts of a subscription's policy as they are applied, with Amazon's defaults.
 Json applied_delivery(std::string_view topic_policy, std::string_view own) {
     auto of_topic = object_or_empty(topic_policy);
-    const auto settings = delivery_settings(topic_policy, own, broker::ledger_format);
+    const auto settings = delivery_settings(topic_policy, own);
     Json applied{{"throttlePolicy", nullptr}};
     applied["healthyRetryPolicy"] =
         take_retries(take_delivery(of_topic, own)["healthyRetryPolicy"]);
@@ -216,7 +213,6 @@ broker::SubscriptionChanges with_settings(Talk& talk, const DeliverySettings& ol
 /// A new policy of a topic, on its way to the subscriptions.
 struct TopicDelivery {
     std::string_view topic{}, old{}, wanted{};
-    broker::FormatVersion format{};
     Step storing{};
 };
 
@@ -230,9 +226,8 @@ Step apply_delivery_from(Talk& talk, const TopicDelivery& change, std::uint64_t 
             if (one.attributes.confirmation.empty()) continue;
             const auto own = delivery_policy_in(one.attributes.kept);
             broker::SetSubscription set{change.topic, talk.keep(one.name)};
-            set.attributes =
-                with_settings(talk, delivery_settings(change.old, own, change.format),
-                              delivery_settings(change.wanted, own, change.format), one, {});
+            set.attributes = with_settings(talk, delivery_settings(change.old, own),
+                                           delivery_settings(change.wanted, own), one, {});
             if (set.attributes != broker::SubscriptionChanges{})
                 calls.emplace_back(broker::Command{talk.space, set});
         }
@@ -259,7 +254,7 @@ Json effective_topic_delivery(std::string_view policy) {
 void show_effective_delivery(const broker::Attributes& topic, const broker::SubscriptionView& view,
                              Json& all) {
     const auto of_topic = delivery_policy_of(topic), own = all.value("DeliveryPolicy", "");
-    const auto wanted = delivery_settings(of_topic, own, broker::ledger_format);
+    const auto wanted = delivery_settings(of_topic, own);
     auto effective = applied_delivery(of_topic, own);
     if (view.retry != broker::Retry::backoff || view.attributes.retry_delays != wanted.retry_delays)
         effective["healthyRetryPolicy"] = nullptr;
@@ -292,15 +287,14 @@ Checked<void> check_delivery_ranges(std::string_view topic_policy, std::string_v
 }
 
 void note_unapplied_delivery(Talk& talk, std::string_view topic_policy) {
-    talk.unapplied = delivery_settings(topic_policy, "", format_in_force(talk)).unapplied;
+    talk.unapplied = delivery_settings(topic_policy, "").unapplied;
 }
 
-broker::SubscriptionChanges with_delivery(Talk& talk, broker::FormatVersion format,
-                                          const broker::Attributes& topic,
+broker::SubscriptionChanges with_delivery(Talk& talk, const broker::Attributes& topic,
                                           const broker::SubscriptionView& present,
                                           broker::SubscriptionChanges changes) {
-    const auto settings_for = [&topic, format](std::string_view kept) {
-        return delivery_settings(delivery_policy_of(topic), delivery_policy_in(kept), format);
+    const auto settings_for = [&topic](std::string_view kept) {
+        return delivery_settings(delivery_policy_of(topic), delivery_policy_in(kept));
     };
     return with_settings(talk, settings_for(present.attributes.kept),
                          settings_for(changes.kept.value_or("")), present, changes);
@@ -308,10 +302,9 @@ broker::SubscriptionChanges with_delivery(Talk& talk, broker::FormatVersion form
 
 Step after_applying_delivery(Talk& talk, std::string_view topic, std::string_view policy,
                              const Step& storing) {
-    const auto apply = [&talk, topic, policy, storing,
-                        format = format_in_force(talk)](const broker::TopicView& view) -> Next {
+    const auto apply = [&talk, topic, policy, storing](const broker::TopicView& view) -> Next {
         const auto old = talk.keep(delivery_policy_of(view.queue.attributes));
-        return apply_delivery_from(talk, {topic, old, policy, format, storing}, 0);
+        return apply_delivery_from(talk, {topic, old, policy, storing}, 0);
     };
     return ask<broker::TopicView>(broker::Query{talk.space, broker::GetTopic{topic}}, apply);
 }

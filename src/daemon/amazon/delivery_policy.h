@@ -25,10 +25,9 @@ Checked<void> check_delivery_ranges(std::string_view topic_policy, std::string_v
 /// Records which parts of an SNS DeliveryPolicy the broker ignores, so that they are logged.
 void note_unapplied_delivery(Talk& talk, std::string_view topic_policy);
 
-/// Returns `changes` plus webhook settings for the DeliveryPolicy that `changes` sets, as far as
-/// `format` supports them. `present` is the current subscription; empty when one is being created.
-broker::SubscriptionChanges with_delivery(Talk& talk, broker::FormatVersion format,
-                                          const broker::Attributes& topic,
+/// Returns `changes` plus webhook settings for the DeliveryPolicy that `changes` sets.
+/// `present` is the current subscription; empty when one is being created.
+broker::SubscriptionChanges with_delivery(Talk& talk, const broker::Attributes& topic,
                                           const broker::SubscriptionView& present,
                                           broker::SubscriptionChanges changes);
 

@@ -8,14 +8,6 @@ namespace {
 
 tl::unexpected<Failure> refuse_value(const std::string& field) {
     if (field == "dedupBy") return refuse_without_dedup_id("queue");
-    if (field == "msgAttributeValue")
-        return refuse(
-            errors::invalid_attribute,
-            "Until all nodes are upgraded, the attributes of a published message may have "
-            "4096 bytes in all, and no tabs or line breaks.");
-    if (field == "msgAttributeName")
-        return refuse(errors::invalid_attribute,
-                      "Until all nodes are upgraded, a published message may have 10 attributes.");
     if (field == "labels")
         return refuse(errors::over_limit, "The tags and policies are too large.");
     if (field == "filterPolicy")

@@ -124,9 +124,8 @@ Checked<Work> changing_visibility(Talk& talk, std::string_view queue, Input inpu
         CMQ_TRY(check_total_visibility(talk, receipt_of(queue, handle), *timeout));
     broker::ChangeVisibility change{queue, handle, *timeout};
     if (timeout == 0) change.delay = 0;  // not the queue's retry delay
-    change.needs_lease = talk.is_strict_about(leniency("late_fifo_handle")) &&
-                         broker::is_fifo_name(queue) &&
-                         format_in_force(talk) >= broker::successor_format;
+    change.needs_lease =
+        talk.is_strict_about(leniency("late_fifo_handle")) && broker::is_fifo_name(queue);
     const auto result = [&talk, change](const broker::Outcome& outcome) -> Checked<Texts> {
         if (!is_refused(outcome, broker::Reason::handle_invalid)) return no_result(outcome);
         const auto receipt = receipt_of(change.queue, change.handle);

@@ -21,19 +21,12 @@ struct QueueSubscribing {
     std::optional<broker::SubscriptionView> to_take_over{};
 };
 
-/// Makes a Subscribe or SetSubscription. While a cluster is being upgraded, the subscription is
-/// made without the rules of SNS.
+/// Makes a Subscribe or SetSubscription.
 template <class Subscribing>
-Step attempt_with_sns_rules(const Talk& talk, const Subscribing& command,
+Step attempt_with_sns_rules(const Talk& talk, Subscribing command,
                             const std::function<Next(const broker::Outcome&)>& then) {
-    auto with_rules = command;
-    with_rules.attributes.sns_rules = true;
-    return attempt(broker::Command{talk.space, with_rules},
-                   [&talk, command, then](const broker::Outcome& outcome) -> Next {
-                       if (!is_refused(outcome, broker::Reason::format_too_old))
-                           return then(outcome);
-                       return attempt(broker::Command{talk.space, command}, then);
-                   });
+    command.attributes.sns_rules = true;
+    return attempt(broker::Command{talk.space, command}, then);
 }
 
 Step add_queue_subscription(const Talk& talk, const std::shared_ptr<QueueSubscribing>& request) {

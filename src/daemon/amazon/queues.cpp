@@ -406,8 +406,6 @@ broker::Query query_for_source(const Talk& talk, std::string_view source) {
 /// Takes the dead-letter queue from the sources whose link cannot outlive it, and goes on with
 /// `last`. `answers` has the view of each source.
 Next unlink_sources(Talk& talk, const Answers& answers, const Step& last) {
-    const auto& format = talk.options->format;
-    const bool sns_links_last = !format || format() >= broker::tenant_format;
     std::vector<Call> calls;
     for (const auto& answer : answers) {
         if (is_refused(answer.outcome, broker::Reason::queue_missing) ||
@@ -416,7 +414,7 @@ Next unlink_sources(Talk& talk, const Answers& answers, const Step& last) {
             continue;
         if (!answer.outcome) return refuse(answer.outcome.error());
         const auto* subscription = std::get_if<broker::SubscriptionView>(&*answer.outcome);
-        if (subscription && subscription->attributes.sns_rules && sns_links_last) continue;
+        if (subscription && subscription->attributes.sns_rules) continue;
         const auto& source =
             subscription ? subscription->queue : std::get<QueueView>(*answer.outcome);
         if (source.attributes.sqs_redrive) continue;

@@ -401,7 +401,7 @@ Next subscribe(Talk& talk) {
     command.content = given.content.value_or(broker::Content::envelope);
     command.policy = given.policy.value_or("");
     command.policy_of_body = given.policy_of_body.value_or(false);
-    command.may_lack_queue = talk.development && format_in_force(talk) >= broker::format_19;
+    command.may_lack_queue = talk.development;
     command.attributes.kept = CMQ_TRY(kept_by_subscribe(talk));
     CMQ_TRY(talk.permits(command));
     const auto compare = [=, &talk](const broker::SubscriptionView& present) -> Next {
@@ -469,7 +469,6 @@ Next set_subscription_attributes(Talk& talk) {
     set.topic = named.topic;
     set.name = named.name;
     CMQ_TRY(talk.permits(set));
-    const auto format = format_in_force(talk);
     return ask_for_subscription(
         talk, named, [=, &talk](const broker::SubscriptionView& view) mutable -> Next {
             if (is_kept_for_subscription(attribute.front().first))
@@ -490,11 +489,11 @@ Next set_subscription_attributes(Talk& talk) {
             set.attributes = with_dead_letters(set.attributes, view.attributes);
             if (!is_web_of_sns || attribute.front().first != "DeliveryPolicy")
                 return finish_with(broker::Command{talk.space, set});
-            const auto apply = [&talk, format, set,
+            const auto apply = [&talk, set,
                                 present = view](const broker::TopicView& topic) -> Next {
                 auto whole = set;
                 whole.attributes =
-                    with_delivery(talk, format, topic.queue.attributes, present, set.attributes);
+                    with_delivery(talk, topic.queue.attributes, present, set.attributes);
                 return finish_with(broker::Command{talk.space, whole});
             };
             return ask_for_topic(talk, set.topic, apply);
@@ -596,7 +595,6 @@ Checked<void> choose_texts(Talk& talk, Input input, const char* protocol, Conten
         return refuse(errors::invalid,
                       "MessageStructure must be json, and Message a JSON object with a string as "
                       "\"default\".");
-    const bool may_have_endpoints = format_in_force(talk) >= broker::amazon_format;
     std::size_t other_bytes = 0;
     const auto* for_queues = has(protocol) ? protocol : "default";
     for (const auto* key : {protocol, "default", "http", "https"}) {
@@ -608,7 +606,7 @@ Checked<void> choose_texts(Talk& talk, Input input, const char* protocol, Conten
                               " is empty, or has characters that a message may not have.");
         if (std::string_view(key) == for_queues) {
             content.body = text;
-        } else if (may_have_endpoints) {
+        } else {
             content.properties.attributes.emplace_back(
                 talk.keep(std::string(text_note).append(key)), text);
             other_bytes += text.size();

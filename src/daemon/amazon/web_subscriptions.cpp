@@ -202,11 +202,9 @@ Next subscribe_by_web(Talk& talk, std::string_view topic, std::string_view proto
     auto result = arn_result(talk, topic, name);
     if (!wants_arn) result["SubscriptionArn"] = "pending confirmation";
     CMQ_TRY(talk.permits(command));
-    const auto add = [&talk, command, given, result,
-                      format = format_in_force(talk)](const broker::TopicView& view) -> Next {
+    const auto add = [&talk, command, given, result](const broker::TopicView& view) -> Next {
         auto whole = command;
-        whole.attributes =
-            with_delivery(talk, format, view.queue.attributes, {}, command.attributes);
+        whole.attributes = with_delivery(talk, view.queue.attributes, {}, command.attributes);
         return add_web_subscription(talk, whole, given, result);
     };
     return ask<broker::TopicView>(broker::Query{talk.space, broker::GetTopic{topic}}, add);

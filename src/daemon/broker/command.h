@@ -858,13 +858,15 @@ struct PeekDeclared {
     std::string queue{}, command{};
     std::vector<std::string> declared{};  // an encoded SetQueueAttributes for each queue
 };
+/// Holds the place of a question that is gone: nodes name a question by its index.
+struct RetiredQuestion {};
 using AnyQuestion =
     std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
                  ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
                  FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
                  ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
                  ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
-                 PeekLoss, DescribeFlow, PeekChange, PeekDeclared>;
+                 RetiredQuestion, DescribeFlow, PeekChange, PeekDeclared>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

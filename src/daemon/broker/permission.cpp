@@ -44,7 +44,7 @@ Demand demand_for(const GetTopic& get) { return {Verb::inspect, get.topic}; }
 Demand demand_for(const GetSubscription& get) { return {Verb::inspect, get.topic}; }
 Demand demand_for(const MatchSubscriptions& match) { return {Verb::inspect, match.topic}; }
 Demand demand_for(const PeekRewind& look) { return {Verb::inspect, look.queue}; }
-Demand demand_for(const PeekLoss& look) { return {Verb::inspect, look.queue}; }
+Demand demand_for(const RetiredQuestion&) { return {any_key}; }
 Demand demand_for(const PeekChange& look) { return {Verb::inspect, look.queue}; }
 Demand demand_for(const PeekDeclared& look) { return {Verb::inspect, look.queue}; }
 Demand demand_for(const Peek& look) { return {Verb::browse, look.queue}; }

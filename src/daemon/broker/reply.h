@@ -96,9 +96,9 @@ struct SubscriptionList {
         std::string name;
         Protocol protocol = Protocol::pull;
         std::string address;
-        std::optional<SubscriptionCounts> counts{};  // nothing: from a leader of an older release
-        std::optional<SubscriptionRoute> route{};    // likewise
-        std::optional<FailureSummary> failures{};    // as in QueueView
+        std::optional<SubscriptionCounts> counts{};
+        std::optional<SubscriptionRoute> route{};  // likewise
+        std::optional<FailureSummary> failures{};  // as in QueueView
     };
     std::vector<Item> subscriptions;
 };

@@ -20,9 +20,9 @@ void fields(auto& visit, Extends<SubscriptionList> auto& list) {
 
 void fields(auto& visit, Extends<SubscriptionList::Item> auto& item) {
     subscription_item_fields(visit, item);
-    visit({6, Since{14}}, item.route);
+    visit(6, item.route);
     visit.flatten("filterTag", item.route);
-    visit({7, Since{17}}, "failureSummary", item.failures);
+    visit(7, "failureSummary", item.failures);
 }
 
 void fields(auto& visit, Extends<TopicView> auto& topic) {
@@ -54,19 +54,19 @@ void fields(auto& visit, Extends<Peeked::Item> auto& item) {
     visit(6, item.until);
     visit(7, item.receives);
     visit(8, item.origin);
-    visit({9, Since{11}}, item.copy);
-    visit({10, Since{15}}, item.result);
-    visit({12, Since{15}}, item.holder_id);
-    visit({14, Since{15}}, item.salt);
+    visit(9, item.copy);
+    visit(10, item.result);
+    visit(12, item.holder_id);
+    visit(14, item.salt);
     peeked_fields(visit, item);
-    visit({15, Since{17}}, "lastError", item.last_error, Shown::if_set | Shown::any_bytes);
+    visit(15, "lastError", item.last_error, Shown::if_set | Shown::any_bytes);
 }
 
 void fields(auto& visit, Extends<Peeked> auto& page) {
     visit(1, page.items);
     visit(2, "nextSequence", page.next);
-    visit({3, Since{15}}, page.ticket);
-    visit({4, Since{16}}, page.lost_jobs);
+    visit(3, page.ticket);
+    visit(4, page.lost_jobs);
 }
 
 }  // namespace cmq::broker

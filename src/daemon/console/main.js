@@ -107,10 +107,9 @@ class Page {
    * @param {AbortSignal} signal
    */
   async #loadSession(signal) {
-    const node = await this.#api.readIfOffered("DescribeNode", {}, signal);
-    const key = node?.key ?? (await this.#api.read("GetKey", {}, signal)).keyList[0];
+    const node = await this.#api.read("DescribeNode", {}, signal);
     const isFirst = !this.#session;
-    this.#session = { namespaces: [], ...this.#session, node, rights: new Rights(key) };
+    this.#session = { namespaces: [], ...this.#session, node, rights: new Rights(node.key) };
     if (!isFirst) return;
     this.#connection = {};
     this.followUrl();
@@ -213,7 +212,7 @@ class Page {
 
   #draw() {
     const { title } = this.#view;
-    document.title = visible(`${title} · ${this.#session?.node?.clusterLabel || "cmq"}`);
+    document.title = visible(`${title} · ${this.#session?.node.clusterLabel || "cmq"}`);
     const content = this.#problem ? deadEnd(title, this.#problem) : this.#view.draw();
     const view = h("div.view", { key: this.#path }, content);
     const listNamespaces = () => void this.#listNamespaces();

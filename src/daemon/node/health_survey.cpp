@@ -1,6 +1,5 @@
 #include "node/health_survey.h"
 
-#include <algorithm>
 #include <atomic>
 #include <memory>
 #include <utility>
@@ -11,7 +10,7 @@
 namespace cmq::node {
 namespace {
 
-// These read and write the part of a refusal that 0.3.0 knows.
+// These read and write the part of a refusal that all lists have.
 broker::RecentRefusal read_refusal(Decoder& in) {
     return {in.varint(),
             static_cast<broker::Reason>(in.u8()),
@@ -28,7 +27,7 @@ void write_refusal(Encoder& out, const broker::RecentRefusal& one) {
 
 std::vector<broker::RecentRefusal> read_refusals(Decoder& in) {
     std::vector<broker::RecentRefusal> all;
-    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left) {
+    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
         auto& one = all.emplace_back(read_refusal(in));
         one.is_receive = in.u8() != 0;
         one.code = in.text();
@@ -57,39 +56,36 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
     health.is_disk_low = in.u8() != 0;
     if (const auto expires = in.zigzag(); expires != 0)
         health.certificate_expires = stamp_of(expires);
-    if (in.done()) return health;
     health.is_clock_stopped = in.u8() != 0;
     health.lacks_files = in.u8() != 0;
     health.pending_faults = in.varint();
+    // A node of 0.6.0 sends some of its refusals twice.
+    for (auto left = in.varint(); left > 0 && in.ok(); --left) read_refusal(in);
     for (auto left = in.varint(); left > 0 && in.ok(); --left)
-        health.refusals.push_back(read_refusal(in));
-    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left)
         health.seed_conflicts.emplace_back(in.text());
-    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left) {
+    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
         const std::string key(in.text());
         health.settings[key] = in.text();
     }
-    if (!in.done()) health.refusals = read_refusals(in);  // This list is complete.
-    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left) {
+    health.refusals = read_refusals(in);
+    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
         auto& one = health.refused_deletes.emplace_back(read_refusal(in));
         one.is_delete = true;
         one.code = in.text();
         one.detail = in.text();
         one.total = in.varint();
     }
-    if (!in.done()) {
-        for (auto left = in.varint(); left > 0 && in.ok(); --left)
-            health.certificate_names.emplace_back(in.text());
-        health.cluster_mismatch = in.text();
-        health.cluster_record = in.text();
-        health.missing_files = in.text();
-        health.files_checked_ago = std::chrono::milliseconds{in.zigzag()};
-    }
-    if (!in.done()) health.backup_state = in.text();
-    if (!in.done() && in.u8() != 0) health.backup_lag = std::chrono::milliseconds{in.zigzag()};
+    for (auto left = in.varint(); left > 0 && in.ok(); --left)
+        health.certificate_names.emplace_back(in.text());
+    health.cluster_mismatch = in.text();
+    health.cluster_record = in.text();
+    health.missing_files = in.text();
+    health.files_checked_ago = std::chrono::milliseconds{in.zigzag()};
+    health.backup_state = in.text();
+    if (in.u8() != 0) health.backup_lag = std::chrono::milliseconds{in.zigzag()};
     health.refused_keys = read_refusals(in);
     health.wrong_signatures = read_refusals(in);
-    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left)
+    for (auto left = in.varint(); left > 0 && in.ok(); --left)
         health.links.push_back({NodeId{in.varint()}, NodeId{in.varint()}, in.u8() != 0,
                                 std::chrono::seconds{in.zigzag()}});
     health.failed_lookups = read_refusals(in);
@@ -138,9 +134,7 @@ std::string health_answer(const broker::NodeHealth& own) {
     out.varint(own.disk_free_bytes).varint(own.disk_reserve_bytes).u8(own.is_disk_low ? 1 : 0);
     out.zigzag(milliseconds_of(own.certificate_expires.value_or(Stamp{})));
     out.u8(own.is_clock_stopped ? 1 : 0).u8(own.lacks_files ? 1 : 0).varint(own.pending_faults);
-    out.varint(std::ranges::count_if(own.refusals, &broker::RecentRefusal::may_warn));
-    for (const auto& one : own.refusals)
-        if (one.may_warn()) write_refusal(out, one);
+    out.varint(0);  // the length of a list that no node uses
     out.varint(own.seed_conflicts.size());
     for (const auto& conflict : own.seed_conflicts) out.text(conflict);
     out.varint(own.settings.size());

@@ -3,7 +3,6 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "cluster/legacy/old_follower.h"
 #include "net/addresses.h"
 #include "net/budget.h"
 #include "net/local_socket.h"
@@ -121,7 +120,6 @@ Status Node::Parts::start_listeners() {
                                    options.names, options.account_id};
     if (!options.push.private_networks) amazon_options.refuses_host = net::is_private_host;
     if (options.strict_aws) amazon_options.strict = recent_events(service->faults, *engine, clock);
-    amazon_options.format = [this] { return router->format(); };
     amazon_api =
         std::make_unique<server::AmazonApi>(std::move(amazon_options), keyring, *service, *loops);
     check_backs = std::make_unique<server::CheckBacks>(
@@ -174,12 +172,6 @@ cluster::Router::Options Node::Parts::router_options() {
             options.rates,
             [this](broker::Namespace space, const broker::SubscriptionView& to,
                    engine::Continuation done) { pushing->test(space, to, std::move(done)); },
-            [this](std::string_view request, const cluster::Responder& reply) {
-                cluster::serve_relayed(
-                    request, reply,
-                    {std::bind_front(&server::HttpApi::on_relayed, api.get()),
-                     std::bind_front(&server::JoinApi::on_request, join_api.get())});
-            },
             [this] { return secrets.root_keys(); },
             std::bind_front(&net::Loops::post_after, loops.get()),
             [this](const engine::ClusterRequest& request, const engine::Continuation& done) {

@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "broker/catalog/directory.h"
 #include "broker/shards/owners.h"
-#include "cluster/legacy/old_leader.h"
 #include "cluster/shards/restoration.h"
 #include "net/call/http_client.h"
 #include "node/health_survey.h"
@@ -318,23 +317,19 @@ void Node::Parts::on_join(const cluster::JoinRequest& request, const server::Joi
     // A node that joined a new cluster before that would hold a replica, and might be one too many.
     const auto members = std::ranges::count_if(
         neighbours->nodes(), [](const auto& row) { return !broker::is_backup_node(row); });
-    const bool can_set_replicas = engine->format() >= broker::shard_format ||
-                                  (members <= 1 && broker::newest_format() >= broker::shard_format);
     const bool will_set_replicas = options.replicas != 0 && members <= options.replicas;
-    if (will_set_replicas && can_set_replicas && engine->leads() && !chores.directory())
+    if (will_set_replicas && engine->leads() && !chores.directory())
         return done(fail(Code::unavailable, "cluster.replicas is not in force yet, try again"));
-    if (const auto used = engine->format(); request.knows < used)
+    if (const auto used = router->format(); request.knows < used)
         return done(tl::unexpected(broker::too_new(used, request.knows)));
     if (!request.restores.empty())
         return welcome_restored(*chores.sharding, *house, request, *admitted, clock.wall(), done);
-    const auto routable = cluster::check_join_is_routable(engine->format(), led_elsewhere());
-    if (!routable) return done(tl::unexpected(routable.error()));
     const engine::AddNode add{
         admitted->token.id, admitted->token.expires, request.peer_address, request.endpoint,
         request.zone,       request.replaces,        request.knows,        admitted->key,
         request.copies};
     const auto refused = [this, knows = request.knows](broker::Reason reason) {
-        if (reason == broker::Reason::node_too_old) return broker::too_new(engine->format(), knows);
+        if (reason == broker::Reason::node_too_old) return broker::too_new(router->format(), knows);
         return cluster::refusal(reason);
     };
     const auto answered = [this, refused, house = *house, request, key = admitted->key,

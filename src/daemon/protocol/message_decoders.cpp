@@ -355,7 +355,6 @@ Decoded<Call> move_messages(const Fields& fields, broker::Namespace space) {
     const auto place = CMQ_TRY(place_of(fields, space));
     broker::MoveMessages command{place.queue};
     command.to = fields.find("targetQueueName").value_or("");
-    // A node from before jobs_format must refuse it, too, but would find another subscription.
     if (place.space != space && !broker::is_queue_name(command.to))
         return refuse(broker::Reason::queue_name_format, "targetQueueName");
     command.from = static_cast<std::uint64_t>(CMQ_TRY(fields.number("startSequence")).value_or(0));

@@ -140,20 +140,6 @@ Decoded<Call> peek_rewind(const Fields& fields, broker::Namespace space) {
     return call_of(space, broker::Question{question});
 }
 
-Decoded<Call> peek_loss(const Fields& fields, broker::Namespace space) {
-    constexpr broker::Range any_time{0, broker::forever, 0};
-    const auto place = CMQ_TRY(place_of(fields, space));
-    broker::PeekLoss question{std::string(place.queue)};
-    question.retention = CMQ_TRY(within(fields, "msgRetentionSeconds", broker::retention));
-    question.rewind = CMQ_TRY(within(fields, "rewindSeconds", broker::rewind));
-    question.pause = CMQ_TRY(within(fields, "pauseSeconds", any_time));
-    question.max_age = CMQ_TRY(within(fields, "maxTimeToLive", any_time));
-    question.max_messages = CMQ_TRY(within(fields, "maxMsgHeapNum", broker::backlog_messages));
-    question.max_bytes = CMQ_TRY(within(fields, "maxMsgHeapBytes", broker::backlog_bytes));
-    question.has_dead_letters = CMQ_TRY(truth(fields, "withDeadLetters"));
-    return call_of(place.space, broker::Question{question});
-}
-
 Decoded<Call> peek_change(const Fields& fields, broker::Namespace space) {
     const auto* action = find_action(CMQ_TRY(fields.required("change")));
     if (action == nullptr || action->decode == peek_change)

@@ -204,7 +204,6 @@ Decoded<Call> delete_key(const Fields& fields, broker::Namespace space) {
 Decoded<Call> get_key(const Fields& fields, broker::Namespace space) {
     broker::ListKeys list;
     list.id = CMQ_TRY(optional_word(fields, "keyId")).value_or("");
-    // An older leader ignores the limit, whereas it could not decode a new field.
     if (CMQ_TRY(truth(fields, "history")).value_or(false)) list.limit = 0;
     if (auto name = CMQ_TRY(optional_word(fields, "keyName"))) {
         if (fields.names("keyId")) return refuse_because("keyName", "give it or keyId, not both");

@@ -148,8 +148,9 @@ Decoded<broker::SubscriptionChanges> changes_of(const Fields& fields) {
     broker::SubscriptionChanges changes;
     for (const auto& row : broker::subscription_numbers) {
         auto range = row.range;
-        // 0 ends a rate or a pause.
-        if (row.since >= broker::ledger_format && range.usual == 0) range.least = 0;
+        // 0 ends a rate, a burst or a pause.
+        if (range.usual == 0 && row.change != &broker::SubscriptionChanges::max_receives)
+            range.least = 0;
         changes.*row.change = CMQ_TRY(within(fields, row.name, range));
     }
     return with_texts_and_booleans(broker::subscription_table, fields, changes);

@@ -1,5 +1,6 @@
 #include "server/http_api.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <forward_list>
@@ -8,8 +9,6 @@
 #include "amazon/envelope.h"
 #include "amazon/link_token.h"
 #include "broker/catalog/confirmation.h"
-#include "cluster/legacy/old_follower.h"
-#include "cluster/legacy/old_leader.h"
 #include "wire/form.h"
 
 namespace cmq::server {
@@ -19,6 +18,17 @@ namespace {
 std::string_view host_of(std::string_view header) {
     const auto colon = header.rfind(':');
     return colon == header.npos || header.ends_with(']') ? header : header.substr(0, colon);
+}
+
+/// Tells the client which features it can use. A broker of 0.6.0 has format 19 and no such header,
+/// so the header's absence means 19.
+void state_format(net::Response& response, broker::FormatVersion in_force) {
+    constexpr std::uint64_t unstated = 19;
+    if (in_force.value == unstated) return;
+    constexpr std::string_view name = "\r\nX-Cmq-Format: ";
+    std::array<char, name.size() + 3> field{};
+    auto* digits = std::ranges::copy(name, field.begin()).out;
+    response.fields.assign(field.data(), std::to_chars(digits, field.end(), in_force.value).ptr);
 }
 
 }  // namespace
@@ -31,7 +41,7 @@ public:
         : server::Exchange(api.service_, std::move(its_request), its_time), api_(api) {}
 
     /// Checks the signature first: a request without a valid one learns nothing else.
-    protocol::Decoded<protocol::Call> admit(std::chrono::seconds timestamp_window) {
+    protocol::Decoded<protocol::Call> admit() {
         const auto keys = session ? nullptr : api_.keyring_.table();
         auto parsed = protocol::parse(http_request(keys.get()));
         if (!parsed) {
@@ -39,10 +49,9 @@ public:
             asked_.api = parsed.error().api;
             return tl::unexpected(std::move(parsed.error().error));
         }
-        auto call = decode(*parsed, keys.get(), timestamp_window);
+        auto call = decode(*parsed, keys.get());
         is_admitted = call.has_value();
-        // A relaying node labels every response as JSON.
-        attaches_bodies = call && call->attaches_bodies && !is_forwarded();
+        attaches_bodies = call && call->attaches_bodies;
         asked_ = *std::move(parsed);
         return call;
     }
@@ -104,22 +113,18 @@ protected:
 private:
     /// `keys` null: the connection is authenticated.
     tl::expected<auth::Caller, auth::Denial> authenticated(const auth::Claim& claim,
-                                                           const auth::Credentials* keys,
-                                                           std::chrono::seconds window) {
+                                                           const auth::Credentials* keys) {
         if (!keys) return auth::Caller(session->key);
         const auto now = service.clock.wall();
         request->clock_off = std::chrono::seconds{claim.timestamp - milliseconds_of(now) / 1'000};
-        return auth::verify(claim, *keys, now, window);
+        return auth::verify(claim, *keys, now, api_.options_.timestamp_window);
     }
     protocol::Decoded<protocol::Call> decode(protocol::Parsed& parsed,
-                                             const auth::Credentials* keys,
-                                             std::chrono::seconds timestamp_window) {
-        const auto caller = authenticated(parsed.claim, keys, timestamp_window);
+                                             const auth::Credentials* keys) {
+        const auto caller = authenticated(parsed.claim, keys);
         if (!caller) {
             request->deny(caller.error(), parsed.claim.secret_id, api_.keyring_,
-                          [&](const auto& former) {
-                              return authenticated(parsed.claim, &former, timestamp_window);
-                          });
+                          [&](const auto& former) { return authenticated(parsed.claim, &former); });
             return tl::unexpected(protocol::wire_error(caller.error()));
         }
         request->client = caller->key;
@@ -188,8 +193,6 @@ private:
             return refused(Reason::not_permitted, detail);
         }
         if (!found) return refused(Reason::namespace_missing, "namespace");
-        if (found->number != key->space && service.router.format() < broker::ledger_format)
-            return refused(Reason::format_too_old);
         return found->number;
     }
 
@@ -198,7 +201,7 @@ private:
     std::forward_list<std::string> texts_;  // that the call points into, beside the request
 };
 
-class HttpApi::Client final : public FormExchange, public cluster::Relayable {
+class HttpApi::Client final : public FormExchange {
 public:
     Client(HttpApi& api, net::Request&& its_request, net::Responder&& answer)
         : FormExchange(api, std::move(its_request), api.service_.clock.steady()),
@@ -210,10 +213,15 @@ public:
     void on_client_gone(Callback<void()>&& gone) override { answer_.on_gone(std::move(gone)); }
     void cut() override { answer_.cut(); }
 
-    const net::Request& signed_request() const override { return *request; }
-    void pass_on(net::Response made, std::function<void(bool)> written) override {
-        made.known = is_admitted;
-        send([made = std::move(made)] { return made; }, std::move(written));
+    net::Response response(const broker::Answer& answer) const override {
+        auto made = FormExchange::response(answer);
+        state_format(made, service.router.format());
+        return made;
+    }
+    net::Response refusal(const protocol::WireError& error) const override {
+        auto made = FormExchange::refusal(error);
+        state_format(made, service.router.format());
+        return made;
     }
 
 private:
@@ -254,26 +262,15 @@ private:
 };
 
 void HttpApi::on_request(net::Request&& request, net::Responder&& answer) {
-    begin(std::make_shared<Client>(*this, std::move(request), std::move(answer)),
-          options_.timestamp_window);
-}
-
-/// Does not check the timestamp, because the relaying node did. So a leader whose clock is wrong
-/// refuses only the clients that are connected to it.
-void HttpApi::on_relayed(cluster::RelayedRequest relayed, const cluster::Responder& reply) {
-    using Relayed = cluster::RelayedExchange<FormExchange>;
-    begin(std::make_shared<Relayed>(*this, std::move(relayed), reply, service_.clock.steady()),
-          std::chrono::seconds{0});
+    begin(std::make_shared<Client>(*this, std::move(request), std::move(answer)));
 }
 
 void HttpApi::on_packet(net::Request&& request, net::Responder&& answer) {
-    begin(std::make_shared<TcpClient>(*this, std::move(request), std::move(answer)),
-          options_.timestamp_window);
+    begin(std::make_shared<TcpClient>(*this, std::move(request), std::move(answer)));
 }
 
-void HttpApi::begin(const std::shared_ptr<FormExchange>& exchange,
-                    std::chrono::seconds timestamp_window) {
-    auto call = exchange->admit(timestamp_window);
+void HttpApi::begin(const std::shared_ptr<FormExchange>& exchange) {
+    auto call = exchange->admit();
     call ? service_.serve(exchange, *std::move(call)) : exchange->reject(call.error());
 }
 

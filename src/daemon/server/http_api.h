@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "cluster/legacy/relay.h"
 #include "cluster/route/keyring.h"
 #include "net/serve/server.h"
 #include "protocol/tcp.h"
@@ -32,8 +31,6 @@ public:
         : options_(std::move(options)), keyring_(keyring), service_(service) {}
 
     void on_request(net::Request&& request, net::Responder&& answer);
-    /// Serves a request that an old node relays (cluster/legacy/old_follower.h).
-    void on_relayed(cluster::RelayedRequest relayed, const cluster::Responder& reply);
     /// Serves an action of the HTTP API in a TCP packet, from an authenticated client.
     void on_packet(net::Request&& request, net::Responder&& answer);
 
@@ -42,8 +39,7 @@ private:
     class Client;
     class TcpClient;
 
-    void begin(const std::shared_ptr<FormExchange>& exchange,
-               std::chrono::seconds timestamp_window);
+    void begin(const std::shared_ptr<FormExchange>& exchange);
 
     const Options options_;
     const cluster::Keyring& keyring_;

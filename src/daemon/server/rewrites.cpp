@@ -1,6 +1,5 @@
 #include "server/rewrites.h"
 
-#include "api/attributes.h"
 #include "api/webhook.h"
 #include "base/hash.h"
 #include "broker/codec.h"
@@ -9,22 +8,6 @@
 
 namespace cmq::server {
 namespace {
-
-/// During an upgrade, what the previous release can do must not need the new format.
-void fit_to_format(broker::AttributeChanges& changes, broker::FormatVersion format) {
-    if (format < broker::jobs_format && !broker::exceeds_cmq_ranges(changes))
-        changes.any_range = false;
-    // An export names the settings that a queue does not use.
-    if (format >= broker::ledger_format || changes.max_in_flight != 0 || changes.rate != 0) return;
-    changes.max_in_flight = changes.rate = std::nullopt;
-    if (changes.results == false) changes.results.reset();
-}
-
-void fit_to_format(broker::SubscriptionChanges& changes, broker::FormatVersion format) {
-    if (format >= broker::ledger_format || changes.rate != 0) return;
-    changes.rate.reset();
-    if (changes.retention == broker::backlog_retention.usual) changes.retention.reset();
-}
 
 /// Completes `edit` from a peek at its message. Nothing: it may be proposed.
 std::optional<broker::Refusal> complete_edit(broker::EditMessage& edit,
@@ -51,41 +34,6 @@ std::optional<broker::Refusal> complete_edit(broker::EditMessage& edit,
 }
 
 }  // namespace
-
-void fit_to_format(broker::Action& action, const cluster::Router& router) {
-    const auto fit = [&router](auto* command) {
-        if (!command) return;
-        auto& changes = command->attributes;
-        if (router.format() < broker::successor_format) {
-            if (changes.burst == 0) changes.burst.reset();
-            if (changes.accepted == "") changes.accepted.reset();
-        }
-        fit_to_format(changes, router.format());
-    };
-    fit(std::get_if<broker::CreateQueue>(&action));
-    fit(std::get_if<broker::SetQueueAttributes>(&action));
-    fit(std::get_if<broker::Subscribe>(&action));
-    fit(std::get_if<broker::SetSubscription>(&action));
-    const auto fit_quotas = [&router](auto* command) {
-        if (command && router.format() < broker::ledger_format)
-            command->quotas = broker::without_new_defaults(command->quotas);
-    };
-    fit_quotas(std::get_if<broker::CreateNamespace>(&action));
-    fit_quotas(std::get_if<broker::SetNamespace>(&action));
-    auto* move = std::get_if<broker::MoveMessages>(&action);
-    if (move && router.format() < broker::ledger_format) move->allows_oversize = false;
-    auto* release = std::get_if<broker::ReleaseSelected>(&action);
-    if (release && router.format() < broker::successor_format) release->attempts.clear();
-    const auto lacks_outcomes = [&router] { return router.format() < broker::outcome_format; };
-    auto* receive = std::get_if<broker::Receive>(&action);
-    if (receive && receive->worker.id != broker::WorkerId{} && lacks_outcomes())
-        receive->worker = {};
-    const auto fit_halt = [&](auto* command) {
-        if (command && command->halt_after && lacks_outcomes()) command->halt_after.reset();
-    };
-    fit_halt(std::get_if<broker::Send>(&action));
-    fit_halt(std::get_if<broker::ChangeTicket>(&action));
-}
 
 broker::SetSubscription* redacted_change_in(cluster::Call& call) {
     auto* command = std::get_if<broker::Command>(&call.what);

@@ -5,14 +5,11 @@
 
 namespace cmq::server {
 
-/// Removes the optional parts of `action` that the cluster's format version does not support yet.
-void fit_to_format(broker::Action& action, const cluster::Router& router);
-
 /// Returns `call`'s command if it gives a subscription a redacted URL (ending in "***"); else null.
 broker::SetSubscription* redacted_change_in(cluster::Call& call);
 /// Submits a subscription update that contains a redacted URL (one ending in "***"). If that URL
 /// matches the stored one, the update is submitted without it; otherwise the call is refused. So no
-/// redacted URL reaches the Raft log, where older nodes would take it literally.
+/// redacted URL reaches the Raft log.
 void submit_redacted_change(const std::shared_ptr<Exchange>& exchange, cluster::Call call);
 
 broker::EditMessage* edit_in(cluster::Call& call);  // null unless `call` edits a message

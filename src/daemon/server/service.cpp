@@ -246,14 +246,20 @@ bool Service::answer_here(const Shared& exchange, const protocol::Call& call) {
     if (const auto demand = own_demand(what))
         if (const auto refusal = router.objection_to(exchange->request->client, *demand))
             return done({tl::unexpected(*refusal), {}});
-    if (auto entry = audit_record_of(call); entry && router.format() >= broker::tenant_format)
-        exchange->request->record = std::move(entry);
+    if (auto entry = audit_record_of(call)) exchange->request->record = std::move(entry);
     const auto* wish = std::get_if<protocol::InjectFault>(&what);
     if (wish) faults.take(*wish);
     if (wish || std::holds_alternative<protocol::RouteQuery>(what))
         return done({broker::Reply{broker::Done{}}, {}});
     auto own = own_call(what);
-    if (!own) return submit_about_shards(exchange, call);
+    if (is_cluster_call<broker::DescribeCluster>(what) && options_.lacks_first_shard &&
+        options_.lacks_first_shard()) {
+        const broker::Demand demand{broker::Role::cluster_operator};
+        if (const auto refusal = router.objection_to(exchange->request->client, demand))
+            return done({tl::unexpected(*refusal), {}});
+        own = broker::DescribeCluster{};
+    }
+    if (!own) return false;
     if (const auto refusal = router.charge(charged_as(what, exchange->request->client)))
         return done({tl::unexpected(*refusal), {}});
     if (auto* asked = std::get_if<broker::Diagnose>(&*own))
@@ -273,11 +279,6 @@ void Service::submit(const Shared& exchange, protocol::Call&& call) {
     auto& what = call.what;
     if (!action_in(call) && answer_here(exchange, call)) return;
     auto& request = *exchange->request;
-    auto* query = std::get_if<broker::Query>(&what);
-    if (query && std::holds_alternative<broker::ListSchedulePage>(query->question) &&
-        router.format() < broker::content_format)
-        query->question = broker::ListSchedules{};  // the leader may not know pages
-    if (auto* change = std::get_if<broker::Command>(&what)) fit_to_format(change->action, router);
     auto& asked =
         request.call.emplace(routed(what), call.polling_wait, std::string_view(request.remote),
                              std::string_view(request.client->id), request.client);
@@ -295,9 +296,7 @@ void Service::submit(const Shared& exchange, protocol::Call&& call) {
     if (options_.development &&
         (exchange->action == "DescribeActivity" || exchange->action == "DescribeFlow"))
         return describe_with_refusals(exchange);
-    // An older leader gets the request as it came, and only deletes.
-    if (call.next_count > 0 && router.format() >= broker::call_format)
-        return delete_and_receive(exchange, call.next_count, call.next_worker);
+    if (call.next_count > 0) return delete_and_receive(exchange, call.next_count, call.next_worker);
     if (exchange->is_receive()) {
         if (!exchange->may_poll())
             return refuse(*exchange, protocol::wire_error({broker::Reason::throttled, {}}),
@@ -325,32 +324,6 @@ void Service::delete_and_receive(const Shared& deletion, std::uint32_t count,
     begin(next_receive(deletion), {.what = broker::Command{command.space, std::move(receive)},
                                    .polling_wait = 0s,
                                    .label = call->label});
-}
-
-/// Returns true if it has answered the call, or will.
-bool Service::submit_about_shards(const Shared& exchange, const protocol::Call& call) {
-    const auto* wish =
-        std::get_if<broker::PlanShard>(std::get_if<protocol::ClusterCall>(&call.what));
-    const auto needed =
-        wish && wish->cancels != ShardId{} ? broker::ledger_format : broker::shard_format;
-    const bool is_too_new =
-        (wish || is_cluster_call<broker::RemoveShard>(call.what)) && router.format() < needed;
-    const bool needs_survey = is_cluster_call<broker::DescribeCluster>(call.what) &&
-                              options_.lacks_first_shard && options_.lacks_first_shard();
-    if (!is_too_new && !needs_survey) return false;
-    auto refusal = router.objection_to(exchange->request->client,
-                                       broker::Demand{broker::Role::cluster_operator});
-    if (!refusal && is_too_new) refusal = broker::Refusal{broker::Reason::format_too_old, {}};
-    if (!refusal) refusal = router.charge(charged_as(call.what, exchange->request->client));
-    const auto done = [exchange](const broker::Answer& answer) {
-        exchange->answered(broker::Answer(answer));
-    };
-    if (refusal) {
-        done({tl::unexpected(*refusal), {}});
-    } else {
-        options_.on_own(broker::DescribeCluster{}, done);
-    }
-    return true;
 }
 
 }  // namespace cmq::server

@@ -204,7 +204,6 @@ private:
     bool answer_here(const Shared& exchange, const protocol::Call& call);
     void delete_and_receive(const Shared& deletion, std::uint32_t count, broker::WorkerId worker);
     void describe_with_refusals(const Shared& exchange);
-    bool submit_about_shards(const Shared& exchange, const protocol::Call& call);
     void send_refusal(Exchange& exchange, const protocol::WireError& error);
     void log_refusal(const Exchange& exchange, const protocol::WireError& error) const;
 

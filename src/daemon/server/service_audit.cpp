@@ -108,7 +108,7 @@ void ReportedReads::clear() {
 }
 
 /// The record goes to the shard that served the read, so it depends on no other. After a failure,
-/// or once the format allows it, the next read tries again.
+/// the next read tries again.
 void Service::record_read(const cluster::Call& call, const broker::Reply& reply) {
     const auto source = source_of_messages(call, reply);
     if (!source) return;
@@ -117,12 +117,9 @@ void Service::record_read(const cluster::Call& call, const broker::Reply& reply)
                                    std::string(*source), "hour=" + to_rfc3339(hour)};
     const auto space = namespace_of_call(call);
     const auto client = call.client;
-    const bool can_record = router.format() >= broker::successor_format;
     const auto full_name = std::to_string(space.value) + '/' + entry.target;
-    if (!reported_reads_.add(full_name + (can_record ? ' ' : '?') + entry.detail + client->id))
-        return;
+    if (!reported_reads_.add(full_name + ' ' + entry.detail + client->id)) return;
     const broker::RecordCall logged{entry.action, full_name};
-    if (!can_record) return log_unconfirmed(logged, client, call.remote);
     const auto remote = std::make_shared<const std::string>(call.remote);
     const auto done = [this, logged, client, remote](const broker::Answer& written) {
         if (written.outcome) return;

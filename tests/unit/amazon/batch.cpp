@@ -16,8 +16,7 @@ namespace {
 /// A SendMessageBatch with one entry for each letter. Capital letters are a group of their own.
 class ScriptedBatch {
 public:
-    ScriptedBatch(const std::string& queue, std::string_view letters,
-                  broker::FormatVersion format = broker::latest_format) {
+    ScriptedBatch(const std::string& queue, std::string_view letters) {
         Json request{{"QueueUrl", "http://localhost/000000000000/" + queue}};
         for (const char letter : letters) {
             const std::string id(1, letter);
@@ -31,9 +30,8 @@ public:
         const cmq::HeaderFields headers{
             {"Authorization", "AWS4-HMAC-SHA256 Credential=a/1/r/sqs/aws4_request"},
             {"X-Amz-Target", "AmazonSQS.SendMessageBatch"}};
-        turn_ = conversation_.begin(
-            {"POST", "/", "", request.dump(), headers}, credentials,
-            {.development_key = "AKID", .format = [format] { return format; }}, {});
+        turn_ = conversation_.begin({"POST", "/", "", request.dump(), headers}, credentials,
+                                    {.development_key = "AKID"}, {});
     }
 
     /// Returns the calls of this turn: "ab" has two bodies, and "b>a" follows a. At the end it
@@ -64,7 +62,6 @@ public:
             {'?', {Reason::unknown_outcome, {}}},
             {'F', {Reason::queue_full, {}}},
             {'L', {Reason::body_too_large, "1024"}},
-            {'V', {Reason::format_too_old, {}}},
             {'>', {Reason::out_of_range, std::string(broker::follows_field)}}};
         REQUIRE(script.size() == turn_.calls.size());
         std::vector<broker::Answer> answers;
@@ -118,18 +115,10 @@ TEST_SUITE("unit/amazon") {
             CHECK(sends.after("+") == "c");
             CHECK(sends.after("+") == "+a +b +X +c");
         }
-        SUBCASE("the shard has an older format") { CHECK(sends.after("+V+V") == "b"); }
         SUBCASE("a throttled entry does not fail those before it") {
             CHECK(sends.after("L>+T") == "b");
             CHECK(sends.after("+") == "+b +X a:InvalidParameterValue c:RequestThrottled");
         }
-    }
-
-    SCENARIO("in format 15 each turn has one entry of each FIFO group") {
-        ScriptedBatch sends("q.fifo", "abXYc", broker::shard_format);
-        CHECK(sends.turn() == "a X");
-        CHECK(sends.after("++") == "b Y");
-        CHECK(sends.after("?+") == "+a +X +Y b:InternalFailure c:InternalFailure");
     }
 }
 

@@ -28,10 +28,9 @@ std::string text(const LeaseOutcome& lease) {
            " " + lease.ended_by + ">";
 }
 std::string text(const TicketCounts& ticket) {
-    if (!ticket.unchanged_for) return {};
     return " limit " + std::to_string(ticket.halt_after) + " failed " +
            std::to_string(ticket.failed) + " cancelled " + std::to_string(ticket.cancelled) +
-           " unchanged " + std::to_string(*ticket.unchanged_for) +
+           " unchanged " + std::to_string(ticket.unchanged_for.value_or(-1)) +
            (ticket.is_halted ? " halted" : "") + (ticket.is_printed ? " printed" : "");
 }
 
@@ -334,13 +333,12 @@ void ModelQueue::drop_ticket() {
 Outcome ModelQueue::results() const {
     if (jobs_sent == 0) return refusal(Reason::ticket_missing);
     Peeked page;
-    if (has_outcomes)
-        page.ticket = TicketCounts{.halt_after = ticket.halt_after,
-                                   .failed = ticket.failed,
-                                   .cancelled = ticket.cancelled,
-                                   .is_halted = ticket.is_halted(),
-                                   .is_printed = ticket.is_printed,
-                                   .unchanged_for = (clock - ticket.changed) / seconds(1)};
+    page.ticket = TicketCounts{.halt_after = ticket.halt_after,
+                               .failed = ticket.failed,
+                               .cancelled = ticket.cancelled,
+                               .is_halted = ticket.is_halted(),
+                               .is_printed = ticket.is_printed,
+                               .unchanged_for = (clock - ticket.changed) / seconds(1)};
     std::uint64_t count = 0;
     for (auto job : jobs) {
         auto& result = job.result;
@@ -892,7 +890,7 @@ Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, Stamp now,
         }
     }
     queue.ledger[Ending::deleted] += command.handles.size() - deleted.failed.size();
-    if (!queue.has_outcomes || !actual) return deleted;
+    if (!actual) return deleted;
     const auto& given = std::get<Deleted>(*actual).outcomes;
     for (std::size_t at = 0; at < deleted.failed.size(); ++at) {
         auto& outcome = deleted.outcomes.emplace_back(LeaseOutcome{outcomes::not_held});
@@ -928,8 +926,8 @@ Outcome Model::on(ModelQueue& queue, const ChangeVisibility& change, Stamp now) 
     }
     const auto until = now + seconds(change.timeout);
     message->until = until;
-    const auto answer = [&queue](Stamp visible, const LeaseOutcome& outcome) {
-        return VisibilityChanged{visible, 0, queue.has_outcomes ? outcome : LeaseOutcome{}};
+    const auto answer = [](Stamp visible, const LeaseOutcome& outcome) {
+        return VisibilityChanged{visible, 0, outcome};
     };
     if (change.timeout != 0) return answer(until, {outcomes::extended});
     queue.note_run(*message, change.report, index_);
@@ -960,7 +958,6 @@ Outcome Model::on(ModelQueue& queue, const Unreceive& command) {
         if (--message->receives == message->earlier) message->first_received.reset();
         if (queue.is_halted(*message)) queue.cancel(*message);
     }
-    if (!queue.has_outcomes) return Done{};
     return VisibilityChanged{queue.clock, 0, last};
 }
 

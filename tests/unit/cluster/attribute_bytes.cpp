@@ -99,14 +99,6 @@ std::string subscription_row_hex(const SubscriptionAttributes& attributes,
     return hex_encode(subscription.encoded());
 }
 
-std::string answer_hex(const Reply& reply, cluster::AnswerVersion version) {
-    const auto bytes = cluster::encode(Answer{reply, {}}, version);
-    const auto read = cluster::decode_answer(bytes);
-    REQUIRE(read);
-    CHECK(cluster::encode(*read, version) == bytes);
-    return hex_encode(bytes);
-}
-
 SubscriptionAttributes some_limits() {
     SubscriptionAttributes limits;
     limits.parallel = 2;
@@ -129,8 +121,8 @@ bool replicated(const Kind& command, auto field) {
 }
 
 template <class Kind>
-Kind forwarded(const Kind& reply, cluster::AnswerVersion version) {
-    const auto read = cluster::decode_answer(cluster::encode(Answer{Reply{reply}, {}}, version));
+Kind forwarded(const Kind& reply) {
+    const auto read = cluster::decode_answer(cluster::encode(Answer{Reply{reply}, {}}));
     REQUIRE(read);
     return std::get<Kind>(*read->outcome);
 }
@@ -204,27 +196,6 @@ TEST_SUITE("unit/cluster") {
               "0b010000000406a00600feffffffffffffffff0100000001040000000000");
     }
 
-    SCENARIO("attribute bytes: answers") {
-        SubscriptionView view;
-        view.queue.attributes = attributes_up_to(sqs_format);
-        view.attributes = some_limits();
-        CHECK(answer_hex(view, {5}) ==
-              "0501100000020406080ab0090e101214046465616401000000000000000000000100000000000406a006"
-              "0101000000000000");
-        CHECK(answer_hex(view, {6}) ==
-              "0601100000020406080ab0090e10121404646561640100000000000000000000000100000000000406a0"
-              "060101000000000000");
-        CHECK(answer_hex(view, {7}) ==
-              "0701100000020406080ab0090e1012140464656164010016000101016101620000000000000000000001"
-              "00000000000406a00601010000000000000000");
-        CHECK(answer_hex(view, {8}) ==
-              "0801100000020406080ab0090e1012140464656164010016000101016101620000000000000000000000"
-              "0100000000000406a00601010000000000000000");
-        CHECK(answer_hex(view, {9}) ==
-              "0901100000020406080ab0090e1012140464656164010016000101016101620000000000000000000000"
-              "0100000000000406a00601010000000000000000");
-    }
-
     SCENARIO("attribute bytes: every attribute of a queue is stored, replicated and forwarded") {
         queue_table.for_each([](const auto& row) {
             INFO(row.name);
@@ -240,8 +211,7 @@ TEST_SUITE("unit/cluster") {
             CHECK(read.decode(queue.encoded()));
             CHECK(read.attributes == queue.attributes);
             const AttributesSet set{{}, queue.attributes};
-            CHECK(forwarded(set, cluster::newest_answers).attributes == set.attributes);
-            CHECK(forwarded(set, cluster::tagged_answers).attributes == set.attributes);
+            CHECK(forwarded(set).attributes == set.attributes);
         });
     }
 
@@ -262,8 +232,7 @@ TEST_SUITE("unit/cluster") {
             CHECK(read.attributes.*row.value == value);
             SubscriptionView view;
             view.attributes = subscription.attributes;
-            CHECK(forwarded(view, cluster::newest_answers).attributes.*row.value == value);
-            CHECK(forwarded(view, cluster::tagged_answers).attributes.*row.value == value);
+            CHECK(forwarded(view).attributes.*row.value == value);
         });
     }
 }

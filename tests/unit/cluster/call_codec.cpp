@@ -2,6 +2,11 @@
 
 #include <doctest/doctest.h>
 
+#include <fstream>
+#include <set>
+
+#include "base/text.h"
+
 using namespace cmq;
 using namespace cmq::cluster;
 using namespace std::chrono_literals;
@@ -27,7 +32,6 @@ TEST_SUITE("unit/cluster") {
         const broker::Command send{
             {7}, broker::Send{"orders", 5, "once", {"one", std::string_view("\0two", 4)}}};
         const auto bytes = encode(Call{send, 3s, "192.0.2.1:80", "AKID1"}, 1500ms);
-        CHECK(is_call(bytes));
         const auto read = decode_call(bytes);
         REQUIRE(read);
         CHECK(read->waited == 1500ms);
@@ -73,7 +77,6 @@ TEST_SUITE("unit/cluster") {
         CHECK(received.deliveries.at(0).handle == broker::Handle{77});
         CHECK(received.deliveries.at(0).copy == 499);
         CHECK(received.deliveries.at(0).salt == UINT32_MAX);
-        CHECK(decode_answer(encode(answer, tagged_answers)));
         CHECK(read->bodies.at(0).text == "hello");
         CHECK(read->bodies.at(0).properties == "p");
         CHECK(read->bodies.at(1).is_damaged());
@@ -90,26 +93,29 @@ TEST_SUITE("unit/cluster") {
         CHECK(decode_call(call)->version == newest_answers);
         ++call[0];
         CHECK(decode_call(call)->version == newest_answers);
-        call[0] = static_cast<char>(first_answers.value);
-        CHECK(decode_call(call)->version == first_answers);
+        call[0] = static_cast<char>(oldest_answers.value);
+        CHECK(decode_call(call)->version == oldest_answers);
+        --call[0];
+        CHECK_FALSE(decode_call(call));
+    }
 
-        broker::QueueView queue;
-        const auto plain = encode({broker::Reply{queue}, {}}, first_answers);
-        queue.transactions = {5, 3};
-        queue.undecided = 2;
-        CHECK(sent(queue).transactions->max_queries == 3);
-        CHECK(sent(queue).undecided == 2);
-        CHECK(encode({broker::Reply{queue}, {}}, first_answers) == plain);
-        CHECK(decode_answer(plain));
+    SCENARIO("a question keeps its number when an earlier one is deleted") {
+        CHECK(broker::AnyQuestion(broker::ListTickets{}).index() == 29);
+        CHECK(broker::AnyQuestion(broker::PeekDeclared{}).index() == 33);
+    }
 
-        broker::QueueCounts counts;
-        const auto before =
-            encode({broker::Reply{broker::QueuesCounted{1, {counts}}}, {}}, shard_answers);
-        counts.dead_letters = "failed";
-        const broker::QueuesCounted list{1, {counts}};
-        CHECK(sent(list).queues.at(0).dead_letters == "failed");
-        CHECK(encode({broker::Reply{list}, {}}, shard_answers) == before);
-        CHECK(decode_answer(before));
+    // The file has random answers, as the release that introduced the version encoded them.
+    SCENARIO("every kind of answer keeps its bytes in the oldest version") {
+        std::ifstream file("tests/unit/cluster/answer_bytes.txt");
+        std::set<std::size_t> kinds;
+        for (std::string line; file >> line;) {
+            CAPTURE(line);
+            const auto answer = decode_answer(base64_decode(line).value());
+            REQUIRE(answer);
+            CHECK(base64_encode(encode(*answer, oldest_answers)) == line);
+            if (answer->outcome) kinds.insert(answer->outcome->index());
+        }
+        CHECK(kinds.size() == 44);
     }
 
     SCENARIO("an answer that this program cannot understand harms nobody") {

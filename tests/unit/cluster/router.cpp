@@ -9,7 +9,6 @@
 
 #include "broker/codec.h"
 #include "client/client.h"
-#include "cluster/legacy/old_follower.h"
 #include "cluster/route/call_codec.h"
 #include "cluster/rpc/notices.h"
 #include "engine/core/entry.h"
@@ -43,25 +42,18 @@ public:
     }
 
     Diary diary;
-    std::atomic<Router*> router = nullptr;  // if set, it answers instead of the test
     net::PeerAddress address() const { return {"127.0.0.1", links_->port()}; }
 
     /// True: it went out, so that it is not for the leader to take the message back.
     bool give(std::uint64_t handle) const {
-        if (is_asked_by_call_) {
-            broker::Delivery delivery;
-            delivery.handle = {handle};
-            return poll_->send(cluster::encode(broker::Answer{
-                broker::Reply{broker::Received{{delivery}}}, {{make_blob("body"), "body"}}}));
-        }
-        const engine::GiveBack given{broker::Namespace{1}, "orders", {handle}};
-        return poll_->send(cluster::encode(
-            Relayed{false, {200, "application/json", "{}", false}, cluster::encode(given)}));
+        broker::Delivery delivery;
+        delivery.handle = {handle};
+        return poll_->send(cluster::encode(broker::Answer{
+            broker::Reply{broker::Received{{delivery}}}, {{make_blob("body"), "body"}}}));
     }
 
 private:
     void serve(const std::string& call, const Responder& reply) {
-        if (auto* real = router.load()) return real->on_call(call, reply);
         if (call == "hold") return void(reply.send(std::string()));
         if (const auto back = given_back(call)) {
             const auto given = decode_given(*back);
@@ -69,14 +61,12 @@ private:
                 diary.write("gets back " + std::to_string(handle));
             return void(reply.send(std::string()));
         }
-        is_asked_by_call_ = is_call(call);
-        if (is_asked_by_call_) CHECK(receive_in(decode_call(call)->call)->queue == "orders");
+        CHECK(receive_in(decode_call(call)->call)->queue == "orders");
         reply.on_gone([this] { diary.write("gone"); });
         poll_ = reply;
         diary.write("asked");
     }
 
-    bool is_asked_by_call_ = false;  // or as the previous release does
     std::optional<Responder> poll_;
     std::unique_ptr<Links> links_;
 };
@@ -97,7 +87,7 @@ engine::Options engine_options() {
     return options;
 }
 
-/// Node 1, that relays, with a client whose receive waits at the leader.
+/// Node 1, that forwards, with a client whose receive waits at the leader.
 class Follower {
 public:
     Follower(net::Loops& loops, const net::Certificates& certificates, const Leader& leader,
@@ -191,44 +181,6 @@ private:
     std::future<bool> received_;
 };
 
-/// A node that leads alone, and serves the requests that are relayed to it.
-class RelayTarget {
-public:
-    RelayTarget() {
-        keyring_.replace(test_keys());
-        auto alone = engine_options();
-        alone.founder = true;
-        alone.group.disk_reserve_bytes = 0;
-        auto opened = engine::Engine::open(std::move(alone), disk_, clock_);
-        REQUIRE(opened);
-        engine_ = *std::move(opened);
-        Router::Options options;
-        options.on_legacy = [this](std::string_view request, const Responder& reply) {
-            ++relayed;
-            serve_relayed(request, reply,
-                          {std::bind_front(&server::HttpApi::on_relayed, &*api_), {}});
-        };
-        router_.emplace(options, clock_, keyring_, *engine_);
-        service_.emplace(server::ServiceOptions{}, clock_, *router_, figures_);
-        api_.emplace(server::HttpApi::Options{}, keyring_, *service_);
-    }
-
-    Router& router() { return *router_; }
-    void stop() { engine_->stop(); }
-    std::atomic<int> relayed = 0;
-
-private:
-    const SystemClock clock_;
-    support::Disk disk_;
-    cluster::Keyring keyring_;
-    metrics::Registry registry_;
-    server::ApiFigures figures_{registry_};
-    std::unique_ptr<engine::Engine> engine_;
-    std::optional<Router> router_;
-    std::optional<server::Service> service_;
-    std::optional<server::HttpApi> api_;
-};
-
 struct Cluster {
     explicit Cluster(broker::FormatVersion format)
         : follower(loops, certificates, leader, format) {}
@@ -260,25 +212,8 @@ void go_away(broker::FormatVersion format) {
 }  // namespace
 
 TEST_SUITE("unit/cluster") {
-    SCENARIO("the client of a forwarded receive goes away") { go_away(broker::call_format); }
-    SCENARIO("the client of a receive goes away that the previous release forwards") {
+    SCENARIO("the client of a forwarded receive goes away") { go_away(broker::latest_format); }
+    SCENARIO("a node whose own state has an old format forwards a receive all the same") {
         go_away(broker::remainder_format);
-    }
-
-    SCENARIO("before calls are in force, the leader serves relayed HTTP requests") {
-        RelayTarget target;
-        Cluster here(broker::remainder_format);
-        here.leader.router = &target.router();
-        auto& client = here.follower.connect();
-        const std::string body = "first";
-        CHECK_FALSE(client.send("orders", {&body, 1}));
-        CHECK(client.create_queue("orders", {}));
-        CHECK(client.send("orders", {&body, 1}));
-        const auto received = client.receive("orders", {.count = 1, .wait = 30s});
-        target.stop();
-        REQUIRE(received);
-        REQUIRE(received->size() == 1);
-        CHECK(received->front().body == body);
-        CHECK(target.relayed >= 4);
     }
 }

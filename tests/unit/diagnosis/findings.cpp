@@ -113,19 +113,6 @@ TEST_SUITE("unit/diagnosis") {
             CHECK(subject() == "1-3");
             CHECK(finding_in(site, "node-down").what.ends_with("is cut off from its leader"));
         }
-        WHEN("the other end runs 0.5.0, which reports no links") {
-            site.node().knows = broker::outcome_format;
-            site.set_link(2, 3, true, 1h);
-            CHECK(subject() == "");
-        }
-    }
-
-    SCENARIO("a schedule's failure stays if an older leader does not tell its message's size") {
-        Site site;
-        add_schedule(site);
-        site.newest().failure = "the message is larger than the queue allows";
-        site.newest().body_bytes.reset();
-        CHECK(finding_in(site, "schedule-fails").kind == "schedule-fails");
     }
 }
 

@@ -142,7 +142,7 @@ std::ptrdiff_t count_cut_off(const Core& core, const Queue& queue, std::int64_t 
 }
 
 /// Returns `changes`, with the rules of SQS for a redrive policy that they set through SQS. The
-/// request does not name these rules itself, so that it also works during an upgrade.
+/// request does not name these rules itself.
 AttributeChanges with_redrive_rules(const Core& core, AttributeChanges changes) {
     const bool sets_policy = !changes.dead_letters.value_or("").empty();
     if (core.format >= amazon_format && changes.sqs_ranges && sets_policy)

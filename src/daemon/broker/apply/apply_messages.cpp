@@ -183,10 +183,6 @@ LeaseOutcome release_lease(Core& core, const Context& context, Queue& queue, Hel
     return {outcomes::waiting_for_room, outcome.delay, queue.attributes.dead_letters};
 }
 
-LeaseOutcome if_in_force(const Core& core, LeaseOutcome outcome) {
-    return core.format >= outcome_format ? std::move(outcome) : LeaseOutcome{};
-}
-
 }  // namespace
 
 void record_lease_end(Core& core, const Queue& queue, std::uint64_t lease, const char* ended_by,
@@ -285,8 +281,7 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
             deleted.failed.push_back(handle);
             queue.flow.note("delete",
                             "delete failed: the receipt handle is invalid or has expired");
-            if (core.format >= outcome_format)
-                deleted.outcomes.push_back(outcome_of_ended(core, queue, handle));
+            deleted.outcomes.push_back(outcome_of_ended(core, queue, handle));
         } else {
             deleted.holder = held->holder;
             core.track(queue, held->stored.id, Happening::deleted);
@@ -341,7 +336,7 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
             core.track(queue, id, Happening::extended, "until ",
                        to_rfc3339(core.store.time.wall(until)));
         core.reschedule(queue);
-        return VisibilityChanged{until, holder, if_in_force(core, {outcomes::extended})};
+        return VisibilityChanged{until, holder, {outcomes::extended}};
     }
     const auto sequence = held->sequence();
     auto outcome = release_lease(core, context, queue, *held, change);
@@ -350,7 +345,7 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     if (held && held->phase == HeldPhase::delayed) until = held->until;
     core.wake(queue);
     core.reschedule(queue);
-    return VisibilityChanged{until, holder, if_in_force(core, std::move(outcome))};
+    return VisibilityChanged{until, holder, std::move(outcome)};
 }
 
 Outcome on(Core& core, const Context& context, const Unreceive& command) {
@@ -373,7 +368,6 @@ Outcome on(Core& core, const Context& context, const Unreceive& command) {
         core.wake(queue);
     }
     core.reschedule(queue);
-    if (core.format < outcome_format) return Done{};
     return VisibilityChanged{context.now, 0, {outcome}};
 }
 

@@ -294,14 +294,14 @@ NamespaceList namespace_list_of(Core& core, Namespace space, LogIndex named_at =
 NamespaceList defaults_as_list(const Core& core) {
     return {1,
             {NamespaceView{.name = std::string(quota_defaults_name),
-                           .quotas = default_quotas(core.tenants)}}};
+                           .quotas = core.tenants.default_quotas()}}};
 }
 
 Outcome set_default_quotas(Core& core, const SetNamespace& command) {
     if (core.format < ledger_format) return refuse(Reason::format_too_old);
     if (command.name || command.quotas.suspended.has_value())
         return refuse(Reason::out_of_range, "namespace: the defaults have only quotas");
-    const auto quotas = CMQ_TRY(changed_quotas(default_quotas(core.tenants), command.quotas));
+    const auto quotas = CMQ_TRY(changed_quotas(core.tenants.default_quotas(), command.quotas));
     core.tenants.defaults.edit(0) = quotas;
     return defaults_as_list(core);
 }
@@ -430,7 +430,7 @@ std::optional<std::uint64_t> linked_by(Core& core, Namespace space, const Action
 Outcome on(Core& core, const Context& context, const CreateNamespace& command) {
     CMQ_TRY(as_operator(core, context));
     CMQ_TRY(check_namespace_name(core, command.name, {}));
-    const auto quotas = CMQ_TRY(changed_quotas(default_quotas(core.tenants), command.quotas));
+    const auto quotas = CMQ_TRY(changed_quotas(core.tenants.default_quotas(), command.quotas));
     if (core.tenants.namespaces().size() >= namespaces_max)
         return refuse(Reason::too_many_namespaces);
     const auto space = core.tenants.unused_namespace();

@@ -104,16 +104,15 @@ Outcome complete_ticket(Core& core, const Context& context, const Queue& queue, 
     return Moved{};
 }
 
-/// Returns `counts` with the members that are new in version 18.
-TicketCounts with_control(const Core& core, const Queue& ticket, Stamp now, TicketCounts counts) {
-    if (core.format < outcome_format) return counts;
+/// Returns `counts` with the state of the ticket's batch.
+TicketCounts with_control(const Queue& ticket, Stamp now, TicketCounts counts) {
     const auto& control = ticket.jobs.control;
     counts.halt_after = control.halt_after;
     counts.failed = control.failed;
     counts.cancelled = control.cancelled;
     counts.is_halted = control.is_halted();
     counts.is_printed = control.is_printed;
-    if (core.format >= format_19) counts.is_read = control.is_read || control.is_printed;
+    counts.is_read = control.is_read || control.is_printed;
     counts.unchanged_for = std::chrono::floor<std::chrono::seconds>(now - ticket.modified).count();
     return counts;
 }
@@ -122,7 +121,7 @@ TicketCounts describe_ticket(Core& core, Queue& queue, const Queue& ticket, Stam
     const auto jobs = count_jobs(ticket);
     const auto age = std::chrono::floor<std::chrono::seconds>(now - ticket.created);
     return with_control(
-        core, ticket, now,
+        ticket, now,
         {jobs, may_have_jobs(core, &queue, ticket) ? ticket.jobs.finished : jobs,
          ticket.jobs.succeeded, ticket.floors.retention, std::string(own_name_of(ticket)),
          ticket.jobs.owner, ticket.stored_bytes(), age.count(), ticket.jobs.is_complete});
@@ -283,7 +282,7 @@ Outcome on(Core& core, const Context& context, const ListTickets& question) {
     auto& queue = *CMQ_TRY(core.look_up(context.space, question.queue));
     auto tickets = tickets_of(core, queue);
     std::ranges::sort(tickets, {}, &Queue::id);
-    TicketList list{.can_halt = core.format >= outcome_format};
+    TicketList list{.can_halt = true};
     for (const auto* ticket : tickets) {
         if (ticket->id().value < question.from || !may_name_ticket(core, context, queue, *ticket))
             continue;
@@ -319,7 +318,7 @@ Outcome read_results(Core& core, Namespace space, const GetResults& question, St
     if (!ticket || keeps_inputs(*ticket)) return refuse(Reason::ticket_missing);
     ResultPageBuilder builder{core, **queue, *ticket};
     builder.page.ticket = with_control(
-        core, *ticket, now,
+        *ticket, now,
         {ticket->next, ticket->jobs.finished, ticket->jobs.succeeded, ticket->floors.retention});
     builder.add_in_order(0);
     builder.page.lost_jobs.clear();  // Its clients tell them from the numbers of the others.

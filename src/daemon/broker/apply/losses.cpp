@@ -387,25 +387,6 @@ public:
     explicit LossJudge(const Stock& stock)
         : stock_(stock), before_(stock.rules()), after_(before_), answer_{stock.stored()} {}
 
-    LossPeeked judge(const PeekLoss& change) {
-        auto& its = after_.queue;
-        its.retention = change.retention.value_or(its.retention);
-        its.rewind = change.rewind.value_or(its.rewind);
-        its.pause = change.pause.value_or(its.pause);
-        its.max_messages = change.max_messages.value_or(its.max_messages);
-        after_.subscription.max_bytes = change.max_bytes.value_or(after_.subscription.max_bytes);
-        names_pause_ = change.pause.has_value();
-        const bool has_target = !its.dead_letters.empty();
-        const bool has_age =
-            stock_.queue.role != QueueRole::queue || change.max_age.value_or(its.max_age) > 0;
-        const bool keeps_expired = (stock_.queue.keeps_expired && !has_target) ||
-                                   (change.has_dead_letters.value_or(has_target) && has_age);
-        if (its.retention != forever && !keeps_expired) count_expiry();
-        count_overflow();
-        count_history();
-        return answer_;
-    }
-
     LossPeeked judge(const SetQueueAttributes& command) {
         const auto& changes = command.attributes;
         after_.queue = overlaid(queue_table, before_.queue, changes);
@@ -817,12 +798,6 @@ Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange&
     if (const auto* removal = std::get_if<Unsubscribe>(&action))
         return judge.judge_removal("Unsubscribe", risk_of(*removal));
     return refuse(Reason::out_of_range, "change");
-}
-
-Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekLoss& question) {
-    Draft draft(core, now);
-    const Stock stock(draft, *CMQ_TRY(core.look_up(space, question.queue)));
-    return LossJudge(stock).judge(question);
 }
 
 }  // namespace cmq::broker

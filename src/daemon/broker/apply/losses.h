@@ -17,8 +17,5 @@ namespace cmq::broker {
 /// queue, because the answer could reveal how many messages that queue has.
 Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekChange& question,
                        std::span<const std::string> declared = {}, const Rights& rights = {});
-/// Predicts how many messages new settings would drop, for the legacy query of format version 17.
-/// It counts only expiry, a subscription's limits, and deleted messages that are kept for replay.
-Outcome predict_losses(Core& core, Namespace space, Stamp now, const PeekLoss& question);
 
 }  // namespace cmq::broker

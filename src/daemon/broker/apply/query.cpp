@@ -144,8 +144,7 @@ DropCounts drops_of(Core& core, const Queue& queue, const View& view, Stamp now)
 }
 
 /// Covers the same drops as `drops_of`. A ledger always has the run of its latest drop.
-std::optional<FailureSummary> failures_of(Core& core, Queue& queue, const View& view, Stamp now) {
-    if (core.format < outcome_format) return std::nullopt;
+FailureSummary failures_of(Core& core, Queue& queue, const View& view, Stamp now) {
     FailureSummary summary{queue.failed_attempts};
     if (queue.failures_from != Stamp{}) summary.counted_from = queue.failures_from;
     if (queue.failed_attempts > 0) summary.last_failure = queue.last_failure;
@@ -217,7 +216,7 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     answer.generation = milliseconds_of(queue.created) + queue.rewinds.epoch();
     answer.sent = queue.next;
     if (queue.ledger) answer.drops = drops_of(core, queue, view, now);
-    if (queue.ledger && core.format >= format_19) answer.purged = (*queue.ledger)[Ending::purged];
+    if (queue.ledger) answer.purged = (*queue.ledger)[Ending::purged];
     if (queue.attributes.fifo) answer.is_blocked = are_groups_blocked(core, queue, now);
     answer.failures = failures_of(core, queue, view, now);
     answer.rewindable = view.tally.done;
@@ -330,10 +329,7 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
     view.former_secrets = subscription.former_secrets;
     if (view.former_secrets.empty() && !subscription.old_secret.value.empty())
         view.former_secrets = {subscription.old_secret.value};  // rotated in version 16
-    if (view.queue.drops)
-        view.dropped += total_of(*view.queue.drops);
-    else if (core.format >= push_format)  // Messages may have expired since the last tick.
-        view.dropped += waiting.tally.undeleted - view_at(core.store, waiting, now).tally.undeleted;
+    if (view.queue.drops) view.dropped += total_of(*view.queue.drops);
     // A queue is not tried while no message waits for it, so its last refusal may be out of date.
     const bool is_idle = view.queue.ready + view.queue.in_flight + view.queue.delayed == 0;
     if (view.protocol == Protocol::pull || (view.protocol == Protocol::queue && is_idle))
@@ -758,8 +754,8 @@ Outcome on(Core& core, Namespace space, Stamp now, const PeekRewind& question) {
     return RewindPeeked{*to, count_in(core.store, queue, *from, queue.next).done, since};
 }
 
-Outcome on(Core& core, Namespace space, Stamp now, const PeekLoss& question) {
-    return predict_losses(core, space, now, question);
+Outcome on(Core&, Namespace, Stamp, const RetiredQuestion&) {
+    return refuse(Reason::out_of_range, "Action");
 }
 
 Outcome on(Core& core, Namespace space, Stamp now, const PeekChange& question) {

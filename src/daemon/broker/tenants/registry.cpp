@@ -75,6 +75,11 @@ const Quotas& Tenants::quotas_of(Namespace space) const {
     return row ? row->quotas : none;
 }
 
+Quotas Tenants::default_quotas() const {
+    const auto* quotas = defaults.find(0);
+    return quotas ? *quotas : Quotas{};
+}
+
 void Tenants::put(Namespace space, NamespaceRow row) {
     namespaces_.edit(space.value) = std::move(row);
     has_changed_ = true;
@@ -84,7 +89,7 @@ void Tenants::mention(Namespace space, Stamp now) {
     if (space == Namespace{} || namespaces_.find(space.value)) return;
     const bool is_default = space == default_namespace && !find_namespace("default");
     put(space, NamespaceRow{is_default ? "default" : std::to_string(space.value), now,
-                            space == default_namespace ? Quotas{} : default_quotas(*this)});
+                            space == default_namespace ? Quotas{} : default_quotas()});
 }
 
 const KeyRow* Tenants::find_key(std::string_view id) const {

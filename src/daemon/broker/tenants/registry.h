@@ -115,6 +115,7 @@ public:
     std::vector<NamespaceView> namespaces() const;  // all namespaces, without their usage
     /// Returns the quotas of the namespace `space`. An unknown namespace has no limits.
     const Quotas& quotas_of(Namespace space) const;
+    Quotas default_quotas() const;  // for new namespaces
     void put(Namespace space, NamespaceRow row);
     /// Creates an unnamed namespace with the number `space`, unless it exists or was deleted.
     void mention(Namespace space, Stamp now);
@@ -196,10 +197,5 @@ private:
     std::set<std::pair<std::string, std::string>> children_;  // (parent id, temporary key id)
     std::set<std::pair<Stamp, std::string>> expiries_;        // (expiry, id) of each temporary key
 };
-
-inline Quotas default_quotas(const Tenants& tenants) {
-    const auto* quotas = tenants.defaults.find(0);
-    return quotas ? *quotas : Quotas{};
-}
 
 }  // namespace cmq::broker

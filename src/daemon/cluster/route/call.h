@@ -28,7 +28,7 @@ struct Call {
     ShardId shard{};  // that must serve it; 0: the owner of its name, or else the first
     std::optional<Steady> deadline{};  // nothing: as long as a client may wait
 
-    broker::SharedLabel label{};  // of a receive; it crosses once `ledger_format` is in force
+    broker::SharedLabel label{};  // of a receive
 };
 
 /// Returns null if `call` is not a receive.

@@ -16,9 +16,6 @@
 namespace cmq::cluster {
 namespace {
 
-constexpr AnswerVersion sqs_answers{7};
-static_assert(first_answers.value == broker::call_format.value);
-
 AnswerVersion version_in(std::string_view bytes) { return {Decoder(bytes).u8()}; }
 
 template <class T, class Of>
@@ -50,10 +47,6 @@ auto members(is<broker::Watch> auto& q) {
     return std::tie(q.queue, q.cursor, q.from, q.with_deleted, q.since_creation, q.ends);
 }
 auto members(is<broker::PeekRewind> auto& q) { return std::tie(q.queue, q.to); }
-auto members(is<broker::PeekLoss> auto& q) {
-    return std::tie(q.queue, q.retention, q.rewind, q.pause, q.max_age, q.max_messages, q.max_bytes,
-                    q.has_dead_letters);
-}
 auto members(is<broker::PeekChange> auto& q) { return std::tie(q.queue, q.command); }
 auto members(is<broker::PeekDeclared> auto& q) { return std::tie(q.queue, q.command, q.declared); }
 auto members(is<broker::GetTraffic> auto& q) { return std::tie(q.queue); }
@@ -88,29 +81,29 @@ auto members(is<broker::QueryTrack> auto& q) {
 }
 auto members(is<broker::TestSubscription> auto& q) { return std::tie(q.space, q.topic, q.name); }
 
-auto members(is<broker::Refusal> auto& r) { return std::tie(r.reason, r.field, r.leader); }
+auto members(is<broker::Refusal> auto& r) { return std::tie(r.reason, r.field, r.leader, r.shard); }
 auto members(is<broker::BodyAt> auto& r) { return std::tie(r.index, r.slot); }
-auto members(is<broker::Origin> auto& r) { return std::tie(r.queue, r.born, r.receives); }
+auto members(is<broker::Origin> auto& r) {
+    return std::tie(r.queue, r.born, r.receives, r.reason, r.errors);
+}
 auto members(is<broker::Delivery> auto& r) {
     return std::tie(r.id, r.handle, r.body, r.enqueued, r.next_visible, r.first_received,
-                    r.receives, r.origin);
+                    r.receives, r.origin, r.copy, r.salt, r.report);
 }
 auto members(is<broker::QueueCreated> auto& r) { return std::tie(r.id); }
-auto members(is<broker::Sent> auto& r) { return std::tie(r.first, r.count, r.duplicate, r.copies); }
+auto members(is<broker::Sent> auto& r) {
+    return std::tie(r.first, r.count, r.duplicate, r.copies, r.salt);
+}
 auto members(is<broker::Received> auto& r) { return std::tie(r.deliveries); }
-auto members(is<broker::Deleted> auto& r) { return std::tie(r.failed); }
-auto members(is<broker::VisibilityChanged> auto& r) { return std::tie(r.next_visible); }
+auto members(is<broker::Deleted> auto& r) { return std::tie(r.failed, r.outcomes); }
+auto members(is<broker::VisibilityChanged> auto& r) { return std::tie(r.next_visible, r.lease); }
 auto members(is<broker::Described> auto& r) {
     return std::tie(r.total, r.queues, r.topics, r.subscriptions);
 }
 auto members(is<broker::ReportWanted> auto& r) {
-    return std::tie(r.output_bytes_max, r.attempts_max);
+    return std::tie(r.output_bytes_max, r.attempts_max, r.is_redriven);
 }
 auto members(is<broker::Watched> auto& r) { return std::tie(r.page, r.cursor, r.end); }
-/// Those of the first version, where broker/tenant_fields.h lists all.
-auto first_members(is<broker::NodeEntry> auto& r) {
-    return std::tie(r.node, r.peer_address, r.endpoint, r.zone, r.key);
-}
 auto members(is<broker::NodeAdded> auto& r) { return std::tie(r.node); }
 auto members(is<broker::NodeList> auto& r) { return std::tie(r.nodes); }
 auto members(is<broker::TargetsProbed> auto& r) {
@@ -129,11 +122,10 @@ auto members(is<broker::QueueFacts> auto& r) {
                     r.subscriptions, r.messages, r.ready, r.in_flight, r.parked, r.bytes,
                     r.rewind_bytes, r.waited, r.is_paused, r.has_rate, r.messages_max,
                     r.message_bytes_max, r.bytes_max, r.in_flight_max, r.receives_max,
-                    r.most_received, r.receives, r.blocks_group, r.damaged, r.drops);
-}
-auto successor_members(is<broker::QueueFacts> auto& r) {
-    return std::tie(r.accepted, r.waits_by_design, r.attempt.id, r.attempt.receives,
-                    r.attempt.state, r.attempt.age, r.consumer_seen);
+                    r.most_received, r.receives, r.blocks_group, r.damaged, r.drops, r.accepted,
+                    r.waits_by_design, r.attempt.id, r.attempt.receives, r.attempt.state,
+                    r.attempt.age, r.consumer_seen, r.throughput, r.expiry, r.oldest, r.failing_for,
+                    r.body_bytes, r.delay_fits, r.has_timed_out_letter);
 }
 auto members(is<broker::ShardFacts> auto& r) {
     return std::tie(r.queues, r.next, r.is_partial, r.namespaces, r.key_warnings, r.file_operators);
@@ -142,20 +134,6 @@ auto members(is<broker::TrackEvent> auto& r) {
     return std::tie(r.what, r.space, r.queue, r.id, r.at, r.caller, r.detail);
 }
 auto members(is<broker::TrackLine> auto& r) { return std::tie(r.index, r.number, r.event); }
-
-// The members that follow those since `ledger_answers`.
-auto ledger_members(is<broker::ShardState> auto& r) { return std::tie(r.usage); }
-
-// And those since `outcome_answers`.
-auto lease_members(is<broker::QueueFacts> auto& r) {
-    return std::tie(r.throughput, r.expiry, r.oldest, r.failing_for, r.body_bytes, r.delay_fits);
-}
-auto lease_members(is<broker::Deleted> auto& r) { return std::tie(r.outcomes); }
-auto lease_members(is<broker::VisibilityChanged> auto& r) { return std::tie(r.lease); }
-auto lease_members(is<broker::ReportWanted> auto& r) { return std::tie(r.is_redriven); }
-
-// And those since `answers_18`.
-auto members_18(is<broker::QueueFacts> auto& r) { return std::tie(r.has_timed_out_letter); }
 
 /// Writes or reads the listed fields of one struct (api/fields.h), in the order of their positions.
 template <class Codec, class Pointer>
@@ -269,28 +247,13 @@ public:
         broker::encode(command, bytes);
         out_.text(bytes);
     }
-    void put(const broker::Origin& origin) {
-        put_members(origin);
-        if (version_ >= tagged_answers) put(origin.reason);
-        if (version_ >= ledger_answers) put(origin.errors);
-    }
-    void put(const broker::Sent& sent) {
-        put_members(sent);
-        if (version_ >= amazon_answers) put(sent.salt);
-    }
     void put(const broker::Delivery& delivery) {
         put_members(delivery);
-        if (version_ >= amazon_answers) out_.varint(delivery.copy).varint(delivery.salt);
-        if (version_ >= ledger_answers) put(delivery.report);
-        if (version_ >= successor_answers && delivery.report) put(delivery.report->job);
+        if (delivery.report) put(delivery.report->job);
     }
-    void put(const broker::NodeEntry& entry) {
-        put_each(first_members(entry));
-        if (version_ >= tenant_answers) out_.text(entry.name);
-    }
-    void put(const broker::Refusal& refusal) {
-        put_members(refusal);
-        if (version_ >= shard_answers) put(refusal.shard);
+    void put(const broker::ShardState& state) {
+        put_members(state);
+        put(state.usage);
     }
     void put(const broker::Query& query) {
         put_members(query);
@@ -308,20 +271,16 @@ public:
     }
     void put(const broker::Attributes& attributes) {
         encode_fixed(attributes, broker::oldest_format, broker::topic_format, out_);
-        if (version_ >= sqs_answers)
-            encode_fixed(attributes, broker::sqs_format, broker::sqs_format, out_);
-        if (version_ >= tagged_answers)
-            encode_tagged(broker::queue_table, attributes, broker::format_max, out_);
+        encode_fixed(attributes, broker::sqs_format, broker::sqs_format, out_);
+        encode_tagged(broker::queue_table, attributes, broker::format_max, out_);
     }
     void put(const broker::SubscriptionAttributes& attributes) {
         encode_fixed(attributes, out_);
-        if (version_ >= tagged_answers)
-            encode_tagged(broker::subscription_table, attributes, broker::format_max, out_);
+        encode_tagged(broker::subscription_table, attributes, broker::format_max, out_);
     }
     void put(const broker::SubscriptionList::Item& item) {
         put_members(item);
-        if (version_ >= ledger_answers && item.counts)
-            put_each(std::tie(item.counts->drops, item.counts->is_paused));
+        if (item.counts) put_each(std::tie(item.counts->drops, item.counts->is_paused));
     }
     template <class T>
     requires std::is_class_v<T>
@@ -331,21 +290,7 @@ private:
     void put_members(const HasFieldList auto& all) {
         ListedFields<Writer, const void*>::transfer(*this, version_, all);
     }
-    void put_members(const auto& all) {
-        put_each(members(all));
-        if constexpr (requires { ledger_members(all); }) {
-            if (version_ >= ledger_answers) put_each(ledger_members(all));
-        }
-        if constexpr (requires { successor_members(all); }) {
-            if (version_ >= successor_answers) put_each(successor_members(all));
-        }
-        if constexpr (requires { lease_members(all); }) {
-            if (version_ >= outcome_answers) put_each(lease_members(all));
-        }
-        if constexpr (requires { members_18(all); }) {
-            if (version_ >= answers_18) put_each(members_18(all));
-        }
-    }
+    void put_members(const auto& all) { put_each(members(all)); }
     void put_each(const auto& tied) {
         std::apply([&](const auto&... each) { (put(each), ...); }, tied);
     }
@@ -420,30 +365,13 @@ public:
         is_good_ &= read.has_value();
         if (read) command = *std::move(read);
     }
-    void get(broker::Origin& origin) {
-        get_members(origin);
-        if (version_ >= tagged_answers) get(origin.reason);
-        if (version_ >= ledger_answers) get(origin.errors);
-    }
-    void get(broker::Sent& sent) {
-        get_members(sent);
-        if (version_ >= amazon_answers) get(sent.salt);
-    }
     void get(broker::Delivery& delivery) {
         get_members(delivery);
-        if (version_ < amazon_answers) return;
-        get(delivery.copy);
-        get(delivery.salt);
-        if (version_ >= ledger_answers) get(delivery.report);
-        if (version_ >= successor_answers && delivery.report) get(delivery.report->job);
+        if (delivery.report) get(delivery.report->job);
     }
-    void get(broker::NodeEntry& entry) {
-        get_each(first_members(entry));
-        if (version_ >= tenant_answers) entry.name = in_.text();
-    }
-    void get(broker::Refusal& refusal) {
-        get_members(refusal);
-        if (version_ >= shard_answers) get(refusal.shard);
+    void get(broker::ShardState& state) {
+        get_members(state);
+        get(state.usage);
     }
     void get(broker::Query& query) {
         get_members(query);
@@ -466,20 +394,16 @@ public:
     }
     void get(broker::Attributes& attributes) {
         decode_fixed(attributes, broker::oldest_format, broker::topic_format, in_);
-        if (version_ >= sqs_answers)
-            decode_fixed(attributes, broker::sqs_format, broker::sqs_format, in_);
-        if (version_ >= tagged_answers)
-            decode_tagged(broker::queue_table, attributes, broker::format_max, in_);
+        decode_fixed(attributes, broker::sqs_format, broker::sqs_format, in_);
+        decode_tagged(broker::queue_table, attributes, broker::format_max, in_);
     }
     void get(broker::SubscriptionAttributes& attributes) {
         decode_fixed(attributes, in_);
-        if (version_ >= tagged_answers)
-            decode_tagged(broker::subscription_table, attributes, broker::format_max, in_);
+        decode_tagged(broker::subscription_table, attributes, broker::format_max, in_);
     }
     void get(broker::SubscriptionList::Item& item) {
         get_members(item);
-        if (version_ >= ledger_answers && item.counts)
-            get_each(std::tie(item.counts->drops, item.counts->is_paused));
+        if (item.counts) get_each(std::tie(item.counts->drops, item.counts->is_paused));
     }
     template <class T>
     requires std::is_class_v<T>
@@ -494,21 +418,7 @@ private:
     void get_members(HasFieldList auto& all) {
         ListedFields<Reader, void*>::transfer(*this, version_, all);
     }
-    void get_members(auto& all) {
-        get_each(members(all));
-        if constexpr (requires { ledger_members(all); }) {
-            if (version_ >= ledger_answers) get_each(ledger_members(all));
-        }
-        if constexpr (requires { successor_members(all); }) {
-            if (version_ >= successor_answers) get_each(successor_members(all));
-        }
-        if constexpr (requires { lease_members(all); }) {
-            if (version_ >= outcome_answers) get_each(lease_members(all));
-        }
-        if constexpr (requires { members_18(all); }) {
-            if (version_ >= answers_18) get_each(members_18(all));
-        }
-    }
+    void get_members(auto& all) { get_each(members(all)); }
     void get_each(const auto& tied) {
         std::apply([&](auto&... each) { (get(each), ...); }, tied);
     }
@@ -532,10 +442,8 @@ std::string encode(const Call& call, std::chrono::milliseconds waited) {
     return bytes;
 }
 
-bool is_call(std::string_view request) { return version_in(request) >= first_answers; }
-
 Result<WaitingCall> decode_call(std::string_view bytes) {
-    if (!is_call(bytes)) return fail(Code::corrupt, "not a call");
+    if (version_in(bytes) < oldest_answers) return fail(Code::corrupt, "not a call");
     Reader in(bytes);
     WaitingCall read;
     read.version = std::min(version_in(bytes), newest_answers);
@@ -587,7 +495,7 @@ bool has_its_bodies(const broker::Answer& answer) {
 Result<broker::Answer> decode_answer(std::string bytes) {
     const auto owner = make_blob(std::move(bytes));
     const auto corrupt = [] { return fail(Code::corrupt, "not an answer to a call"); };
-    if (!is_call(*owner)) return corrupt();
+    if (version_in(*owner) < oldest_answers) return corrupt();
     Reader in(*owner);
     bool is_good = false;
     in.get(is_good);

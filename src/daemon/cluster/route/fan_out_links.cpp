@@ -166,8 +166,7 @@ void FanOut::add_sources(broker::Namespace space, const std::vector<broker::Queu
     });
 }
 
-/// Marks the queues that take dead letters only from other shards. During an upgrade, these cannot
-/// be asked.
+/// Marks the queues that take dead letters only from other shards.
 void FanOut::finish_counts(broker::QueuesCounted counted) {
     broker::ProbeTargets probe;
     for (const auto& queue : counted.queues)

@@ -78,13 +78,7 @@ private:
     }
 
     void on_moved(const broker::Answer& answer) {
-        if (!answer.outcome) {
-            if (answer.outcome.error().reason != broker::Reason::format_too_old)
-                return ports_.done(answer);
-            // During an upgrade, the command goes out as the client gave it.
-            if (needs_fan_out(*ports_.routes, *call_)) return fan_out(ports_, call_);
-            return ports_.done(std::nullopt);
-        }
+        if (!answer.outcome) return ports_.done(answer);
         if (const auto* origins = std::get_if<broker::QueueList>(&*answer.outcome)) {
             for (const auto& origin : origins->queues) unknown_.push_back(origin.second);
             return advance();

@@ -1,5 +1,6 @@
 #include "cluster/route/router.h"
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
@@ -47,22 +48,6 @@ Routing::Twice twice(const Call& call) {
     if (std::holds_alternative<broker::TestSubscription>(call.what)) return no_effect;
     const auto* command = std::get_if<broker::Command>(&call.what);
     return command ? broker::traits_of(command->action).repetition : harmless;
-}
-
-/// Returns the format from which on every leader can read `question`.
-broker::FormatVersion format_needed_by(const broker::Question& question) {
-    using namespace broker;
-    if (holds<Watch>(question)) return watch_format;
-    if (holds<FindMessages>(question)) return jobs_format;
-    if (holds<ListNamespaces, ListKeys, ListAudit>(question)) return tenant_format;
-    if (holds<ListConsumers, CollectFacts, GetTraffic, SumTraffic>(question)) return ledger_format;
-    if (holds<ReadTicket, ListTickets, PeekLoss>(question)) return successor_format;
-    if (holds<DescribeFlow, PeekChange>(question)) return outcome_format;
-    if (holds<PeekDeclared>(question)) return format_19;
-    if (holds<MatchSubscriptions>(question)) return shard_format;
-    if (holds<DescribeActivity, ListOutboxes, ListKeyLinks, ProbeTargets, GetResults>(question))
-        return ledger_format;
-    return {};
 }
 
 /// Whether `answer` comes from an engine that began to lead while it held `request`, which changed
@@ -152,11 +137,10 @@ std::optional<broker::Refusal> refusal_at(const Routing::Next& next, const Erran
                            "shard " + std::to_string(shard.value) + ' ' + state};
 }
 
-/// Queues that look empty may hold the space that a send lacks. Older nodes would not recognise the
-/// field of a quota with the note.
+/// Queues that look empty may hold the space that a send lacks.
 broker::Answer with_rewind_note(broker::Answer answer, const engine::Engine& engine) {
     if (answer.outcome.error().field.starts_with(broker::files_missing_note)) return answer;
-    if (engine.format() >= broker::ledger_format && engine.figures().group.state.rewindable > 0)
+    if (engine.figures().group.state.rewindable > 0)
         answer.outcome.error().field += broker::rewind_note;
     return answer;
 }
@@ -201,7 +185,7 @@ bool comes_again(const Call& call, const broker::Refusal& refusal) {
     if (!send || send->counted_bytes == 0 || (send->bodies.size() == 1 && send->follows.empty()))
         return false;
     return reason == body_too_large || reason == queue_full || reason == too_many_held ||
-           reason == format_too_old || refusal.field == broker::follows_field;
+           refusal.field == broker::follows_field;
 }
 
 }  // namespace
@@ -220,7 +204,7 @@ void Router::ask(const Shared& errand, Lanes::Connection connection) {
         return end(errand, {tl::unexpected(*refusal), {}});
     errand->is_permitted_ = true;
     if (call->client) call->client->secret->note_use(clock_.wall());
-    if (errand->is_receive() && !leader_may_be_old()) errand->release_request();
+    if (errand->is_receive()) errand->release_request();
     if (!options_.links) return submit(errand, *call, {});
     if (!connection) return dispatch(errand, *call, {});
     const auto leader = leader_for(*errand);
@@ -294,10 +278,12 @@ void Router::leave_lane(const Errand& errand, bool has_succeeded) {
     if (place.connection && lanes_.end(place, has_succeeded)) serve_lane(place.lane());
 }
 
-/// Whether the leader may be older than broker::call_format, and so cannot read calls.
-bool Router::leader_may_be_old() {
-    if (!has_call_format_ && engine_.format() >= broker::call_format) has_call_format_ = true;
-    return !has_call_format_;
+/// A node that has not caught up may have an older format in its state than any leader serves in.
+broker::FormatVersion Router::format() const {
+    if (has_newest_format_) return newest_format_;  // This spares the engine's lock.
+    const auto in_force = std::max(engine_.format(), broker::oldest_served_format);
+    if (in_force == newest_format_) has_newest_format_ = true;
+    return in_force;
 }
 
 std::optional<broker::Refusal> Router::objection_to(const Call& call) const {
@@ -395,25 +381,16 @@ void Router::submit(const Shared& errand, const Call& call, raft::NodeId tried) 
 namespace {
 
 /// The track needs the client of every command; the audit log and the checks of rights in apply
-/// need that of control commands, jobs and transactions. A key with limited rights is named even if
-/// this node has not yet learnt that `tenant_format` is in force.
+/// need that of control commands, jobs and transactions.
 bool names_caller(const engine::Engine& engine, const Call& call) {
     if (engine.keeps_track()) return true;
+    if (!call.client) return false;
     const auto& command = std::get<broker::Command>(call.what);
     const auto& action = command.action;
-    const bool is_transaction = holds<broker::EndTransactions>(action) ||
-                                (broker::kind_of(command.space) == broker::Kind::transaction &&
-                                 holds<broker::Send>(action));
-    if (is_transaction) return call.client && engine.format() >= broker::ledger_format;
-    if (const auto* send = std::get_if<broker::Send>(&action); send && !send->ticket.empty())
-        return call.client &&
-               std::max(engine.format(), broker::version_of(action)) >= broker::successor_format;
-    const bool is_control = broker::traits_of(action).cost == broker::Cost::control ||
-                            holds<broker::DeleteSelected, broker::RecordCall>(action);
-    if (!is_control || !call.client) return false;
-    return engine.format() >= broker::tenant_format ||
-           broker::version_of(action) >= broker::tenant_format ||
-           !call.client->rights.covers(broker::all_verbs());
+    if (const auto* send = std::get_if<broker::Send>(&action))
+        return broker::kind_of(command.space) == broker::Kind::transaction || !send->ticket.empty();
+    return broker::traits_of(action).cost == broker::Cost::control ||
+           holds<broker::EndTransactions, broker::DeleteSelected, broker::RecordCall>(action);
 }
 
 }  // namespace
@@ -442,7 +419,7 @@ void Router::submit(const Shared& errand, engine::Request&& request, raft::NodeI
 void Router::submit_sealed(const Shared& errand, Call call, raft::NodeId tried,
                            engine::Continuation done) {
     std::deque<std::string> sealed;
-    if (options_.root_keys && engine_.format() >= broker::tenant_format) {
+    if (options_.root_keys) {
         auto& command = std::get<broker::Command>(call.what);
         if (auto refusal = auth::seal_secrets(*options_.root_keys(), command, sealed))
             return end(errand, {tl::unexpected(*std::move(refusal)), {}});
@@ -517,39 +494,24 @@ void Router::go_on(const Shared& errand, const Routing::Next& next) {
 void Router::forward(const Shared& errand, raft::NodeId leader) {
     if (stops_) return end(errand, refused(broker::Reason::stopping));
     const auto now = clock_.steady();
-    const auto in_force = engine_.format();
     const auto call = errand->call();
     const auto* command = std::get_if<broker::Command>(&call->what);
-    if (command && broker::version_of(command->action) > in_force)  // the leader could not read it
+    if (command && broker::version_of(command->action) > format())  // the leader could not read it
         return end(errand, refused(broker::Reason::format_too_old));
-    const auto* query = std::get_if<broker::Query>(&call->what);
-    if (query && format_needed_by(query->question) > in_force)
-        return end(errand, refused(broker::Reason::format_too_old));
-    if (std::holds_alternative<broker::QueryTrack>(call->what) && in_force < broker::shard_format)
-        return end(errand, refused(broker::Reason::not_leader));
-    if (leader_may_be_old()) return relay(errand, leader, now);
     const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);
-    // An older leader could not read a label.
-    auto bytes = call->label && in_force < broker::ledger_format
-                     ? encode(Call{call->what, call->wait, call->remote, call->key}, waited)
-                     : encode(*call, waited);
-    call_leader(errand, leader, std::move(bytes), now, &Router::on_answered_there);
-}
-
-void Router::call_leader(const Shared& errand, raft::NodeId leader, std::string request, Steady now,
-                         OnAnswer on_answer) {
+    auto request = encode(*call, waited);
     const bool polls = errand->is_receive();
     if (polls) {
         const std::lock_guard lock(mutex_);
         polls_.emplace(errand, now);
     }
     const auto step = errand->under_way_.next_step();
-    const auto answered = [this, errand, on_answer](Result<std::string> answer) {
+    const auto answered = [this, errand](Result<std::string> answer) {
         if (errand->is_receive()) {
             const std::lock_guard lock(mutex_);
             polls_.erase(errand);
         }
-        if (answer) return (this->*on_answer)(errand, *std::move(answer));
+        if (answer) return on_answered_there(errand, *std::move(answer));
         go_on(errand, errand->routing_.failed(answer.error().code, clock_.steady()));
     };
     const auto sent = options_.links->call(leader, Stream::calls, std::move(request),
@@ -646,7 +608,6 @@ void Router::on_call(std::string request, const Responder& reply) {
         engine_.give_back(*std::move(given));
         return void(reply.send(std::string()));  // nobody waits for it
     }
-    if (!is_call(request)) return options_.on_legacy(request, reply);
     const auto bytes = make_blob(std::move(request));
     auto read = decode_call(*bytes);
     if (!read) return void(reply.fail(read.error()));

@@ -47,8 +47,6 @@ public:
         std::function<void(broker::Namespace space, const broker::SubscriptionView& to,
                            engine::Continuation done)>
             test;
-        /// Handles a request that an old node relays (cluster/legacy/old_follower.h).
-        std::function<void(std::string_view request, const Responder& reply)> on_legacy;
         /// They seal and open the secrets of subscriptions; empty: those stay plain.
         std::function<std::shared_ptr<const auth::RootKeys>()> root_keys{};
         /// Runs `task` after a pause. Needed once there are spares or shards.
@@ -106,13 +104,12 @@ public:
     void stop() { stops_ = true; }
     /// Refuses the receives that still wait at another node, so that their clients ask elsewhere.
     void refuse_polls();
-    broker::FormatVersion format() const { return engine_.format(); }  // in force
+    /// Returns the format in force, as far as this node knows; at least `oldest_served_format`.
+    broker::FormatVersion format() const;
 
     RefusalLog refusals;
 
 private:
-    using OnAnswer = void (Router::*)(const Shared& errand, std::string&& bytes);
-
     static broker::Answer refused(broker::Reason reason);
     /// Finds the shard of a call, and begins to look for its leader.
     void dispatch(const Shared& errand, const Call& call, raft::NodeId tried);
@@ -130,21 +127,13 @@ private:
     engine::Request request_of(const Call& call) const;
     std::optional<broker::Refusal> refuses(Errand& errand, const Call& call);
     broker::Quotas quotas_of(const Call& call) const;
-    bool leader_may_be_old();
     void on_answered_here(const Shared& errand, broker::Answer&& answer);
     void go_on(const Shared& errand, const Routing::Next& next);
     void forward(const Shared& errand, raft::NodeId leader);
-    /// Sends `request`. `on_answer` gets the answer; without one, the routing says how to go on.
-    void call_leader(const Shared& errand, raft::NodeId leader, std::string request, Steady now,
-                     OnAnswer on_answer);
     void on_answered_there(const Shared& errand, std::string&& bytes);
     void end(const Shared& errand, broker::Answer&& answer);
     std::vector<Shared> take_polls(std::chrono::milliseconds age);
     void cut_short(const std::vector<Shared>& polls, broker::Reason reason);
-
-    // Defined in cluster/legacy/old_leader.cpp: forwarding while the leader may be old.
-    void relay(const Shared& errand, raft::NodeId leader, Steady now);
-    void on_relay_answer(const Shared& errand, std::string&& bytes);
 
     const Options options_;
     const Clock& clock_;
@@ -154,8 +143,9 @@ private:
     ShardRoutes routes_;
     Lanes lanes_;
     std::atomic<bool> stops_ = false;
-    std::atomic<std::uint64_t> arrivals_ = 0;    // in all lanes
-    std::atomic<bool> has_call_format_ = false;  // it is in force, and stays so
+    std::atomic<std::uint64_t> arrivals_ = 0;  // in all lanes
+    const broker::FormatVersion newest_format_ = broker::newest_format();
+    mutable std::atomic<bool> has_newest_format_ = false;  // It is in force, and stays so.
 
     std::mutex mutex_;
     std::unordered_map<Shared, Steady> polls_;  // receives that wait at another node, since when

@@ -4,8 +4,8 @@ import { command } from "./command.js";
 import { openAction } from "./dialog.js";
 import { h } from "./dom.js";
 import { explain } from "./errors.js";
-import { count, counted, span, time } from "./format.js";
-import { isNamedTicket, isSqsId, splitSubscription, subscriptionParams } from "./names.js";
+import { counted, span, time } from "./format.js";
+import { isSqsId, splitSubscription, subscriptionParams } from "./names.js";
 import { heldBy } from "./rates.js";
 import { href, queueHref } from "./router.js";
 import * as settings from "./settings.js";
@@ -81,54 +81,6 @@ function editCommand(queue, values) {
   return `${set([target], { [target.option]: "" })} &&\n${set([...again])}`;
 }
 
-/**
- * Returns an upper bound of the named tickets that a new retention would end.
- * @param {Context["api"]} api
- * @param {string} queueName
- * @param {number} retention
- * @param {AbortSignal} signal
- */
-async function expiringTickets(api, queueName, retention, signal) {
-  if (!retention || splitSubscription(queueName)) return 0;
-  const queue = await api.read("GetQueueAttributes", { queueName }, signal);
-  if (retention >= queue.msgRetentionSeconds) return 0;
-  let expiring = 0;
-  for (let startSequence = 0; startSequence !== undefined; ) {
-    const page = await api.read("ListTickets", { queueName, startSequence }, signal);
-    for (const { ticket, ageSeconds } of page.ticketList)
-      if (ageSeconds >= retention && isNamedTicket(ticket)) ++expiring;
-    startSequence = page.nextSequence;
-  }
-  return expiring;
-}
-
-/**
- * Like `lossWarning`, for a cluster in which some node runs an earlier release.
- * @param {Context["api"]} api
- * @param {string} queueName
- * @param {Params} changes
- * @param {AbortSignal} signal
- */
-async function olderLossWarning(api, queueName, changes, signal) {
-  const withDeadLetters =
-    "deadLetterQueueName" in changes ? Boolean(changes.deadLetterQueueName) : undefined;
-  const params = { ...changes, queueName, withDeadLetters };
-  const loss = await api.readIfOffered("PeekLoss", params, signal);
-  if (!loss) return "This may drop messages, which cannot be counted until all nodes are upgraded.";
-  const { msgNum, droppedMsgNum, rewindMsgNum, outlastedSeconds } = loss;
-  const isOpenEnded = changes.pauseSeconds === settings.forever;
-  const tickets = await expiringTickets(api, queueName, Number(changes.msgRetentionSeconds), signal);
-  const parts = [
-    droppedMsgNum && `${count(droppedMsgNum)} of ${counted(msgNum, "message")}`,
-    rewindMsgNum && `${counted(rewindMsgNum, "deleted message")} that a rewind could restore`,
-    tickets && `the results of up to ${counted(tickets, "named ticket")}`,
-    outlastedSeconds &&
-      `new messages, ${isOpenEnded ? "if" : "because"} the pause outlasts their retention of ` +
-        span(outlastedSeconds),
-  ].filter(Boolean);
-  return parts.length > 0 ? `This would drop ${parts.join(" and ")}.` : "";
-}
-
 /** @param {{lossList: {certain: boolean, text: string}[]}} verdict @param {boolean} certain */
 export function lossSentence({ lossList }, certain) {
   const texts = lossList.filter((loss) => loss.certain === certain).map((loss) => loss.text);
@@ -149,9 +101,7 @@ export async function lossWarning({ api }, queueName, changes, signal) {
     : { change: "SetQueueAttributes", queueName, anyRange: true };
   const unlinks = "deadLetterQueueName" in changes && !changes.deadLetterQueueName;
   const params = { ...request, ...changes, deadLetterQueueNameCleared: unlinks || undefined };
-  const verdict = await api.readIfOffered("PeekChange", params, signal);
-  if (!verdict)
-    return changes.pauseSeconds === 0 ? "" : olderLossWarning(api, queueName, changes, signal);
+  const verdict = await api.read("PeekChange", params, signal);
   return (lossSentence(verdict, true) + lossSentence(verdict, false)).trim();
 }
 
@@ -285,9 +235,9 @@ export function deleteQueue(context, queue) {
       "This cannot be undone.",
     async preview(values, signal) {
       const params = { change: "DeleteQueue", queueName };
-      const verdict = await context.api.readIfOffered("PeekChange", params, signal);
+      const verdict = await context.api.read("PeekChange", params, signal);
       const contents = await contentsOf(context, queueName)?.(values, signal);
-      return [contents, verdict && lossSentence(verdict, false)];
+      return [contents, lossSentence(verdict, false)];
     },
     command: () => command("queue delete", [queueName]),
     async run() {

@@ -21,14 +21,13 @@ function remainingRemark(letters) {
 }
 
 /** @param {Context} context @param {string} queueName @param {Ticket} ticket */
-export function retryTicket(context, queueName, { ticket, haltAfter, unchangedSeconds }) {
+export function retryTicket(context, queueName, { ticket, haltAfter }) {
   const options = { "--retry": true, "--detach": true, "--halt": haltAfter?.toString() };
   openAction(context, {
     title: `Retry ${ticket}?`,
     confirm: "Retry",
     text:
-      "The jobs that did not succeed are queued again. Their dead letters " +
-      (unchangedSeconds === undefined ? "remain, as not all nodes are upgraded." : "are removed.") +
+      "The jobs that did not succeed are queued again. Their dead letters are removed." +
       (haltAfter ? ` The batch halts again after ${counted(haltAfter, "failure")}.` : ""),
     command: () => command("results", [queueName, ticket], options),
     async run(_, { signal, report }) {

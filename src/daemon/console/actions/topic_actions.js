@@ -59,8 +59,8 @@ export function editTopic(context, topic) {
     async warning(values, signal) {
       const changes = paramsOf(changedIn(topicSettings, topic, values), values);
       const params = { change: "SetTopicAttributes", topicName, ...changes };
-      const verdict = await context.api.readIfOffered("PeekChange", params, signal);
-      return verdict ? lossSentence(verdict, false).trim() : "";
+      const verdict = await context.api.read("PeekChange", params, signal);
+      return lossSentence(verdict, false).trim();
     },
     async run(values) {
       const changed = changedIn(topicSettings, topic, values);

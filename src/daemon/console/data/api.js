@@ -98,26 +98,11 @@ export class Api {
     }
   }
 
-  /**
-   * The same, but returns undefined if the broker is too old for `action`.
-   * @param {string} action
-   * @param {Params} params
-   * @param {AbortSignal} signal
-   */
-  async readIfOffered(action, params, signal) {
-    try {
-      return await this.read(action, params, signal);
-    } catch (error) {
-      if (error instanceof ApiError && error.needsUpgrade) return undefined;
-      throw error;
-    }
-  }
-
   /** @param {string} action @param {Params} params @param {AbortSignal} signal */
   async #readList(action, params, signal) {
     const [member, page] = [cachedLists[action], `${action} ${params.offset}`];
     const known = this.#cachedPages.get(page) ?? [];
-    const knownDigests = known.map((item) => item.digest).join(""); // An older node gives none.
+    const knownDigests = known.map((item) => item.digest).join("");
     const answer = await this.#call(action, { ...params, knownDigests }, signal);
     /** @type {(number | object)[]} */
     const given = answer[member];
@@ -129,7 +114,7 @@ export class Api {
   /** @param {string} action @param {Params} params @param {AbortSignal} [signal] */
   async #call(action, params, signal) {
     const aheadMs = this.#aheadMs;
-    // An older node would ignore the parameter, but refuses the prefix.
+    // The broker heeds the parameter only if the action has the prefix.
     const request =
       this.#namespace && !acrossNamespaces.test(action)
         ? { ...params, Action: `namespace:${action}`, namespace: this.#namespace }

@@ -32,7 +32,6 @@ export class ApiError extends Error {
     this.isUnanswered = code === 0;
     this.isThrottled = code === 4420 || code === 4480;
     this.lacksLeader = number === 10092 || number === 10093;
-    this.needsUpgrade = (code === 4000 && number === 10430) || number === 11032;
     this.isKeyRefused = code === 4100 || number === 10450;
     this.isTemporary = this.isUnanswered || this.isThrottled || code === 6000 || number === 11153;
   }

@@ -92,7 +92,7 @@ export async function loadSubscriptions(context, topicName, signal) {
 }
 
 /**
- * A namespace has at most 1,000. During an upgrade, the first page may have all.
+ * A namespace has at most 1,000.
  * @param {Context} context
  * @param {AbortSignal} signal
  */

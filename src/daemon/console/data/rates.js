@@ -174,11 +174,11 @@ export class Rates {
     const params = name
       ? { [kind === "topic" ? "topicName" : "queueName"]: name }
       : { allTopics: kind === "topic" };
-    const past = await this.#api.readIfOffered("GetTraffic", params, signal);
+    const past = await this.#api.read("GetTraffic", params, signal);
     Object.assign(series, { isRecalled: true, windowMs: chartMs });
-    for (const each of past?.seriesList ?? [])
+    for (const each of past.seriesList)
       adopt(kind, this.#series.get(`${kind} ${each.name}`), each.sampleList);
-    adopt(kind, series, past?.sampleList ?? []);
+    adopt(kind, series, past.sampleList);
   }
 
   /** @param {Kind} kind @param {string} name */

@@ -53,7 +53,7 @@
  * @property {number} delayMsgNum
  * @property {number} minMsgTime
  * @property {number} [sentMsgNum]
- * @property {number} [consumerNum] In lists; absent if the leader is older.
+ * @property {number} [consumerNum] In lists.
  * @property {boolean} [takesDeadLetters]
  * @property {DropList} [dropList]
  * @property {FailureSummary} [failureSummary]

@@ -24,8 +24,7 @@ const nothingChecked = (reason) => ({ findingList: [], unchecked: [`anything. ${
  */
 export async function diagnose({ api }, signal, subject = []) {
   try {
-    const diagnosis = await api.readIfOffered("Diagnose", { subject }, signal);
-    return diagnosis ?? nothingChecked("A node runs an older release.");
+    return await api.read("Diagnose", { subject }, signal);
   } catch (error) {
     if (error instanceof ApiError) return nothingChecked(explain(error));
     throw error;

@@ -20,7 +20,7 @@ export const holderText = ({ consumerName, address, keyId, program }) =>
   [consumerName, address, keyId, program].filter(Boolean).join(" · ");
 
 /**
- * Returns a refusal rather than throwing it: during an upgrade the rest of the page still works.
+ * Returns a refusal rather than throwing it, so that the rest of the page still works.
  * @param {Context} context
  * @param {string} queueName
  * @param {AbortSignal} signal

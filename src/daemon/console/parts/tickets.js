@@ -103,7 +103,7 @@ export class Tickets {
       this.#search = search;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      this.#list = error; // The rest of the page still works, as during an upgrade.
+      this.#list = error; // The rest of the page still works.
     }
   }
 

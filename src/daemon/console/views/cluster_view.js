@@ -316,8 +316,8 @@ export function clusterView(context) {
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         known = {}; // An old view would show dead nodes as in sync.
-        if (error.lacksLeader) known.node = await api.readIfOffered("DescribeNode", {}, signal);
-        if (!known.node) throw error;
+        if (!error.lacksLeader) throw error;
+        known.node = await api.read("DescribeNode", {}, signal);
       }
     },
     draw() {

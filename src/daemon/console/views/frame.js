@@ -13,7 +13,7 @@ import { button } from "./widgets.js";
 /** @import { NodeFacts } from "./types.js" */
 
 /** @typedef {{outage?: ApiError, loadedAt?: number}} Connection */
-/** @typedef {{rights: Rights, node?: NodeFacts, namespaces: string[]}} Session */
+/** @typedef {{rights: Rights, node: NodeFacts, namespaces: string[]}} Session */
 
 const themeStorage = "cmq.theme";
 const themes = { auto: "Auto", light: "Light", dark: "Dark" };
@@ -132,7 +132,7 @@ export function frame(session, connection, content, listNamespaces) {
         h("img", { src: "icon.svg", alt: "", width: 22, height: 22 }),
         "cmq",
       ),
-      session?.node && clusterName(session.node),
+      session && clusterName(session.node),
       session && navigation(session.rights),
       h(
         "div.session",

@@ -77,7 +77,7 @@ async function match({ api }, topic, signal) {
     );
     return subscriptionList.map((subscription) => subscription.subscriptionName);
   } catch (error) {
-    // The input is bad, or the cluster is being upgraded. The rest of the page works all the same.
+    // The input is bad. The rest of the page works all the same.
     if (error instanceof ApiError && (error.code === 4000 || error.number === 11032))
       return error.message;
     throw error;
