@@ -49,7 +49,8 @@ Result<LossForecast> forecast_of(const Result<broker::LossPeeked>& verdict, clie
     broker::for_each_set(table, changes,
                          [&kinds](const auto& row, const auto&) { kinds |= row.risk.kinds(); });
     // A key that may not ask may not make the change either.
-    if (error.code == Code::forbidden) kinds &= broker::counted_by_peek_loss;
+    if (error.code == Code::forbidden)
+        kinds &= broker::Loss::expiry | broker::Loss::overflow | broker::Loss::history;
     if (kinds == 0 || changes.pause == 0) return LossForecast{};
     return LossForecast{std::string(uncounted_loss) + ": " + error.message, {}, 1};
 }

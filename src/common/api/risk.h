@@ -30,8 +30,6 @@ struct Loss {
 inline constexpr auto loss_names =
     std::to_array<std::string_view>({"expiry", "overflow", "history", "tickets", "late", "givenUp",
                                      "undeliverable", "transactions", "removal"});
-/// The only kinds of data loss that format version 17 can predict; later versions predict more.
-inline constexpr unsigned counted_by_peek_loss = Loss::expiry | Loss::overflow | Loss::history;
 
 /// Returns whether `loss` will certainly drop existing undeleted messages or job results.
 inline bool drops_stored(const PredictedLoss& loss) {

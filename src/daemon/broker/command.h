@@ -734,7 +734,7 @@ struct ListQueues {
 struct GetQueue {
     std::string_view queue;
 };
-/// Ours: who receives from a queue. Nodes forward it once `ledger_format` is in force.
+/// Ours: who receives from a queue.
 struct ListConsumers {
     std::string_view queue{};
 };
@@ -754,7 +754,7 @@ struct Peek {
     bool deleted = true;         // also those that only a rewind can bring back
 };
 /// Ours: a Peek at the undeleted messages that have one of `ids`, also those that were moved here.
-/// Several may have the same id. Nodes forward it once `jobs_format` is in force.
+/// Several may have the same id.
 struct FindMessages {
     std::string_view queue;
     std::vector<MessageId> ids{};  // at most selected_max
@@ -770,7 +770,6 @@ struct WatchCursor {
     std::uint64_t next = 0;           // a sequence
 };
 /// Ours: a page of the messages that were undeleted when a watch started, or arrived later.
-/// Nodes forward it once `watch_format` is in force.
 struct Watch {
     std::string_view queue;
     std::optional<WatchCursor> cursor{};  // nothing: start a watch
@@ -817,8 +816,7 @@ struct Describe {
     std::uint64_t offset = 0;
     std::uint64_t limit = 20;  // at most a page
 };
-/// Ours: the subscriptions that would get a message if it were published now. Nodes forward it once
-/// `shard_format` is in force.
+/// Ours: the subscriptions that would get a message if it were published now.
 struct MatchSubscriptions {
     std::string_view topic;
     Properties properties{};
@@ -841,11 +839,9 @@ struct ListTickets {
     std::string_view queue{};
     std::uint64_t from = 0;
 };
-/// Ours: what is busy and what waits, in all namespaces. Nodes forward it once `ledger_format` is
-/// in force.
+/// Ours: what is busy and what waits, in all namespaces.
 struct DescribeActivity {};
 /// Ours: the recent counts of a queue, topic or subscription, as the kind of the namespace says.
-/// Nodes forward it once `ledger_format` is in force.
 struct GetTraffic {
     std::string_view queue{};
 };

@@ -160,7 +160,7 @@ private:
         entry.chain = raft::chain_of(entry.kind, *entry.payload, 0);
         engine_->receive({node(2), node(1), raft::Term{1}, raft::Append{{}, {}, {entry}, {1}}},
                          clock_.wall(), {});
-        return engine_->leader() == node(2) && engine_->format() == format_ &&
+        return engine_->leader() == node(2) && engine_->figures().group.format == format_ &&
                links_.links().figures().at(node(2))[1].counts.connected;
     }
 

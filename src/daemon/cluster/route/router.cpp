@@ -1,6 +1,5 @@
 #include "cluster/route/router.h"
 
-#include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
@@ -278,10 +277,9 @@ void Router::leave_lane(const Errand& errand, bool has_succeeded) {
     if (place.connection && lanes_.end(place, has_succeeded)) serve_lane(place.lane());
 }
 
-/// A node that has not caught up may have an older format in its state than any leader serves in.
 broker::FormatVersion Router::format() const {
     if (has_newest_format_) return newest_format_;  // This spares the engine's lock.
-    const auto in_force = std::max(engine_.format(), broker::oldest_served_format);
+    const auto in_force = engine_.format();
     if (in_force == newest_format_) has_newest_format_ = true;
     return in_force;
 }

@@ -104,8 +104,7 @@ public:
     void stop() { stops_ = true; }
     /// Refuses the receives that still wait at another node, so that their clients ask elsewhere.
     void refuse_polls();
-    /// Returns the format in force, as far as this node knows; at least `oldest_served_format`.
-    broker::FormatVersion format() const;
+    broker::FormatVersion format() const;  // as in Engine
 
     RefusalLog refusals;
 
