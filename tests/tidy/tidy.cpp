@@ -17,6 +17,7 @@ using namespace cmq::tidy;
 namespace {
 
 constexpr auto modules_file = "tests/tidy/modules.txt";
+constexpr auto formats_file = "src/common/api/format_version.h";
 constexpr auto sample_file = "src/daemon/broker/sample.cpp";
 
 /// The C++ files below `folders`, and then the patterns of `more`. src/make is not a module.
@@ -189,6 +190,37 @@ Offsets naked_news(const Source& source) {
     return found;
 }
 
+/// Returns the named format versions.
+std::map<std::string, unsigned long> formats_in(const Source& source) {
+    std::map<std::string, unsigned long> formats;
+    for (const auto at : Pattern(R"(FormatVersion \w+\{[0-9]+\};)").find_in(source.code)) {
+        const auto name = source.code.find(' ', at) + 1, brace = source.code.find('{', at);
+        formats[source.code.substr(name, brace - name)] = std::stoul(source.code.substr(brace + 1));
+    }
+    return formats;
+}
+
+/// Finds the formats that every serving leader has in force, by name or by number. A test for one
+/// of them always has the same result.
+Strings needless_format_gates(const Sources& sources) {
+    const auto header = std::ranges::find(sources, std::string(formats_file), &Source::path);
+    REQUIRE(header != sources.end());
+    const auto formats = formats_in(**header);
+    const auto served = formats.at("oldest_served_format");
+    std::string choices = R"(FormatVersion\{[1-9][0-9]*\})";
+    for (const auto& [name, version] : formats)
+        if (version <= served && !name.starts_with("oldest_") && name != "latest_format")
+            choices += '|' + name + "\\b";
+    const Pattern gate("\\b(" + choices + ')'), fallback(R"(value_or\((broker::)?$)");
+    Strings found;
+    for (const auto* source : sources) {
+        if (source == *header) continue;
+        for (const auto at : gate.find_in(source->syntax))
+            if (!fallback.is_in(statement_before(*source, at))) found.push_back(source->quote(at));
+    }
+    return found;
+}
+
 }  // namespace
 
 TEST_SUITE("tidy") {
@@ -285,6 +317,31 @@ TEST_SUITE("tidy") {
                samples("strstr(thrown.what(), word)"));
         forbid(scope, R"re((\.|->)(message|failure) [!=]==? "[^"]|\(1[01][0-9]{3}\)")re",
                samples(R"(error.message == "full")", R"re(has(text, "(10100)"))re"));
+    }
+
+    /// So each release deletes the gates of the one before last, when it raises that constant.
+    TEST_CASE("only replay and stored data know the formats up to oldest_served_format") {
+        const auto scope =
+            product({// Old log entries replay under their own rules.
+                     "!src/daemon/broker/*",
+                     // These say in which format an attribute or a command is stored.
+                     "!src/common/api/attribute*", "!src/common/api/scale_rows.h",
+                     "!src/common/api/tenant_requests.h",
+                     // These read or write stored data of any format.
+                     "!src/daemon/engine/core/fork.cpp", "!src/daemon/engine/repair/sole_voter.cpp",
+                     "!src/daemon/node/offline.cpp", "!src/daemon/node/shards/directory_file.cpp",
+                     "!src/recovery/backup_shards.cpp",
+                     // A node that joins writes its journal note in the oldest format.
+                     "!src/daemon/engine/core/journal_watch.cpp",
+                     // Answers between nodes have the stored bytes of attributes.
+                     "!src/daemon/cluster/route/call_codec.cpp"});
+        Samples bad(
+            {Source("src/daemon/server/sample.cpp", "if (format() < broker::old_format) f();"),
+             Source(formats_file,
+                    "FormatVersion oldest_served_format{3};\n"
+                    "FormatVersion old_format{2};\nFormatVersion format_3{3};")});
+        bad.also("return in_force >= format_3;").also("in_force >= broker::FormatVersion{2}");
+        enforce(scope, bad, needless_format_gates);
     }
 
     TEST_CASE("functions are small") {
