@@ -177,7 +177,7 @@ Status Node::Parts::start_neighbours() {
     auto joined = CMQ_TRY(with_remedy(read_joined(*files, options.data), options.data));
     if (joined && links.known.nodes.empty()) links.known.nodes = std::move(joined->nodes);
     neighbours = CMQ_TRY(Neighbours::open(*loops, std::move(links), clock));
-    chores.sharding =
+    sharding =
         std::make_unique<Sharding>(Sharding::Options{identity.node, identity.cluster, options.data,
                                                      options.replicas, options.timer_speedup},
                                    *files, clock);
@@ -270,10 +270,10 @@ Status Node::Parts::start_engine(std::uint64_t spare_descriptors) {
         if (neighbours) neighbours->know(std::move(directory));
     };
     engine_options.on_tenants = std::bind_front(&Keys::know, keys.get());
-    if (chores.sharding)
+    if (sharding)
         engine_options.on_shard = [this](engine::ShardNews news) {
             neighbours->follow_shard(news.label.shard);
-            chores.sharding->know(std::move(news));
+            sharding->know(std::move(news));
         };
     options.push.private_networks |= options.dev;
     pushing = CMQ_TRY(Pushing::open(options.push, clock));
@@ -291,7 +291,7 @@ Status Node::Parts::start_engine(std::uint64_t spare_descriptors) {
 }
 
 void Node::Parts::connect_sharding() {
-    if (!chores.sharding) return;
+    if (!sharding) return;
     const auto on_nodes = [this](const broker::DirectoryView& directory) {
         pushing->know(directory);
         neighbours->know(directory);
@@ -303,13 +303,12 @@ void Node::Parts::connect_sharding() {
         is_noted = true;
         if (options.on_released) options.on_released();
     };
-    chores.sharding->connect({*engine, *router, neighbours->links(), *keys, on_nodes,
-                              std::bind_front(&ShardMetrics::set, &overview_metrics.shards),
-                              go_on_as});
+    sharding->connect({*engine, *router, neighbours->links(), *keys, on_nodes,
+                       std::bind_front(&ShardMetrics::set, &overview_metrics.shards), go_on_as});
 }
 
 bool Node::Parts::led_elsewhere() const {
-    if (chores.directory()) return true;  // other shards, at least
+    if (directory_copy()) return true;  // other shards, at least
     const auto leader = engine->leader();
     return neighbours && leader != raft::NodeId{} && leader != identity.node;
 }
@@ -320,15 +319,15 @@ bool Node::Parts::led_elsewhere() const {
 void Node::Parts::stop() {
     if (phase == Phase::stopped) return;
     const bool serves = phase.exchange(Phase::stopped) == Phase::serving;
-    chores.recurring.reset();
-    if (chores.rotation) chores.rotation->stop();
+    recurring.reset();
+    if (rotation) rotation->stop();
     if (serves && pushing) pushing->retire(retire_time);
     if (serves && neighbours && neighbours->nodes().size() > 1) leave_cluster();
     for (const auto& listener : listeners)
         if (listener.server) listener.server->stop();
     if (engine && led_elsewhere() && !is_removed) drain_listeners(forward_time);
     if (neighbours) neighbours->take_no_calls();
-    if (chores.sharding) chores.sharding->stop();
+    if (sharding) sharding->stop();
     if (pushing) pushing->stop();
     if (router) router->stop();
     if (keys) keys->stop();
@@ -346,7 +345,7 @@ void Node::Parts::stop() {
 /// waits for this disk any more. Then sends clients to other nodes, each with the answer to its
 /// next request; until then requests are forwarded.
 void Node::Parts::leave_cluster() {
-    const bool has_no_leader = chores.standing().is_spare && engine->leader() == raft::NodeId{};
+    const bool has_no_leader = shard_standing().is_spare && engine->leader() == raft::NodeId{};
     if (!is_removed) engine->leave(has_no_leader ? std::chrono::milliseconds{0} : hand_over_time);
     for (const auto& listener : listeners)
         if (listener.server) listener.server->dismiss();

@@ -33,7 +33,7 @@ Status Node::Parts::use_secrets() {
 
 /// Reloads both certificates: if one is bad, the other is still replaced.
 Status Node::Parts::reload() {
-    chores.rotation->reread();
+    rotation->reread();
     const auto listener = tls ? tls->reload() : Status{};
     const auto node = renew_node_certificate();
     for (const auto& [name, ends] : certificate_ends())

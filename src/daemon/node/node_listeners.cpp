@@ -92,20 +92,19 @@ Status Node::Parts::start_listeners() {
     api_figures = std::make_unique<server::ApiFigures>(registry);
     router = std::make_unique<cluster::Router>(router_options(), clock, keyring, *engine);
     const std::chrono::milliseconds between{options.dev ? 100 : 1'000};  // Tests move the clock.
-    chores.recurring =
-        std::make_unique<Recurring>(*engine, clock, keyring, router->rate_limit(), between);
+    recurring = std::make_unique<Recurring>(*engine, clock, keyring, router->rate_limit(), between);
     connect_sharding();
-    keys->start(*router, *engine, chores.is_in_first_shard(identity.node));
-    chores.rotation = std::make_unique<Rotation>(Rotation::Ports{
+    keys->start(*router, *engine, is_in_first_shard());
+    rotation = std::make_unique<Rotation>(Rotation::Ports{
         identity.node, secrets, *engine, *router, neighbours ? &neighbours->links() : nullptr,
-        clock, [this] { return use_secrets(); }, [this] { return chores.directory(); }});
+        clock, [this] { return use_secrets(); }, [this] { return directory_copy(); }});
     const auto post_after = std::bind_front(&net::Loops::post_after, loops.get());
     service = std::make_unique<server::Service>(
         server::ServiceOptions{options.push.private_networks, options.dev,
                                [this](const server::OwnCall& call,
                                       const engine::Continuation& done) { on_own(call, done); },
                                post_after, std::bind_front(&KeyCalls::serve, key_calls()),
-                               [this] { return chores.lacks_first_shard(); }},
+                               [this] { return lacks_first_shard(); }},
         clock, *router, *api_figures);
     const auto addresses = [this](std::string_view host) { return tcp_routes.addresses(host); };
     const auto facts = [this](const auth::Key& caller) {
@@ -140,14 +139,14 @@ Status Node::Parts::start_listeners() {
     CMQ_TRY(open_listeners());
     if (neighbours) tell_where_we_are();
     phase = Phase::serving;
-    chores.rotation->start();
+    rotation->start();
     return {};
 }
 
 /// A spare is ready if it can forward requests; an error says why a node is not. While the first
 /// shard is down nobody can confirm the keys, so those of the copy must do.
 Status Node::Parts::ready(server::Readiness wanted) const {
-    const auto standing = chores.standing();
+    const auto standing = shard_standing();
     auto can = standing.is_spare ? Status{} : engine->ready();
     const bool to_serve = wanted == server::Readiness::serving;
     if ((standing.is_spare || to_serve) && phase == Phase::stopped)
@@ -158,7 +157,7 @@ Status Node::Parts::ready(server::Readiness wanted) const {
     if (to_serve && (can || can.error().code == Code::disk_full))
         can = check_caught_up(standing, engine->figures().group);
     if (can && neighbours) CMQ_TRY(neighbours->seeds().ready());
-    if (can && options.awaits_seed && !chores.is_seeded)
+    if (can && options.awaits_seed && !is_seeded)
         return fail(Code::unavailable, "it is still applying --seed or --queue");
     if (can) return standing.misses_first ? Status{} : keys->ready();
     if (!neighbours || can.error().code != Code::unavailable) return can;
@@ -175,7 +174,7 @@ cluster::Router::Options Node::Parts::router_options() {
             [this] { return secrets.root_keys(); },
             std::bind_front(&net::Loops::post_after, loops.get()),
             [this](const engine::ClusterRequest& request, const engine::Continuation& done) {
-                return chores.sharding && chores.sharding->serve(request, done);
+                return sharding && sharding->serve(request, done);
             }};
 }
 
@@ -219,14 +218,14 @@ void Node::Parts::tell_where_we_are() {
                                  neighbours->links().key(),
                                  options.name};
     engine->set_self(self, neighbours->directory());
-    chores.sharding->start(self);
+    sharding->start(self);
     neighbours->serve(
         *engine, [this](raft::NodeId from, std::string request, const cluster::Responder& reply) {
-            if (chores.sharding->hear(from, request, reply)) return;
+            if (sharding->hear(from, request, reply)) return;
             if (tcp_routes.hear(request) || check_backs->hear(request))
                 return void(reply.send(std::string()));
             if (is_health_question(request)) return void(reply.send(health_answer(health())));
-            if (key_calls().hear(request, reply) || chores.rotation->hear(request, reply)) return;
+            if (key_calls().hear(request, reply) || rotation->hear(request, reply)) return;
             router->on_call(std::move(request), reply);
         });
     tcp_routes.announce(*loops, *neighbours);
@@ -307,7 +306,7 @@ void Node::Parts::show_metrics(const net::Request& request, const net::Responder
         return net::Response{200, "text/plain; version=0.0.4", std::move(page), false};
     };
     if (!metrics_page.is_due()) return answer.send_made(respond);
-    if (phase != Phase::serving || !engine->leads() || !chores.is_in_first_shard(identity.node)) {
+    if (phase != Phase::serving || !engine->leads() || !is_in_first_shard()) {
         overview_metrics.findings.hide();
     } else if (overview_metrics.findings.begin(clock.steady())) {
         on_own(broker::Diagnose{.rights = {broker::Role::cluster_operator}},

@@ -163,7 +163,7 @@ Result<broker::ShardState> Node::describe_shard(ShardId shard) {
     const auto reply =
         CMQ_TRY(ask_shard_leader(*parts_->router, parts_->clock.steady(), shard, call));
     const auto* state = std::get_if<broker::ShardState>(&reply);
-    const auto copy = parts_->chores.sharding->directory();
+    const auto copy = parts_->sharding->directory();
     if (copy && state && state->report.shard == shard)
         return broker::ShardState{
             state->report, broker::with_heirs(state->owners, copy->head.layout), state->loads};
@@ -198,8 +198,8 @@ std::string Node::owner_secret() const { return parts_->secrets.owner_secret(); 
 
 void Node::set_seed_conflicts(std::vector<std::string> conflicts) {
     conflicts.resize(std::min<std::size_t>(conflicts.size(), broker::tenant_page_max));
-    parts_->chores.seed_conflicts = std::move(conflicts);
-    parts_->chores.is_seeded = true;
+    parts_->seed_conflicts = std::move(conflicts);
+    parts_->is_seeded = true;
 }
 
 void Node::hold_log() { parts_->neighbours->hold_log(); }
@@ -208,7 +208,7 @@ void Node::release_log() { parts_->neighbours->release_log(); }
 void Node::Parts::on_own(const server::OwnCall& call, const engine::Continuation& done) {
     if (const auto* wish = std::get_if<broker::CreateJoinToken>(&call))
         return make_token(*wish, done);
-    if (std::holds_alternative<broker::DescribeCluster>(call)) return chores.sharding->survey(done);
+    if (std::holds_alternative<broker::DescribeCluster>(call)) return sharding->survey(done);
     if (std::holds_alternative<broker::SurveyCluster>(call)) return survey_cluster(done);
     // A broker without a peer port lists no nodes, but the diagnosis needs its health.
     const auto survey = [this](const engine::Continuation& surveyed) {
@@ -222,10 +222,9 @@ void Node::Parts::on_own(const server::OwnCall& call, const engine::Continuation
         });
     };
     if (const auto* asked = std::get_if<broker::Diagnose>(&call))
-        return examine({&clock, router.get(), loops.get(), chores.directory(), survey}, *asked,
-                       done);
+        return examine({&clock, router.get(), loops.get(), directory_copy(), survey}, *asked, done);
     if (const auto* wish = std::get_if<broker::RotateSecrets>(&call))
-        return chores.rotation->ask(*wish, done);
+        return rotation->ask(*wish, done);
     router->ask(std::make_shared<cluster::OwnErrand>(
         clock.steady(), cluster::Call{std::get<broker::QueryTrack>(call)}, done));
 }
@@ -243,7 +242,7 @@ broker::NodeHealth Node::Parts::health() const {
         router->refusals.recent(clock.steady(), cluster::RefusalLog::Requests::deletes);
     own.failed_lookups = service->failed_lookups.recent(clock.steady());
     service->key_refusals.report_to(own, clock.steady());
-    if (chores.is_seeded) own.seed_conflicts = chores.seed_conflicts;
+    if (is_seeded) own.seed_conflicts = seed_conflicts;
     own.settings = shared_settings(options);
     if (tls) own.certificate_names = tls->names();
     if (const auto& record = options.cluster_record) {
@@ -265,7 +264,7 @@ void Node::Parts::survey_cluster(const engine::Continuation& done) {
                       neighbours ? &neighbours->links() : nullptr, clock.steady() + health_timeout,
                       done);
     };
-    if (chores.lacks_first_shard()) return chores.sharding->survey(described);
+    if (lacks_first_shard()) return sharding->survey(described);
     const cluster::Call describe{engine::ClusterRequest{broker::DescribeCluster{}}};
     router->ask(std::make_shared<cluster::OwnErrand>(clock.steady(), describe, described));
 }
@@ -318,12 +317,12 @@ void Node::Parts::on_join(const cluster::JoinRequest& request, const server::Joi
     const auto members = std::ranges::count_if(
         neighbours->nodes(), [](const auto& row) { return !broker::is_backup_node(row); });
     const bool will_set_replicas = options.replicas != 0 && members <= options.replicas;
-    if (will_set_replicas && engine->leads() && !chores.directory())
+    if (will_set_replicas && engine->leads() && !directory_copy())
         return done(fail(Code::unavailable, "cluster.replicas is not in force yet, try again"));
     if (const auto used = router->format(); request.knows < used)
         return done(tl::unexpected(broker::too_new(used, request.knows)));
     if (!request.restores.empty())
-        return welcome_restored(*chores.sharding, *house, request, *admitted, clock.wall(), done);
+        return welcome_restored(*sharding, *house, request, *admitted, clock.wall(), done);
     const engine::AddNode add{
         admitted->token.id, admitted->token.expires, request.peer_address, request.endpoint,
         request.zone,       request.replaces,        request.knows,        admitted->key,
@@ -367,8 +366,8 @@ void Node::Parts::serve_seeds() {
     hooks.has_replica = [this] {
         const auto listed_at = neighbours->directory().as_of.value;
         const auto group = engine->figures().group;
-        if (chores.directory()) {
-            const auto standing = chores.standing();
+        if (directory_copy()) {
+            const auto standing = shard_standing();
             return standing.has_joined && (standing.is_spare || group.bodies_lack == raft::Index{});
         }
         return listed_at > 0 && group.applied >= listed_at && group.bodies_lack == raft::Index{};

@@ -44,31 +44,6 @@
 
 namespace cmq::node {
 
-/// What a node does by itself, each on a thread of its own.
-struct Chores {
-    std::unique_ptr<Sharding> sharding;  // none: alone
-    std::unique_ptr<Recurring> recurring;
-    std::unique_ptr<Rotation> rotation;
-
-    bool is_in_first_shard(NodeId node) const {
-        const auto copy = directory();
-        return !copy || engine::post_of(copy->head.layout, node).shard == broker::first_shard;
-    }
-    bool lacks_first_shard() const {
-        const auto copy = directory();
-        return copy && !copy->head.layout.shards.empty() && standing().misses_first;
-    }
-    cluster::SharedDirectory directory() const {
-        return sharding ? sharding->directory() : nullptr;
-    }
-    Sharding::Standing standing() const {
-        return sharding ? sharding->standing() : Sharding::Standing{};
-    }
-
-    std::vector<std::string> seed_conflicts;  // Other threads read it only once `is_seeded` holds.
-    std::atomic<bool> is_seeded = false;
-};
-
 struct Node::Parts {
     explicit Parts(Options options_) : options(std::move(options_)) {}
     ~Parts() { stop(); }  // also after a start that failed halfway
@@ -76,9 +51,7 @@ struct Node::Parts {
     Status start_neighbours();
     void open_keys();
     void end_revoked();
-    KeyCalls key_calls() {
-        return {*keys, *router, neighbours.get(), chores.sharding.get(), clock};
-    }
+    KeyCalls key_calls() { return {*keys, *router, neighbours.get(), sharding.get(), clock}; }
     Status prepare_listeners();
     Status start_engine(std::uint64_t spare_descriptors);
     void connect_sharding();
@@ -110,6 +83,22 @@ struct Node::Parts {
     void drain_listeners(std::chrono::milliseconds patience);
     void stop();
 
+    cluster::SharedDirectory directory_copy() const {
+        return sharding ? sharding->directory() : nullptr;
+    }
+    Sharding::Standing shard_standing() const {
+        return sharding ? sharding->standing() : Sharding::Standing{};
+    }
+    bool is_in_first_shard() const {
+        const auto copy = directory_copy();
+        return !copy ||
+               engine::post_of(copy->head.layout, identity.node).shard == broker::first_shard;
+    }
+    bool lacks_first_shard() const {
+        const auto copy = directory_copy();
+        return copy && !copy->head.layout.shards.empty() && shard_standing().misses_first;
+    }
+
     Options options;
     SystemClock clock;
     const Stamp started = clock.wall();
@@ -124,7 +113,11 @@ struct Node::Parts {
     std::unique_ptr<Pushing> pushing;
     std::unique_ptr<engine::Engine> engine;
     std::unique_ptr<cluster::Router> router;
-    Chores chores;
+    std::unique_ptr<Sharding> sharding;  // none: alone
+    std::unique_ptr<Recurring> recurring;
+    std::unique_ptr<Rotation> rotation;
+    std::vector<std::string> seed_conflicts;  // Other threads read it only once `is_seeded` holds.
+    std::atomic<bool> is_seeded = false;
     std::unique_ptr<server::ApiFigures> api_figures;
     std::unique_ptr<server::Service> service;
     std::unique_ptr<server::HttpApi> api;
