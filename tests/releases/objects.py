@@ -351,7 +351,7 @@ def fill_drops(api, name):
 
 
 def fill_expired(api):
-    """Lets a message, a result and a subscription's backlog expire. That takes a day, so it precedes all else."""
+    """Lets a message, a result, a backlog and a watcher expire. That takes a day, so it precedes all else."""
     api("CreateQueue", queueName="expired", results="true", msgRetentionSeconds=HOUR)
     api("SendMessage", queueName="expired", ticket=TICKET, msgBody="never collected")
     api("DeleteMessage", queueName="expired", receiptHandle=receive(api, "expired")["receiptHandle"], exitStatus=0)
@@ -360,6 +360,7 @@ def fill_expired(api):
     api("CreateTopic", topicName="expiring")
     api("Subscribe", topicName="expiring", subscriptionName="brief", protocol="pull", msgRetentionSeconds=HOUR,
         deadLetterQueueName="expired-dead", maxReceiveCount=5)
+    api("Subscribe", topicName="expiring", subscriptionName="live-1", protocol="pull", lifetimeSeconds=HOUR)
     api("PublishMessage", topicName="expiring", msgBody="expired")
     api("MoveClock", milliseconds=25 * 1000 * HOUR)
     wait_until("the messages expire", lambda: count_ready(api, "expired-dead") and not count_ready(api, "expired"))
@@ -582,17 +583,14 @@ def fill_read_tickets(api, name):
 
 
 def fill_early_subscriptions(api, name):
-    """Subscribes a queue that does not exist yet, a webhook that gets envelopes, and a watcher that expires."""
+    """Subscribes a queue that does not exist yet, and a webhook that gets envelopes."""
     topic = f"{name}-early"
     api("CreateTopic", topicName=topic)
     sns(api, "Subscribe", TopicArn=ARN.format("sns", topic), Protocol="sqs", Endpoint=ARN.format("sqs", f"{name}-late"),
         Attributes_entry_1_key="RawMessageDelivery", Attributes_entry_1_value="true")
     api("Subscribe", topicName=topic, subscriptionName="enveloped", protocol="http", filterTag=["never"],
         endpoint=f"http://127.0.0.1:{UNUSED_PORT}/enveloped", notifyContentFormat="ENVELOPE")
-    api("Subscribe", topicName=topic, subscriptionName="live-1", protocol="pull", lifetimeSeconds=10)
     api("PublishMessage", topicName=topic, msgBody="before the queue")
-    api("MoveClock", milliseconds=10000)
-    wait_until("the watcher expires", lambda: (topic, "live-1") not in subscriptions_of(api))
 
 
 def fill_followers(api, name):
