@@ -9,7 +9,7 @@ test-programs: deps
 	+@$(MAKE) only FILES='$(addprefix tests/cli/,examples_folder.cpp help_examples.cpp manual_transcripts.cpp readme.cpp)' \
 	    RUNNER='$(own_network) $(PYTHON) -B tests/releases/examples.py'
 test-upgrade:
-	+@release=$$(tests/releases/build.sh $(RELEASE)) && CMQ_RELEASE_BINARY=$$release $(MAKE) only \
+	+@release=$$(tests/releases/build.sh) && CMQ_RELEASE_BINARY=$$release $(MAKE) only \
 	    FILES='tests/cluster/upgrade.cpp $(addprefix tests/chaos/,amounts.cpp load.cpp nodes.cpp)' ARGS='-tc="*the last release*"'
 AMAZON_TOOLS ?= build/amazon-tools
 test-amazon-tools: $(BUILD)/cmq
