@@ -395,10 +395,10 @@ Result<std::string> NetworkSession::ask_current(const Question& question, Search
             corrects_clock(*answer, connections_[current_].endpoint()))
             continue;
         if (answer->date) ahead_ = ahead_of(*answer->date, clock_.wall());
-        // A refusal without the header may come from a node that does not know the format yet.
+        if (error && may_pass(*error)) return tl::unexpected(*error);
+        // A refusal without the header may come from a part of the broker that never states it.
         if (answer->format || (!error && speaks_http(connections_[current_])))
             format_ = answer->format.value_or(broker::format_19);
-        if (error && may_pass(*error)) return tl::unexpected(*error);
         return std::move(answer->body);
     }
 }
@@ -660,6 +660,7 @@ Status NetworkSession::ready() {
     return late(std::move(why_not), options_.deadline);
 }
 
+/// The request waits for a leader, as a node that is starting does not know the format yet.
 Result<broker::FormatVersion> NetworkSession::format() {
     if (format_) return *format_;
     if (std::ranges::none_of(connections_, speaks_http))
@@ -667,7 +668,7 @@ Result<broker::FormatVersion> NetworkSession::format() {
                     "only answers over HTTP state the broker's format, which this needs; add the "
                     "broker's https:// endpoint, after a comma");
     const auth::Parameters parameters{{"skipFaults", "true"}};
-    Question question{"DescribeNode", parameters, Repeat::elsewhere, options_.deadline};
+    Question question{"GetNamespace", parameters, Repeat::elsewhere, options_.deadline};
     question.needs_http = true;
     const auto answer = CMQ_TRY(answer_to(question));
     if (!format_) CMQ_TRY(decode_done(answer));

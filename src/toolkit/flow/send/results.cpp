@@ -224,8 +224,7 @@ void ResultCollector::poll(const std::function<bool()>& has_other_work) {
         const bool has_advanced = printed_ + counts_.finished != before;
         if (has_advanced) stalled_since_ = clock_.steady();
         if (has_more.value_or(false)) continue;
-        next_look_ = clock_.steady() +
-                     (options_.halt && is_broker_older_ ? result_pause_min : result_pause_max);
+        next_look_ = clock_.steady() + result_pause_max;
         if (!is_waiting_ || failure_ || has_other_work()) break;
         if (has_more) explain_stall();
         pause = has_advanced ? result_pause_min : std::min(pause * 5 / 4, result_pause_max);
