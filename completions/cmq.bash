@@ -448,7 +448,7 @@ _cmq() {
             case "$before" in
                 --count) COMPREPLY=(); return;;
                 --id) COMPREPLY=(); return;;
-                --phase) _cmq_words 'ready in-flight inflight delayed deleted all'; return;;
+                --phase) _cmq_words 'ready in-flight delayed deleted all'; return;;
                 --from) COMPREPLY=(); return;;
                 --match) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'table wide plain json ndjson raw template='; return;;
@@ -579,7 +579,6 @@ _cmq() {
                 --wait) COMPREPLY=(); return;;
                 --name) COMPREPLY=(); return;;
                 --until-idle) COMPREPLY=(); return;;
-                --exec) _cmq_files -f; return;;
                 --colsep) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'table wide plain json ndjson raw template='; return;;
                 --context) _cmq_names context list; return;;
@@ -602,7 +601,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --wait --name --drain --follow --until-empty --until-idle --exec --arg --replace --colsep --csv --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --exact --await-reader --runtime --lambda-event --sns-event --lambda-timing --batch-size --no-ack --visibility-timeout --retry-for --color --help -h'
+                _cmq_words '--count --wait --name --drain --follow --until-empty --until-idle --arg --replace --colsep --csv --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --exact --await-reader --runtime --lambda-event --sns-event --lambda-timing --batch-size --no-ack --visibility-timeout --retry-for --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -825,7 +824,7 @@ _cmq() {
             fi;;
         'export')
             case "$before" in
-                --phase) _cmq_words 'ready in-flight inflight delayed deleted all'; return;;
+                --phase) _cmq_words 'ready in-flight delayed deleted all'; return;;
                 --from) COMPREPLY=(); return;;
                 --match) COMPREPLY=(); return;;
                 --retry-for) COMPREPLY=(); return;;
@@ -864,7 +863,7 @@ _cmq() {
         'tail')
             case "$before" in
                 --count) COMPREPLY=(); return;;
-                --phase) _cmq_words 'ready in-flight inflight delayed deleted all'; return;;
+                --phase) _cmq_words 'ready in-flight delayed deleted all'; return;;
                 --from) COMPREPLY=(); return;;
                 --match) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'table wide plain ndjson raw template='; return;;
@@ -879,7 +878,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --follow -f --phase --from --match --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
+                _cmq_words '--count --phase --from --match --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -1170,7 +1169,6 @@ _cmq() {
                 --accept) COMPREPLY=(); return;;
                 --final-4xx) _cmq_words 'on off'; return;;
                 --sns-rules) _cmq_words 'on off'; return;;
-                --exec) _cmq_files -f; return;;
                 --colsep) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'table wide plain json ndjson raw template='; return;;
                 --context) _cmq_names context list; return;;
@@ -1184,7 +1182,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --exec --arg --replace --colsep --csv --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --arg --replace --colsep --csv --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
             else
                 COMPREPLY=()
             fi;;
