@@ -15,6 +15,14 @@
 
 namespace cmq::broker {
 
+/// What the broker does with a change of settings that would drop stored messages or results, at
+/// once or at the next publish. All but the first need format version 20.
+enum class LossCheck : std::uint8_t {
+    none,     // It makes the change.
+    refuse,   // It refuses with Reason::would_drop.
+    dry_run,  // It answers as for `refuse`, but never makes the change.
+};
+
 /// The attributes that a request names; the others keep their value or default.
 struct AttributeChanges {
     std::optional<std::int64_t> max_messages{};  // the most undeleted messages the queue may hold

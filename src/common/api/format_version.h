@@ -76,7 +76,12 @@
 //         the end of a watcher's subscription leaves no drop on its topic
 //         the question PeekDeclared
 //         a subscription may be made before its queue
-//     20  format_20: the rules of 19
+//     20  format_20: a backlog without a named limit refuses a publish (no_backlog_limit)
+//         a change that would drop messages can be refused (LossCheck)
+//         undecided transactions and results last for their queue's retention
+//         the size of a message is checked only where it enters the broker
+//         a redrive skips transactions that were never committed
+//         the largest retention of another API leaves `forever`
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

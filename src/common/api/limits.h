@@ -25,10 +25,12 @@ inline constexpr Range visibility_timeout{1, 43'200, 30};  // s
 inline constexpr Range max_message_bytes{1'024, 1'048'576, 65'536};
 inline constexpr Range retention{60, forever, 345'600};  // s
 inline constexpr std::int64_t finite_retention_max = 10 * year;
-inline constexpr Range rewind{0, 1'296'000, 0};       // s, and at most the retention
-inline constexpr std::int64_t usual_rewind = 3'600;   // s; of queues made by `cmq` commands
-inline constexpr Range delay{0, year, 0};             // s
-inline constexpr Range retry_delay{1, 43'200, 0};     // s
+inline constexpr Range rewind{0, 1'296'000, 0};         // s, and at most the retention
+inline constexpr std::int64_t usual_rewind = 3'600;     // s; of queues made by `cmq` commands
+inline constexpr std::int64_t new_retention = forever;  // likewise, also of their subscriptions
+inline constexpr std::int64_t new_message_bytes = max_message_bytes.most;  // likewise, also topics
+inline constexpr Range delay{0, year, 0};                                  // s
+inline constexpr Range retry_delay{1, 43'200, 0};                          // s
 inline constexpr Range max_receives{1, 1'000, 0};     // receives before a message is a dead letter
 inline constexpr Range query_interval{1, 3'600, 10};  // s, between questions to a producer
 inline constexpr Range max_queries{1, 1'000, 15};     // about one transaction
@@ -87,6 +89,11 @@ inline constexpr std::int64_t topic_retention = 86'400;  // s
 inline constexpr std::size_t subscriptions_max = 500;    // per topic
 inline constexpr std::size_t copies_max = 4'096;  // of one message; an id of SQS has room for these
 inline constexpr std::int64_t subscription_page_max = 100;
+/// In place of a limit on a backlog, since format 20: the user has named none. Such a backlog drops
+/// nothing, and refuses a publish at the following capacity.
+inline constexpr std::int64_t no_backlog_limit = 0;
+inline constexpr std::int64_t backlog_messages_capacity = max_messages.usual;
+inline constexpr std::int64_t backlog_bytes_capacity = std::int64_t{10} << 30;
 // Limits on the messages that wait for a subscriber. Beyond them the oldest are dropped.
 inline constexpr Range backlog_messages{1, 1'000'000'000, 1'000'000};
 inline constexpr Range backlog_bytes{1'048'576, std::int64_t{1} << 50, std::int64_t{10} << 30};
