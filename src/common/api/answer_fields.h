@@ -330,22 +330,6 @@ void fields(auto& visit, Extends<RewindPeeked> auto& peeked) {
     visit(3, "completeSinceTime", peeked.complete_since);
 }
 
-void fields(auto& visit, Extends<PredictedLoss> auto& loss) {
-    visit(1, "loss", loss.kind);
-    visit(2, "count", loss.count);
-    visit(3, "certain", loss.is_certain);
-    visit(4, "text", loss.text);
-    visit(5, "settingList", loss.settings);
-}
-
-void fields(auto& visit, Extends<LossPeeked> auto& loss) {
-    visit(1, "msgNum", loss.stored);
-    visit(2, "droppedMsgNum", loss.dropped);
-    visit(3, "rewindMsgNum", loss.rewindable);
-    visit(4, "outlastedSeconds", loss.outlasted);
-    visit(5, "lossList", loss.losses);
-}
-
 void fields(auto& visit, Extends<TraceEntry> auto& entry) {
     visit("time", entry.at);
     visit("event", entry.event);

@@ -25,7 +25,6 @@
 #include "api/format_version.h"
 #include "api/limits.h"
 #include "api/refusal.h"
-#include "api/risk.h"
 #include "base/bytes.h"
 
 namespace cmq::broker {
@@ -48,7 +47,6 @@ struct NumberRow {
     std::int64_t Values::*value;
     FormatVersion since;  // the format version that introduced the attribute
     unsigned tag;         // identifies the attribute in encodings; never changed or reused
-    Risk risk;            // which data a change of this attribute may destroy, or why none
 };
 
 /// Describes a boolean setting of a queue, topic or subscription. The setting is false by default.
@@ -59,7 +57,6 @@ struct BooleanRow {
     bool Values::*value;
     FormatVersion since;
     unsigned tag;
-    Risk risk;
 };
 
 /// Whether a text attribute is secret. A secret is stored and replicated, but no answer to a
@@ -76,7 +73,6 @@ struct TextRow {
     std::string Values::*value;
     FormatVersion since;
     unsigned tag;
-    Risk risk;
 
     /// Returns the name of the API flag that clears the text, as sending "" would be ignored.
     std::string clearing_name() const { return std::string(name) + "Cleared"; }
@@ -174,18 +170,6 @@ void for_each_set(const Table& table, const Fields& fields, auto visit) {
             if (fields.*row.value != defaults.*row.value) visit(row, fields.*row.value);
         }
     });
-}
-
-/// Compares `changes` with the `present` settings, and returns the changes that can lose data.
-template <class Table>
-std::vector<RiskTaken> risks_of(const Table& table, const typename Table::Values& present,
-                                const typename Table::Changes& changes) {
-    std::vector<RiskTaken> taken;
-    for_each_set(table, changes, [&](const auto& row, const auto& value) {
-        if (const auto kinds = row.risk.kinds(present.*row.value, value); kinds != 0)
-            taken.push_back({row.name, kinds});
-    });
-    return taken;
 }
 
 /// Returns the oldest format version that can encode the attributes that are set in `fields`.

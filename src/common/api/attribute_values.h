@@ -110,27 +110,6 @@ struct SubscriptionChanges {
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
 
-/// Asks what data a command would lose, without running it. Since format version 18.
-struct PeekChange {
-    std::string queue{};    // the queue, topic or subscription whose change is to be assessed
-    std::string command{};  // the command to assess, in its binary encoding
-};
-struct PredictedLoss {
-    std::string kind{};       // one of `loss_names` (api/risk.h), or a name from a later release
-    std::uint64_t count = 0;  // messages or jobs the change drops; 0: only future ones are at risk
-    bool is_certain = false;  // The loss does not depend on any future event.
-    std::string text{};       // describes the loss; printed after "would drop" or "may drop"
-    std::vector<std::string> settings{};  // API names of the settings that can cause the loss
-};
-/// The broker's forecast of the messages that a command, such as a change of settings, would drop.
-struct LossPeeked {
-    std::uint64_t stored = 0, dropped = 0;  // undeleted messages: all, and those to be dropped
-    std::uint64_t rewindable = 0;  // deleted messages that the change makes impossible to replay
-    /// The message retention in seconds, if a delivery pause would outlast the retention; else 0.
-    std::int64_t outlasted = 0;
-    std::vector<PredictedLoss> losses{};  // data at risk, by cause
-};
-
 /// Name-value pairs that clients attach to a queue. The broker does not interpret them.
 using Labels = std::map<std::string, std::string, std::less<>>;
 

@@ -190,6 +190,7 @@ constexpr auto error_rows = std::to_array<ErrorRow>({
      "too many tickets have uncollected results", "collect them: cmq results QUEUE TICKET"},
     {ticket_conflict, 4460, 11162, Code::exists, "the input does not match the ticket"},
     {cannot_edit, 4460, 11170, Code::exists, "the message cannot be edited"},
+    {would_drop, 4460, 11180, Code::exists, "the change would drop stored messages or results"},
     {Row::parameter_format, 4000, 10310, Code::invalid, "error: parameter %s key format error"},
     {Row::not_repeatable, 4000, 10330, Code::invalid, "parameter %s is NOT a repeatable parameter"},
     {Row::out_of_range, 4000, 10350, Code::invalid, "parameter %s value or length is out of range"},

@@ -9,7 +9,6 @@
 
 #include "api/cluster.h"
 #include "api/errors.h"
-#include "api/push_status.h"
 #include "base/text.h"
 
 namespace cmq::api {
@@ -155,12 +154,6 @@ bool is_plan_failure(std::string_view failure) { return failure.starts_with(plan
 bool says_damaged(std::string_view refusal) { return refusal.starts_with("its body is damaged"); }
 
 bool says_expired(std::string_view refusal) { return refusal.ends_with("retention"); }
-
-bool says_final_status(std::string_view failure) {
-    if (!failure.starts_with(status_failure_prefix)) return false;
-    const auto status = parse_digits(failure.substr(status_failure_prefix.size()));
-    return is_final_status(static_cast<std::int64_t>(status.value_or(0)));
-}
 
 /// The HTTP client has no error code for a timeout: its codes say whether the request was sent.
 std::string connection_failure(const Error& error) {

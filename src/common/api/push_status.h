@@ -15,7 +15,4 @@ constexpr bool is_final_status(std::int64_t status) {
     return status / 100 == 4 && status != 407 && status != 408 && status != 429;
 }
 
-/// Returns whether a subscription's `failure` text names an HTTP status that rules out a retry.
-bool says_final_status(std::string_view failure);
-
 }  // namespace cmq::api

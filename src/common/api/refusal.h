@@ -105,9 +105,10 @@ enum class Reason : std::uint8_t {
     removal_waits,    // The shard cannot be removed yet; Refusal::field says why.
     ticket_conflict,  // The job batch's state forbids the request; Refusal::field says why.
     cannot_edit,      // The message cannot be edited; Refusal::field says why.
+    would_drop,       // See LossCheck. Refusal::field has the counts, as in "3 messages".
 };
 /// The highest Reason. Nodes exchange the numbers, so add a new reason at the end and name it here.
-inline constexpr auto last_reason = Reason::cannot_edit;
+inline constexpr auto last_reason = Reason::would_drop;
 
 struct Refusal {
     Reason reason = Reason::out_of_range;

@@ -121,6 +121,7 @@ WireError wire_error(const broker::Refusal& refusal) {
                           refusal.reason == removal_waits || refusal.reason == ticket_conflict ||
                           refusal.reason == cannot_edit;
     if (explains && !refusal.field.empty()) text += ": " + refusal.field;
+    if (refusal.reason == would_drop) text = "the change would drop " + refusal.field;
     if (refusal.reason == dead_letters) text += ": " + refusal.field;
     return {row.code, row.number, std::move(text)};
 }

@@ -298,6 +298,13 @@ const std::vector<std::string_view>& bodies_of(const Action& action) {
     return bodies ? *bodies : none;
 }
 
+bool is_dry_run(const Action& action) {
+    if (const auto* set = std::get_if<SetQueueAttributes>(&action))
+        return set->loss_check == LossCheck::dry_run;
+    const auto* set = std::get_if<SetSubscription>(&action);
+    return set != nullptr && set->loss_check == LossCheck::dry_run;
+}
+
 Command with_bodies(Command command, std::size_t first, std::size_t count) {
     command.caller = {};
     // The traits point into `command`, which is not const.

@@ -75,15 +75,25 @@ struct CreateQueue {
                       Effect::other, queue, no_payload, needs_of(attributes));
     }
 };
+/// Returns the traits of a change of settings that has `check`, given those that it has without.
+inline Traits with_loss_check(Traits traits, LossCheck check) {
+    if (check != LossCheck::none) traits.format = std::max(traits.format, format_20);
+    if (check != LossCheck::dry_run) return traits;
+    traits.repetition = Repetition::harmless;
+    traits.needs = Verb::inspect;
+    return traits;
+}
 struct SetQueueAttributes {
     std::string_view queue;
     AttributeChanges attributes;
+    LossCheck loss_check = LossCheck::none;
 
     Traits traits() const {
         const auto needs = is_move_note(attributes) ? Needs(Verb::receive).or_else(Verb::manage)
                                                     : needs_of(attributes);
-        return Traits(version_of(attributes), Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, queue, no_payload, needs);
+        const Traits plain(version_of(attributes), Repetition::harmful, Issuer::client,
+                           Cost::control, Effect::other, queue, no_payload, needs);
+        return with_loss_check(plain, loss_check);
     }
 };
 struct DeleteQueue {
@@ -529,6 +539,7 @@ struct SetSubscription {
     /// For so many seconds, pushes are also signed with the secret that `secret` replaces; without
     /// `secret`, with the one that is kept already. Since version 16.
     std::optional<std::int64_t> keep_old_secret{};
+    LossCheck loss_check = LossCheck::none;
 
     /// Whether it changes which messages go where, or how they are signed.
     bool changes_link() const {
@@ -552,9 +563,10 @@ struct SetSubscription {
                             : content == Content::scf ? push_format
                             : is_for_sqs              ? sqs_format
                                                       : topic_format;
-        return Traits(std::max(format, version_of(attributes)), Repetition::harmful, Issuer::client,
-                      Cost::control, Effect::other, topic, {.endpoint = to ? &*to : nullptr},
-                      needs());
+        const Traits plain(std::max(format, version_of(attributes)), Repetition::harmful,
+                           Issuer::client, Cost::control, Effect::other, topic,
+                           {.endpoint = to ? &*to : nullptr}, needs());
+        return with_loss_check(plain, loss_check);
     }
 };
 struct Unsubscribe {
@@ -717,6 +729,9 @@ struct Action : LargeVariant<AnyAction> {
 Traits traits_of(const Action& action);
 /// The message bodies in `action`; most commands have none.
 const std::vector<std::string_view>& bodies_of(const Action& action);
+/// Returns whether `action` only asks what a change would drop. A dry run does not look at the
+/// queues that the change newly names: its key may not see them, or a file may create them first.
+bool is_dry_run(const Action& action);
 
 struct Command {
     Namespace space;  // of the caller's key, unless an operator names another
@@ -849,12 +864,8 @@ struct GetTraffic {
 struct SumTraffic {};
 /// Ours: the running totals of all that the caller may inspect. Since version 18.
 struct DescribeFlow {};
-/// Asks the same as PeekChange, as if some queues were created or changed first. Since version 19.
-struct PeekDeclared {
-    std::string queue{}, command{};
-    std::vector<std::string> declared{};  // an encoded SetQueueAttributes for each queue
-};
 /// Holds the place of a question that is gone: nodes name a question by its index.
+template <int index>
 struct RetiredQuestion {};
 using AnyQuestion =
     std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
@@ -862,7 +873,7 @@ using AnyQuestion =
                  FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
                  ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
                  ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
-                 RetiredQuestion, DescribeFlow, PeekChange, PeekDeclared>;
+                 RetiredQuestion<30>, DescribeFlow, RetiredQuestion<32>, RetiredQuestion<33>>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

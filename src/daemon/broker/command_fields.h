@@ -93,6 +93,7 @@ void command_fields(auto& visit, MaybeConst<CreateQueue> auto& v) {
 void command_fields(auto& visit, MaybeConst<SetQueueAttributes> auto& v) {
     visit(v.queue);
     attribute_fields(visit, v.attributes, visit.version >= topic_format);
+    visit.since(format_20, v.loss_check);
 }
 
 void command_fields(auto& visit, MaybeConst<DeleteQueue> auto& v) { visit(v.queue); }
@@ -237,6 +238,7 @@ void command_fields(auto& visit, MaybeConst<SetSubscription> auto& v) {
     }
     visit.tagged(subscription_table, v.attributes);
     visit.since(ledger_format, v.keep_old_secret);
+    visit.since(format_20, v.loss_check);
 }
 
 void command_fields(auto& visit, MaybeConst<Unsubscribe> auto& v) { visit(v.topic, v.name); }

@@ -44,9 +44,10 @@ Demand demand_for(const GetTopic& get) { return {Verb::inspect, get.topic}; }
 Demand demand_for(const GetSubscription& get) { return {Verb::inspect, get.topic}; }
 Demand demand_for(const MatchSubscriptions& match) { return {Verb::inspect, match.topic}; }
 Demand demand_for(const PeekRewind& look) { return {Verb::inspect, look.queue}; }
-Demand demand_for(const RetiredQuestion&) { return {any_key}; }
-Demand demand_for(const PeekChange& look) { return {Verb::inspect, look.queue}; }
-Demand demand_for(const PeekDeclared& look) { return {Verb::inspect, look.queue}; }
+template <int index>
+Demand demand_for(const RetiredQuestion<index>&) {
+    return {any_key};
+}
 Demand demand_for(const Peek& look) { return {Verb::browse, look.queue}; }
 Demand demand_for(const FindMessages& find) { return {Verb::browse, find.queue}; }
 Demand demand_for(const GetResults& get) { return {Verb::send, get.queue}; }

@@ -148,6 +148,8 @@ struct NodeList {
     std::vector<NodeEntry> nodes;  // by id
 };
 
+/// Holds the place of a reply that is gone: nodes name a reply by its index.
+struct RetiredReply {};
 using AnyReply =
     std::variant<Done, QueueCreated, AttributesSet, Sent, Received, Deleted, VisibilityChanged,
                  QueueView, QueueList, Peeked, RewindPeeked, NodeAdded, NodeList, ClusterView,
@@ -155,7 +157,7 @@ using AnyReply =
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
                  KeyChanged, KeysDeclared, AuditPage, Rotated, ShardState, ShardPlan, OutboxList,
                  TargetsProbed, Activity, ShardContents, ConsumerList, ShardFacts, Diagnosis,
-                 TrafficHistory, TicketList, LossPeeked, FlowList>;
+                 TrafficHistory, TicketList, RetiredReply, FlowList>;
 struct Reply : LargeVariant<AnyReply> {
     using LargeVariant::LargeVariant;
 };

@@ -63,7 +63,7 @@ Decoder create_namespace, set_namespace, delete_namespace, get_namespace, list_n
     set_audit_retention;
 Decoder start_rotation, finish_rotation, set_scale, plan_shard, match_subscriptions, list_outboxes,
     diagnose, describe_activity, describe_flow;
-Decoder describe_node, get_traffic, peek_change;
+Decoder describe_node, get_traffic;
 Decoder cancel_split, remove_shard;
 Decoder list_consumers, get_results, delete_results, read_ticket, list_tickets, change_ticket;
 }  // namespace decoders
@@ -141,7 +141,6 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"WatchMessages", in::watch_messages, out::watched},
     {"UnwatchMessages", in::unwatch_messages, out::nothing},
     {"PeekRewind", in::peek_rewind, out::listed},
-    {"PeekChange", in::peek_change, out::listed},
     {"DescribeCluster", in::describe_cluster, out::listed},
     {"DescribeNode", in::describe_node, out::node_facts},
     {"GetTraffic", in::get_traffic, out::listed},

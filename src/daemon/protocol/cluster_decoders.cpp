@@ -7,15 +7,11 @@
 #include "api/limits.h"
 #include "api/scale_rows.h"
 #include "base/text.h"
-#include "broker/risks.h"
 #include "broker/shards/owners.h"
 #include "protocol/decoding.h"
 
 namespace cmq::protocol {
 namespace {
-
-static_assert(broker::declare_risks(static_cast<ClusterCall*>(nullptr)),
-              "declare what the request can lose");
 
 Call cluster_call(ClusterCall call) { return Call{std::move(call), {}}; }
 

@@ -46,6 +46,12 @@ Decoded<bool> has_any_range(const Fields& fields) {
     return CMQ_TRY(truth(fields, "anyRange")).value_or(false);
 }
 
+Decoded<broker::LossCheck> loss_check_of(const Fields& fields) {
+    const bool refuses = CMQ_TRY(truth(fields, "refuseLoss")).value_or(false);
+    if (CMQ_TRY(truth(fields, "dryRun")).value_or(false)) return broker::LossCheck::dry_run;
+    return refuses ? broker::LossCheck::refuse : broker::LossCheck::none;
+}
+
 Decoded<Place> place_of(const Fields& fields, broker::Namespace space) {
     return place_named(CMQ_TRY(fields.required("queueName")), space);
 }

@@ -31,6 +31,9 @@ Decoded<bool> may_create(const Fields& fields, std::string_view name);
 /// those of the broker (api/limits.h). errors  10360.
 Decoded<bool> has_any_range(const Fields& fields);
 
+/// Reads `refuseLoss` and `dryRun`, which are ours. errors  10360.
+Decoded<broker::LossCheck> loss_check_of(const Fields& fields);
+
 /// Where messages wait: in queue "orders", or for subscription "news.audit".
 /// errors  10390, 10020.
 struct Place {

@@ -1,7 +1,6 @@
 // Decodes actions on queues, one function for each.
 
 #include "api/attributes.h"
-#include "broker/risks.h"
 #include "protocol/attributes.h"
 #include "protocol/decoding.h"
 
@@ -30,17 +29,6 @@ Decoded<broker::AttributeChanges> attributes_of(const Fields& fields) {
         if (const auto number = CMQ_TRY(fields.number(name)); number.value_or(0) != 0)
             changes.*change = number;
     return changes;
-}
-
-/// Returns the command that PeekChange judges. Unlike SetQueueAttributes, it can also remove the
-/// dead-letter queue.
-Decoded<broker::Command> previewed(Call call, const Fields& fields) {
-    auto* command = std::get_if<broker::Command>(&call.what);
-    if (command == nullptr) return refuse(Row::out_of_range, "change");
-    if (auto* set = std::get_if<broker::SetQueueAttributes>(&command->action))
-        if (CMQ_TRY(truth(fields, "deadLetterQueueNameCleared")).value_or(false))
-            set->attributes.dead_letters = "";
-    return std::move(*command);
 }
 
 /// `withCounts` is ours: it adds the counts of each queue or topic, and allows longer pages.
@@ -78,8 +66,13 @@ Decoded<Call> create_queue(const Fields& fields, broker::Namespace space) {
 
 Decoded<Call> set_queue_attributes(const Fields& fields, broker::Namespace space) {
     const auto queue = CMQ_TRY(queue_name(fields));
-    const auto attributes = CMQ_TRY(attributes_of(fields));
-    return call_of(space, broker::Action{broker::SetQueueAttributes{queue, attributes}});
+    auto attributes = CMQ_TRY(attributes_of(fields));
+    if (CMQ_TRY(truth(fields, "deadLetterQueueNameCleared")).value_or(false)) {
+        if (attributes.dead_letters) return refuse(Row::out_of_range, "deadLetterQueueNameCleared");
+        attributes.dead_letters = "";
+    }
+    const auto check = CMQ_TRY(loss_check_of(fields));
+    return call_of(space, broker::Action{broker::SetQueueAttributes{queue, attributes, check}});
 }
 
 Decoded<Call> get_queue_attributes(const Fields& fields, broker::Namespace space) {
@@ -104,6 +97,7 @@ Decoded<Call> list_queue(const Fields& fields, broker::Namespace space) {
 Decoded<Call> unbind_dead_letter(const Fields& fields, broker::Namespace space) {
     broker::SetQueueAttributes command{CMQ_TRY(queue_name(fields)), {}};
     command.attributes.dead_letters = "";
+    command.loss_check = CMQ_TRY(loss_check_of(fields));
     return call_of(space, broker::Action{command});
 }
 
@@ -138,24 +132,6 @@ Decoded<Call> peek_rewind(const Fields& fields, broker::Namespace space) {
         question.to = CMQ_TRY(time_of(fields, "startConsumeTime"));
     }
     return call_of(space, broker::Question{question});
-}
-
-Decoded<Call> peek_change(const Fields& fields, broker::Namespace space) {
-    const auto* action = find_action(CMQ_TRY(fields.required("change")));
-    if (action == nullptr || action->decode == peek_change)
-        return refuse(Row::out_of_range, "change");
-    auto call = CMQ_TRY(action->decode(fields, space));
-    const auto command = CMQ_TRY(previewed(std::move(call), fields));
-    std::vector<std::string> declared;
-    for (const auto form : CMQ_TRY(fields.list("declaredQueue"))) {
-        const auto parameters = CMQ_TRY(parse_form(form));
-        const Fields its(parameters);
-        auto set = CMQ_TRY(set_queue_attributes(its, space));
-        broker::encode(CMQ_TRY(previewed(std::move(set), its)), declared.emplace_back());
-    }
-    auto query = broker::peek_change(command, declared);
-    if (!query) return refuse(Row::out_of_range, "change");
-    return call_of(query->space, std::move(query->question));
 }
 
 Decoded<Call> query_queue_route(const Fields& fields, broker::Namespace) {

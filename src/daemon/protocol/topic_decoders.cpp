@@ -151,6 +151,9 @@ Decoded<broker::SubscriptionChanges> changes_of(const Fields& fields) {
         // 0 ends a rate, a burst or a pause.
         if (range.usual == 0 && row.change != &broker::SubscriptionChanges::max_receives)
             range.least = 0;
+        if (row.change == &broker::SubscriptionChanges::max_messages ||
+            row.change == &broker::SubscriptionChanges::max_bytes)
+            range.least = broker::no_backlog_limit;  // The broker refuses what is too small.
         changes.*row.change = CMQ_TRY(within(fields, row.name, range));
     }
     return with_texts_and_booleans(broker::subscription_table, fields, changes);
@@ -281,6 +284,7 @@ Decoded<Call> set_subscription_attributes(const Fields& fields, broker::Namespac
     set.content = CMQ_TRY(content_of(fields));
     set.policy = CMQ_TRY(policy_of(fields));
     set.policy_of_body = CMQ_TRY(truth(fields, "filterBody"));
+    set.loss_check = CMQ_TRY(loss_check_of(fields));
     return of_subscription(space, std::move(set));
 }
 

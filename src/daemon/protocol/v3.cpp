@@ -237,6 +237,7 @@ constexpr std::array names{
     Name{10670, "FailedOperation"},
     Name{10650, "FailedOperation"},
     Name{10730, "FailedOperation"},
+    Name{11180, "FailedOperation"},
 };
 
 std::string_view error_name_of(const WireError& error) {

@@ -28,19 +28,16 @@ using OvenText = TextRow<Oven, OvenChanges>;
 using OvenBoolean = BooleanRow<Oven, OvenChanges>;
 constexpr std::array oven_numbers{
     OvenNumber{"racks", "", "", "", Unit::count, Range{0, 5, 0}, &OvenChanges::racks, &Oven::racks,
-               topic_format, 0, Risk(Loss::late)},
+               topic_format, 0},
     OvenNumber{"degrees", "", "", "", Unit::count, Range{0, 300, 180}, &OvenChanges::degrees,
-               &Oven::degrees, twelve, 200, Risk(Loss::late)},
+               &Oven::degrees, twelve, 200},
 };
 constexpr std::array oven_texts{
-    OvenText{"label", "", "", "", 4, Secrecy::open, &OvenChanges::label, &Oven::label, twelve, 2,
-             Risk(Loss::late)},
-    OvenText{"code", "", "", "", 4, Secrecy::secret, &OvenChanges::code, &Oven::code, thirteen, 3,
-             Risk(Loss::late)},
+    OvenText{"label", "", "", "", 4, Secrecy::open, &OvenChanges::label, &Oven::label, twelve, 2},
+    OvenText{"code", "", "", "", 4, Secrecy::secret, &OvenChanges::code, &Oven::code, thirteen, 3},
 };
 constexpr std::array oven_booleans{
-    OvenBoolean{"fan", "", "", "", &OvenChanges::has_fan, &Oven::has_fan, twelve, 1,
-                Risk(Loss::late)},
+    OvenBoolean{"fan", "", "", "", &OvenChanges::has_fan, &Oven::has_fan, twelve, 1},
 };
 constexpr AttributeTable<Oven, OvenChanges> ovens{oldest_format, oven_numbers, oven_texts,
                                                   oven_booleans};
@@ -49,8 +46,8 @@ static_assert(field_count<Oven>() == ovens.size() && field_count<OvenChanges>() 
 static_assert(ovens.newest() == thirteen);
 static_assert(has_distinct_rows(ovens));
 constexpr std::array one_field_twice{
-    oven_booleans[0], OvenBoolean{"grill", "", "", "", &OvenChanges::has_fan, &Oven::has_fan,
-                                  twelve, 9, Risk(Loss::late)}};
+    oven_booleans[0],
+    OvenBoolean{"grill", "", "", "", &OvenChanges::has_fan, &Oven::has_fan, twelve, 9}};
 static_assert(!has_distinct_rows(AttributeTable<Oven, OvenChanges>{
     oldest_format, {}, {}, one_field_twice}));
 

@@ -61,7 +61,7 @@ inline auto logged(KeyDefinition& v) {
 
 inline auto logged(FoundCluster& v) { return std::tie(v.secret); }
 inline auto logged(CreateQueue& v) { return std::tie(v.queue, v.attributes); }
-inline auto logged(SetQueueAttributes& v) { return std::tie(v.queue, v.attributes); }
+inline auto logged(SetQueueAttributes& v) { return std::tie(v.queue, v.attributes, v.loss_check); }
 inline auto logged(DeleteQueue& v) { return std::tie(v.queue); }
 inline auto logged(ClearQueue& v) { return std::tie(v.queue, v.resets); }
 inline auto logged(RewindQueue& v) { return std::tie(v.queue, v.to); }
@@ -103,7 +103,7 @@ inline auto logged(Subscribe& v) {
 }
 inline auto logged(SetSubscription& v) {
     return std::tie(v.topic, v.name, v.tags, v.bindings, v.to, v.attributes, v.retry, v.content,
-                    v.secret, v.policy, v.policy_of_body, v.keep_old_secret);
+                    v.secret, v.policy, v.policy_of_body, v.keep_old_secret, v.loss_check);
 }
 inline auto logged(Unsubscribe& v) { return std::tie(v.topic, v.name); }
 inline auto logged(Settle& v) {

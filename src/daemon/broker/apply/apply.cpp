@@ -3,11 +3,13 @@
 #include <chrono>
 
 #include "api/limits.h"
+#include "base/result.h"
 #include "base/text.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_results.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
+#include "broker/apply/loss_check.h"
 #include "broker/apply/steering.h"
 #include "broker/catalog/link_rules.h"
 
@@ -17,6 +19,7 @@ namespace {
 using std::chrono::seconds;
 
 constexpr std::size_t secret_bytes = 32;
+constexpr std::int64_t sqs_retention_max = 1'209'600;  // s
 
 void clear(Core& core, Queue& queue, Stamp now, Ending ending = Ending::purged) {
     if (auto* undecided = core.undecided(queue)) {
@@ -150,6 +153,29 @@ AttributeChanges with_redrive_rules(const Core& core, AttributeChanges changes) 
     return changes;
 }
 
+/// Returns `changes` without a retention that only repeats how another API shows `forever`, so that
+/// a client may write back the attributes that it has read.
+AttributeChanges keeping_forever(const Core& core, const Queue& queue, AttributeChanges changes) {
+    if (core.format < format_20 || queue.attributes.retention != forever) return changes;
+    const bool is_largest = changes.sqs_ranges
+                                ? changes.retention == sqs_retention_max
+                                : !changes.any_range && changes.retention == cmq_retention.most;
+    if (is_largest) changes.retention.reset();
+    return changes;
+}
+
+/// If `queue` is a topic, makes its subscriptions keep a track exactly if it does.
+void pass_on_trace(Core& core, const Queue& queue) {
+    const auto* topic = core.topics.find(queue.id());
+    if (!topic) return;
+    for (const auto& [id, subscription] : topic->subscriptions) {
+        auto& waiting = core.queues.at(id.value);
+        auto its = waiting.attributes;
+        its.trace = queue.attributes.trace;
+        core.set_attributes(waiting, its);
+    }
+}
+
 /// Messages are older than was thought: makes ticks look for expired ones, a bounded amount each.
 void look_again(Core& core) {
     for (auto& [id, queue] : core.queues) {
@@ -211,16 +237,23 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     const auto reached = core.reach(context, command.queue);
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
-    const auto attributes = changed(queue.attributes, with_redrive_rules(core, command.attributes));
+    const auto changes = keeping_forever(core, queue, command.attributes);
+    const auto attributes = changed(queue.attributes, with_redrive_rules(core, changes));
     if (!attributes) return tl::unexpected(attributes.error());
     if (has_too_new_age(core, *attributes)) return refuse(Reason::format_too_old);
-    if (delays_beyond_retention(core, *attributes, command.attributes))
+    if (delays_beyond_retention(core, *attributes, changes))
         return refuse(Reason::delay_out_of_range, "retention");
     if (const auto count = count_cut_off(core, queue, attributes->retention); count > 0)
         return refuse(Reason::delay_out_of_range, std::to_string(count));
-    if (auto refusal = check_dead_letters(core, &queue, queue.space, queue.name, *attributes,
-                                          command.attributes))
+    if (command.loss_check == LossCheck::dry_run) {
+        CMQ_TRY(check_loss(core, queue, changes, *attributes));
+        return AttributesSet{queue.id(), attributes_at(queue, context.now)};
+    }
+    if (auto refusal =
+            check_dead_letters(core, &queue, queue.space, queue.name, *attributes, changes))
         return tl::unexpected(std::move(*refusal));
+    if (command.loss_check != LossCheck::none)
+        CMQ_TRY(check_loss(core, queue, changes, *attributes));
     core.store.flush.touch(queue);
     const bool drops_rewindable = queue.attributes.rewind > 0 && attributes->rewind == 0;
     if (drops_rewindable) raise_rewind_floor(core.store, queue, queue.next);
@@ -229,17 +262,11 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     const bool keeps_more = attributes->rewind > queue.attributes.rewind;
     const bool notes_history = keeps_more && core.format >= outcome_format;
     if (notes_history) queue.complete_since = history_after_raise(core.store, queue, context.now);
-    steer(core, queue, command.attributes);
+    steer(core, queue, changes);
     core.set_attributes(queue, *attributes);
     queue.modified = context.now;
-    if (const auto* topic = core.topics.find(queue.id()))
-        for (const auto& [id, subscription] : topic->subscriptions) {
-            auto& waiting = core.queues.at(id.value);
-            auto its = waiting.attributes;
-            its.trace = attributes->trace;
-            core.set_attributes(waiting, its);
-        }
-    core.adapt_undecided(queue, command.attributes);
+    pass_on_trace(core, queue);
+    core.adapt_undecided(queue, changes);
     recheck_floors(core.store, queue, context.now);
     if (keeps_more) {
         // The rest is swept by ticks.

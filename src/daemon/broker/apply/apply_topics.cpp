@@ -10,6 +10,7 @@
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
+#include "broker/apply/loss_check.h"
 #include "broker/apply/steering.h"
 #include "broker/catalog/confirmation.h"
 #include "broker/catalog/link_rules.h"
@@ -165,9 +166,9 @@ tl::expected<SubscriptionAttributes, Refusal> changed(const Core& core,
 }
 
 /// Nothing: the settings for failed messages suit a subscription of `protocol` in `space`.
-/// `present` is the dead-letter queue that it has so far.
+/// The dead-letter queue `excused` need not exist.
 std::optional<Refusal> check(Core& core, Namespace space, const SubscriptionAttributes& attributes,
-                             Protocol protocol, std::string_view present = {}) {
+                             Protocol protocol, std::string_view excused = {}) {
     if (attributes.final_4xx && (protocol == Protocol::pull || protocol == Protocol::queue))
         return Refusal{Reason::dead_letters,
                        "final4xx is for a subscription that pushes to an endpoint"};
@@ -177,8 +178,7 @@ std::optional<Refusal> check(Core& core, Namespace space, const SubscriptionAttr
         return Refusal{Reason::dead_letters,
                        "deadLetterQueueName is not for a subscription that delivers to a queue: "
                        "set it on that queue"};
-    if (attributes.sns_rules && to == present) return std::nullopt;  // It may have been deleted.
-    if (may_exist(core, space_of(space, Kind::queue), to)) return std::nullopt;
+    if (to == excused || may_exist(core, space_of(space, Kind::queue), to)) return std::nullopt;
     return dead_letter_queue_missing(to);
 }
 
@@ -278,6 +278,37 @@ void move_now(Core& core, Subscription& subscription) {
     core.attend_later(subscription);
 }
 
+/// Carries out `command`, which has passed all checks, except for its filter. `to`, `attributes`
+/// and `old_secret` follow from it.
+void store_settings(Core& core, Subscription& subscription, const SetSubscription& command,
+                    const std::optional<Endpoint>& to, const SubscriptionAttributes& attributes,
+                    const OldSecret& old_secret) {
+    auto& waiting = core.waiting_for(subscription);
+    const auto protocol = to ? to->protocol : subscription.protocol;
+    if (core.format >= successor_format) note_former_secret(subscription, command);
+    // The key of another cluster is never shown, but the secret of a webhook is.
+    const bool ends_stream =
+        subscription.protocol == Protocol::stream && protocol != Protocol::stream;
+    if (ends_stream && core.format >= jobs_format) subscription.secret.clear();
+    if (to) set(core, subscription, *to);
+    subscription.secret = command.secret.value_or(subscription.secret);
+    subscription.old_secret = old_secret;
+    subscription.attributes = attributes;
+    subscription.retry = command.retry.value_or(subscription.retry);
+    subscription.content = command.content.value_or(subscription.content);
+    core.store.flush.touch(waiting);
+    const auto& named = command.attributes;
+    if (to || command.secret || named.headers || named.basic_auth || named.content_type)
+        begin_anew(core, waiting, subscription, core.clock);
+    adapt_in(core, waiting, subscription, named);
+    if (protocol == Protocol::queue && (named.rate || named.burst || named.pause))
+        move_now(core, subscription);
+    core.wake(waiting);
+    follow_links(core, waiting);
+    waiting.modified = core.clock;
+    if (confirmation::is_missing(attributes.confirmation)) subscription.renewed = core.clock;
+}
+
 /// Whether a redrive policy ends the wait for a missing queue. Since version 17, only Amazon's
 /// rules drop a waiting message that the redrive queue cannot take.
 bool gives_up_on_missing(Core& core, const Queue& waiting, const Subscription& subscription) {
@@ -356,7 +387,8 @@ void fail_push(Core& core, Subscription& subscription, Held& held, const Settle&
 void adapt(Queue& waiting, const Subscription& subscription) {
     const bool is_pushed = subscription.is_pushed();
     waiting.in_order = is_pushed && subscription.attributes.parallel == 1;
-    waiting.attributes.max_messages = subscription.attributes.max_messages;
+    const auto limit = subscription.attributes.max_messages;
+    waiting.attributes.max_messages = limit == no_backlog_limit ? backlog_messages_capacity : limit;
     waiting.attributes.dead_letters = subscription.attributes.dead_letters;
     waiting.attributes.max_receives = subscription.attributes.max_receives;
     waiting.attributes.rate = subscription.attributes.rate;
@@ -464,14 +496,17 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         core.look_up(space_of(context.space, Kind::subscription), name_of(**topic, command.name));
     if (!found) return tl::unexpected(found.error());
     auto& subscription = *core.topics.subscription((*found)->id());
-    if (auto refusal = check_change(rights_of(core, context), command, subscription))
+    const bool is_dry = command.loss_check == LossCheck::dry_run;
+    if (auto refusal = check_change(rights_of(core, context), command, subscription);
+        refusal && !is_dry)
         return tl::unexpected(std::move(*refusal));
     const auto type = core.topics.find((*topic)->id())->routes.type();
     auto filter = changed_filter(core, subscription.filter, command, type);
     if (auto refusal = check(filter, type)) return tl::unexpected(std::move(*refusal));
     auto to = command.to;
     if (to && to->protocol == Protocol{}) to->protocol = subscription.protocol;
-    if (auto refusal = to ? check(core, context.space, *to) : std::nullopt)
+    if (auto refusal = to ? check(core, context.space, *to) : std::nullopt;
+        refusal && !(is_dry && refusal->reason == Reason::queue_missing))
         return tl::unexpected(std::move(*refusal));
     const auto protocol = to ? to->protocol : subscription.protocol;
     if (!suits(core, command.content, protocol,
@@ -483,34 +518,19 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
     const auto attributes = changed(core, subscription.attributes,
                                     changes_of(core, command, subscription.content), protocol);
     if (!attributes) return tl::unexpected(attributes.error());
-    if (auto refusal =
-            check(core, context.space, *attributes, protocol, subscription.attributes.dead_letters))
+    // Under the rules of SNS, the present dead-letter queue may have been deleted.
+    const auto excused = is_dry                  ? attributes->dead_letters
+                         : attributes->sns_rules ? subscription.attributes.dead_letters
+                                                 : std::string();
+    if (auto refusal = check(core, context.space, *attributes, protocol, excused))
         return tl::unexpected(std::move(*refusal));
     const auto old_secret = CMQ_TRY(old_secret_after(core, command, subscription, protocol));
+    if (command.loss_check != LossCheck::none)
+        CMQ_TRY(check_loss(core, subscription, command.attributes, *attributes, to));
+    if (is_dry) return Done{};
     if (changes_anything(command)) {
         core.topics.change(subscription, std::move(filter));
-        if (core.format >= successor_format) note_former_secret(subscription, command);
-        // The key of another cluster is never shown, but the secret of a webhook is.
-        const bool ends_stream =
-            subscription.protocol == Protocol::stream && protocol != Protocol::stream;
-        if (ends_stream && core.format >= jobs_format) subscription.secret.clear();
-        if (to) set(core, subscription, *to);
-        subscription.secret = command.secret.value_or(subscription.secret);
-        subscription.old_secret = old_secret;
-        subscription.attributes = *attributes;
-        subscription.retry = command.retry.value_or(subscription.retry);
-        subscription.content = command.content.value_or(subscription.content);
-        core.store.flush.touch(**found);
-        const auto& named = command.attributes;
-        if (to || command.secret || named.headers || named.basic_auth || named.content_type)
-            begin_anew(core, **found, subscription, context.now);
-        adapt_in(core, **found, subscription, named);
-        if (protocol == Protocol::queue && (named.rate || named.burst || named.pause))
-            move_now(core, subscription);
-        core.wake(**found);
-        follow_links(core, **found);
-        (*found)->modified = context.now;
-        if (confirmation::is_missing(attributes->confirmation)) subscription.renewed = context.now;
+        store_settings(core, subscription, command, to, *attributes, old_secret);
     }
     core.topics.renew(subscription, context.now);
     core.attend_later(subscription);

@@ -14,7 +14,6 @@
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
-#include "broker/apply/losses.h"
 #include "broker/apply/steering.h"
 #include "broker/catalog/confirmation.h"
 
@@ -754,18 +753,10 @@ Outcome on(Core& core, Namespace space, Stamp now, const PeekRewind& question) {
     return RewindPeeked{*to, count_in(core.store, queue, *from, queue.next).done, since};
 }
 
-Outcome on(Core&, Namespace, Stamp, const RetiredQuestion&) {
-    return refuse(Reason::out_of_range, "Action");
-}
-
-Outcome on(Core& core, Namespace space, Stamp now, const PeekChange& question) {
-    return predict_losses(core, space, now, question);
-}
-
-Outcome on(Core& core, Namespace space, Stamp now, const PeekDeclared& question,
-           const Rights& rights) {
-    return predict_losses(core, space, now, {question.queue, question.command}, question.declared,
-                          rights);
+/// Only a node of an older release asks this. Its client must not take the refusal for an answer.
+template <int index>
+Outcome on(Core&, Namespace, Stamp, const RetiredQuestion<index>&) {
+    return refuse(Reason::format_too_old);
 }
 
 Outcome on(Core& core, Namespace, Stamp now, const ListOutboxes&) {

@@ -198,8 +198,10 @@ Outcome State::apply(const Command& command, Stamp stamp, LogIndex index, std::u
         std::visit([&](const auto& action) { return on(core, context, action); }, command.action);
     core.store.blocks.trim();
     record_for_hold(core, command);
-    if (outcome) record_link(core, context, command.action);
-    if (outcome) audited.record(context, *outcome);
+    if (outcome && !is_dry_run(command.action)) {
+        record_link(core, context, command.action);
+        audited.record(context, *outcome);
+    }
     core.tenants.finish(core.shards.version_at(index));
     edit.finish(index);
     if (outcome) add_salts(core, *outcome);

@@ -47,8 +47,6 @@ auto members(is<broker::Watch> auto& q) {
     return std::tie(q.queue, q.cursor, q.from, q.with_deleted, q.since_creation, q.ends);
 }
 auto members(is<broker::PeekRewind> auto& q) { return std::tie(q.queue, q.to); }
-auto members(is<broker::PeekChange> auto& q) { return std::tie(q.queue, q.command); }
-auto members(is<broker::PeekDeclared> auto& q) { return std::tie(q.queue, q.command, q.declared); }
 auto members(is<broker::GetTraffic> auto& q) { return std::tie(q.queue); }
 auto members(is<broker::GetTopic> auto& q) { return std::tie(q.topic); }
 auto members(is<broker::GetSubscription> auto& q) { return std::tie(q.topic, q.name); }
@@ -379,6 +377,11 @@ public:
         get(query.asked);
         get(query.is_follow_up);
         is_good_ &= !query.asked.empty() || query.is_follow_up;
+    }
+    /// Skips the question's fields, which end the call.
+    template <int index>
+    void get(broker::RetiredQuestion<index>&) {
+        in_.raw(in_.left());
     }
     void get(engine::AddNode& add) {
         get_members(add);

@@ -70,7 +70,7 @@ std::set<std::string> probed_in(PartAnswers& answers,
 
 std::optional<NamedLink> link_named_by(const Call& call) {
     const auto* command = std::get_if<broker::Command>(&call.what);
-    if (!command) return std::nullopt;
+    if (!command || broker::is_dry_run(command->action)) return std::nullopt;
     NamedLink link{broker::space_of(command->space, broker::Kind::queue)};
     const auto& action = command->action;
     if (const auto* create = std::get_if<broker::CreateQueue>(&action)) {
