@@ -172,7 +172,12 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
 tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes attributes,
                                                       const SubscriptionChanges& changes) {
     if (changes.dead_letters == "") attributes.max_receives = 0;
-    if (auto refusal = change(subscription_table, attributes, changes))
+    auto others = changes;
+    if (changes.max_messages == no_backlog_limit)
+        attributes.max_messages = *std::exchange(others.max_messages, std::nullopt);
+    if (changes.max_bytes == no_backlog_limit)
+        attributes.max_bytes = *std::exchange(others.max_bytes, std::nullopt);
+    if (auto refusal = change(subscription_table, attributes, others))
         return tl::unexpected(std::move(*refusal));
     if (attributes.retention > finite_retention_max && attributes.retention != forever)
         return tl::unexpected(Refusal{Reason::out_of_range, "msgRetentionSeconds"});
@@ -254,7 +259,9 @@ FormatVersion version_of(const AttributeChanges& changes) {
 }
 
 FormatVersion version_of(const SubscriptionChanges& changes) {
-    return version_in(subscription_table, changes);
+    const bool lifts_limit =
+        changes.max_messages == no_backlog_limit || changes.max_bytes == no_backlog_limit;
+    return lifts_limit ? format_20 : version_in(subscription_table, changes);
 }
 
 void encode_fixed(const Attributes& attributes, FormatVersion first, FormatVersion last,

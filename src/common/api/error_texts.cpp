@@ -9,6 +9,7 @@
 
 #include "api/cluster.h"
 #include "api/errors.h"
+#include "api/limits.h"
 #include "base/text.h"
 
 namespace cmq::api {
@@ -66,6 +67,8 @@ std::string sentence_for(const ErrorRow* row, Code status, std::string_view text
     skip("request parameters error: ");
     if (status == Code::throttled && says(text, quota_reached))
         return std::string(text.substr(text.find(quota_reached))) + "; see: cmq namespace show";
+    if (status == Code::throttled && says(text, broker::backlog_field))
+        return std::string(text.substr(text.find(broker::backlog_field)));
     if (row && !row->sentence.empty()) return advice_of(*row, Error::Subject::queue, "QUEUE");
     return std::string(text.empty() ? "the broker refused" : text);
 }

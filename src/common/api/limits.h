@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 namespace cmq::broker {
 
@@ -94,6 +95,8 @@ inline constexpr std::int64_t subscription_page_max = 100;
 inline constexpr std::int64_t no_backlog_limit = 0;
 inline constexpr std::int64_t backlog_messages_capacity = max_messages.usual;
 inline constexpr std::int64_t backlog_bytes_capacity = std::int64_t{10} << 30;
+/// The field of such a refusal is this text, followed by TOPIC.SUBSCRIPTION.
+inline constexpr std::string_view backlog_field = "the backlog of subscription ";
 // Limits on the messages that wait for a subscriber. Beyond them the oldest are dropped.
 inline constexpr Range backlog_messages{1, 1'000'000'000, 1'000'000};
 inline constexpr Range backlog_bytes{1'048'576, std::int64_t{1} << 50, std::int64_t{10} << 30};

@@ -1,6 +1,7 @@
 #include "wire/error_codes.h"
 
 #include "api/cluster.h"
+#include "api/limits.h"
 #include "api/quotas.h"
 #include "base/text.h"
 
@@ -113,6 +114,10 @@ WireError wire_error(const broker::Refusal& refusal) {
         text.append(": the namespace has reached its quota of ")
             .append(quota_behind(refusal.reason))
             .append(refusal.field, broker::quota_field.size());
+    if (refusal.reason == queue_full && refusal.field.starts_with(broker::backlog_field))
+        text += ": " + refusal.field +
+                " is full; let its subscriber catch up, or move its messages: cmq queue drain " +
+                refusal.field.substr(broker::backlog_field.size()) + " QUEUE";
     const bool explains = refusal.reason == not_leader || refusal.reason == rotation ||
                           refusal.reason == watch_gap || refusal.reason == namespace_in_use ||
                           refusal.reason == too_many_keys || refusal.reason == not_permitted ||

@@ -26,6 +26,8 @@ struct Options {
     // The same on every node of a group: these decide which commands are refused.
     std::int64_t held_per_queue_max = held_max;
     std::int64_t held_in_all_max = all_held_max;
+    std::int64_t backlog_messages_max = backlog_messages_capacity;
+    std::int64_t backlog_bytes_max = backlog_bytes_capacity;
     FormatVersion newest = newest_format();  // format that may be loaded
     Planted planted = Planted::none;
 };

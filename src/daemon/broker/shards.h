@@ -318,7 +318,7 @@ using TargetCapacities = std::optional<std::map<std::string, TargetCapacity>>;
 enum class Intake : std::uint8_t {
     moved = 0,        // dead-lettered or moved: the queue checks only that it has room
     new_message = 1,  // published or scheduled: the queue applies its size limit and its delay
-    envelope = 2,     // published in a JSON wrapper: the queue delays it, but allows any size
+    any_size = 2,     // the same, but the queue applies only its delay
 };
 
 /// Appends messages from another shard to `queue`, and skips duplicates. The reply has the sequence

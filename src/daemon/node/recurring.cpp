@@ -12,9 +12,8 @@ namespace cmq::node {
 namespace {
 
 constexpr std::chrono::seconds patience{1};  // for the list of schedules
-/// A run is missed when the next one is due, but not before `late`, and at `very_late` in any case.
+/// A run is missed when the next one is due, but not before it is so late.
 constexpr std::chrono::seconds late{5};
-constexpr std::chrono::minutes very_late{1};
 /// Of one schedule; the others follow at the next look.
 constexpr unsigned runs_at_once = 1'000;
 /// Between looks while a test steps the clock from one run to the next.
@@ -131,20 +130,18 @@ void Recurring::run(const broker::ScheduleView& schedule, Stamp now, Course cour
         if (!next) return fail(schedule, next.error());
         if (is_new) return tell({schedule.id, {}, *next});
         broker::RunSchedule run{schedule.id, due, *next};
-        const auto grace = std::clamp<Stamp::duration>(*next - due, late, very_late);
-        const bool is_wanted = course == Course::usual || now <= due + grace;
+        const auto grace = std::max<Stamp::duration>(*next - due, late);
+        const bool is_wanted = course == Course::usual || now < due + grace;
         const auto obstacle = is_wanted ? charge(schedule.space) : std::string_view();
-        if (!obstacle.empty() && now <= due + grace) break;
+        if (!obstacle.empty() && now >= due + late && (runs > 0 || schedule.failure != obstacle))
+            tell({schedule.id, due, due, {}, obstacle});
+        if (!obstacle.empty() && now < due + grace) break;
         if (is_wanted && obstacle.empty()) {
             run.bodies = {schedule.body};
         } else {
             const auto more = every.count() > 0 ? (now - grace - due) / every : 0;
             run.next += more * every;
-            if (obstacle.empty()) {
-                missed += 1 + more;
-            } else if (runs > 0 || schedule.failure != obstacle) {
-                tell({schedule.id, due, due, {}, obstacle});
-            }
+            if (obstacle.empty()) missed += 1 + more;
         }
         tell(run);
         due = run.next;

@@ -1,8 +1,8 @@
 // node/recurring.h: sends messages that recur (broker/catalog/schedules.h), on the leader.
 //
 // A run is missed if there was no leader, or none that could be reached, until the next run was
-// due, or for a minute. It is logged and counted, but not sent later. While this node leads without
-// a break, no run is missed: if many are due at once then, somebody has moved the clock.
+// due. It is logged and counted; so after an outage, only the latest run is sent. While this node
+// leads without a break, no run is missed: if many are due at once, somebody has moved the clock.
 // A run that a rate or a suspension holds back waits as long, and is then missed in any case.
 // A schedule whose time zone the leader lacks shows that as its failure, and is tried at each look.
 #pragma once

@@ -158,8 +158,9 @@ Letter stream_letter(const broker::PushTarget& target, const Url& url,
     return letter;
 }
 
-/// The answer of the other broker. Only a message that no queue there would accept is given up.
-Verdict verdict_on_stream(const std::string& answer) {
+/// The answer of the other broker. A message that its queue rejects becomes a dead letter. Without
+/// a dead-letter queue it is tried again, as the limits of that queue can be raised.
+Verdict verdict_on_stream(const broker::PushTarget& target, const std::string& answer) {
     rapidjson::Document json;
     json.Parse<rapidjson::kParseIterativeFlag>(answer.data(), answer.size());
     const bool is_broker = !json.HasParseError() && json.IsObject() && json.HasMember("code") &&
@@ -170,10 +171,11 @@ Verdict verdict_on_stream(const std::string& answer) {
     if (code == 0) return {};
     constexpr int body_too_large = 4400, batch_too_large = 4470, queue_full = 4410;
     const std::string_view text(json["message"].GetString(), json["message"].GetStringLength());
-    const bool is_bad_value = api::says_bad_value(text);
+    const bool is_rejected =
+        code == body_too_large || code == batch_too_large || api::says_bad_value(text);
     if (text.empty()) return {"answered with code " + std::to_string(code)};
-    return {failure_text(text), code == body_too_large || code == batch_too_large || is_bad_value,
-            code == queue_full};
+    return {failure_text(text), is_rejected && target.has_dead_letters,
+            is_rejected || code == queue_full};
 }
 
 }  // namespace
@@ -283,7 +285,8 @@ Verdict verdict_on(const broker::PushTarget& target,
     if (response->status < 200 || response->status >= 300)
         return {std::string(api::status_failure_prefix) + std::to_string(response->status), false,
                 response->status == too_large};
-    if (target.protocol == broker::Protocol::stream) return verdict_on_stream(response->body);
+    if (target.protocol == broker::Protocol::stream)
+        return verdict_on_stream(target, response->body);
     return {};
 }
 

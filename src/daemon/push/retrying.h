@@ -23,7 +23,7 @@ std::optional<std::chrono::milliseconds> parse_retry_after(std::string_view valu
 
 /// Returns the delay before the next push of `message`; nothing if its attempts are exhausted.
 /// Retry-After lengthens the delay, up to the longest one in the retry schedule. It never shortens
-/// the delay, because the subscriber could then use up attempts meant to span a day in minutes.
+/// the delay, because the subscriber could then use up the message's attempts too soon.
 std::optional<std::chrono::milliseconds> pause_after(
     const broker::PushTarget& target, const broker::Delivery& message,
     const Result<net::HttpClient::Response>& response, Stamp now);

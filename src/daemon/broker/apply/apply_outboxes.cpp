@@ -233,10 +233,13 @@ Feeder feeder_of(Core& core, const Queue& outbox) {
     return feeder;
 }
 
-Intake intake_of(const OutboxName& name, const Feeder& feeder) {
-    if (name.kind == OutboxSource::schedule) return Intake::new_message;
+Intake intake_of(const Core& core, const OutboxName& name, const Feeder& feeder) {
+    if (name.kind == OutboxSource::schedule)
+        return core.format >= format_20 ? Intake::any_size : Intake::new_message;
     if (!feeder.subscribes(name.target)) return Intake::moved;
-    return feeder.subscription->wants_envelope() ? Intake::envelope : Intake::new_message;
+    const auto& subscription = *feeder.subscription;
+    const bool has_limit = obeys_size_limit(core, subscription) && !subscription.wants_envelope();
+    return has_limit ? Intake::new_message : Intake::any_size;
 }
 
 /// Whether a message with this origin came into `outbox` by a link that has changed since.
@@ -275,7 +278,7 @@ bool is_well_formed(const DeliverOutbox& command) {
                message.origin_errors.size() > stderr_bytes_max;
     };
     return messages.size() == command.bodies.size() && messages.size() <= outbox_read_max &&
-           messages.empty() == command.ends && command.intake <= Intake::envelope &&
+           messages.empty() == command.ends && command.intake <= Intake::any_size &&
            std::ranges::none_of(messages, is_wrong) &&
            std::ranges::adjacent_find(messages, std::ranges::greater_equal(),
                                       &OutboxMessage::position) == messages.end();
@@ -318,7 +321,7 @@ std::optional<Refusal> check_parcel(const Core& core, const Queue& target, const
     if (parcel.is_new()) {
         const bool is_from_amazon = !parcel.properties.find(notification_note).empty();
         const auto most = is_from_amazon ? sqs_message_bytes_max(its) : its.max_message_bytes;
-        if (parcel.intake != Intake::envelope && std::ssize(parcel.body) > most)
+        if (parcel.intake != Intake::any_size && std::ssize(parcel.body) > most)
             return Refusal{Reason::body_too_large, std::to_string(parcel.body.size()) +
                                                        " bytes, queue " + target.name + " takes " +
                                                        std::to_string(most)};
@@ -510,20 +513,24 @@ private:
     }
 
     /// Within a shard, the message would wait in its source until that lets it expire.
-    bool waits_for_missing_target() const {
+    bool waits_for_missing_target() {
+        if (feeder_.schedule)
+            return core_.format >= format_20 && feeder_.schedule->view.queue == name_.target;
         if (feeder_.queue == nullptr) return false;
         const auto* subscription = feeder_.subscription;
         if (subscription == nullptr)  // A redrive leaves it in the source.
             return is_dead_letter_in(outbox_, first_block().origin(first_).get());
         if (subscription->protocol == Protocol::pull && core_.format >= ledger_format) return true;
-        return !subscription->attributes.sns_rules &&
-               subscription->attributes.redrive_queue.empty();
+        if (subscription->attributes.redrive_queue == name_.target)
+            return core_.format >= format_20 && !subscription->attributes.sns_rules;
+        return waits_for_missing_queue(core_, *subscription);
     }
 
     /// An expired message stays while its redrive queue is full, too.
     bool waits_for_room() {
         if (is_first_legacy()) return true;
-        if (!feeder_.subscribes(name_.target)) return feeder_.schedule == nullptr;
+        if (feeder_.schedule) return core_.format >= format_20;
+        if (!feeder_.subscribes(name_.target)) return true;
         if (is_within_retention()) return true;
         const auto* to = way_to(core_, *feeder_.queue, space_of(outbox_.space, Kind::queue),
                                 feeder_.dead_letter_queue());
@@ -531,6 +538,7 @@ private:
     }
 
     bool is_within_retention() const {
+        if (feeder_.schedule) return true;
         const auto kept_for = feeder_.queue->attributes.retention;
         const auto born = first_block().stored(first_).born;
         return kept_for == forever ||
@@ -671,6 +679,27 @@ std::string_view destination_of(const Queue& queue) {
 
 std::string_view obstacle_of(const Queue& outbox) { return outbox_label(outbox, obstacle_label); }
 
+std::optional<Reason> refusal_of_target(const Queue& outbox) {
+    const auto obstacle = obstacle_of(outbox);
+    if (obstacle == target_is_full) return Reason::queue_full;
+    if (obstacle == target_is_missing) return Reason::queue_missing;
+    return std::nullopt;
+}
+
+bool obeys_size_limit(const Core& core, const Subscription& subscription) {
+    return core.format < format_20 || subscription.attributes.sns_rules;
+}
+
+bool waits_for_missing_queue(Core& core, const Subscription& subscription) {
+    const auto& its = subscription.attributes;
+    if (its.sns_rules) return false;
+    if (its.redrive_queue.empty()) return true;
+    if (core.format < format_20) return false;
+    const auto& waiting = core.waiting_for(subscription);
+    const auto* to = way_to(core, waiting, space_of(waiting.space, Kind::queue), its.redrive_queue);
+    return to == nullptr || !takes(*to, {Group::none});
+}
+
 /// Follows Confirming::run.
 std::int64_t retention_of_outbox(Core& core, Queue& outbox) {
     const auto feeder = feeder_of(core, outbox);
@@ -769,7 +798,7 @@ std::vector<OutboxView> ShardView::busy_outboxes() const {
         if (feeder.deliverable(name.target, core_->clock) == 0) continue;
         busy.push_back({outbox.id().value, space_of_target(outbox.space, name.target),
                         std::string(name.source), std::string(name.target), outbox.tally.undeleted,
-                        feeder.is_gone(), intake_of(name, feeder)});
+                        feeder.is_gone(), intake_of(*core_, name, feeder)});
     }
     return busy;
 }

@@ -13,6 +13,9 @@
 // stopped outbox can be sent elsewhere without duplicating them. The exception is an unreachable
 // target, which may have accepted the messages already.
 //
+// Since format version 20, the runs of a schedule wait in a stopped outbox, too. The schedule then
+// misses its further runs, as it does within one shard.
+//
 // If a cluster is upgraded from format version 15 directly to 17 or later, the messages already in
 // outboxes keep the old rules: they wait for room without a time limit, and never change their
 // target. Format version 16 itself treats such messages like all others.
@@ -20,6 +23,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -51,6 +55,14 @@ std::string_view destination_of(const Queue& queue);
 std::string_view obstacle_of(const Queue& outbox);
 /// Returns the seconds after which `outbox` drops messages that it cannot relay to another shard.
 std::int64_t retention_of_outbox(Core& core, Queue& outbox);
+
+/// Returns whether the size limit of the subscribed queue holds for what the topic has accepted.
+bool obeys_size_limit(const Core& core, const Subscription& subscription);
+/// Returns whether messages wait while the subscribed queue is missing. If not, they go to the
+/// redrive queue, or are dropped.
+bool waits_for_missing_queue(Core& core, const Subscription& subscription);
+/// Returns why `outbox` has stopped, if that is because its target is full or missing.
+std::optional<Reason> refusal_of_target(const Queue& outbox);
 
 /// Returns the queues (outboxes) that relay messages of `source` to other shards, oldest first.
 std::vector<Queue*> outboxes_of(Core& core, const Queue& source);

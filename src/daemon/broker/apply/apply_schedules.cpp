@@ -7,6 +7,7 @@
 #include "api/limits.h"
 #include "api/quotas.h"
 #include "broker/apply/apply_outboxes.h"
+#include "broker/apply/apply_sends.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
@@ -20,7 +21,10 @@ Outcome send_run(Core& core, const Context& context, const ScheduleView& schedul
                  const std::vector<std::string_view>& bodies) {
     auto* way = way_to(core, schedule);
     if (way == nullptr || !is_outbox(*way))
-        return on(core, context, Send{schedule.queue, 0, {}, bodies});
+        return send_to_queue(core, context, Send{schedule.queue, 0, {}, bodies},
+                             core.format >= format_20 ? SizeLimit::waived : SizeLimit::applies);
+    if (const auto reason = refusal_of_target(*way); reason && core.format >= format_20)
+        return refuse(*reason);
     if (bodies.size() != 1) return refuse(Reason::batch_size, "msgBody");
     const auto size = stored_size(bodies.front(), {});
     if (!has_room(*way, 1)) return refuse(Reason::queue_full);

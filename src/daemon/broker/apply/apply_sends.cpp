@@ -430,9 +430,9 @@ bool exceeds_sqs_attributes(const Subscription& subscription, const Publish& pub
 }
 
 /// Checks a published message of `bytes`. `most` is the size limit for its publisher.
-Undeliverable why_refused(const Core& core, const Queue& target, std::uint64_t bytes,
-                          std::int64_t most) {
-    if (bytes > static_cast<std::uint64_t>(most))
+Undeliverable why_refused(const Core& core, const Subscription& subscription, const Queue& target,
+                          std::uint64_t bytes, std::int64_t most) {
+    if (bytes > static_cast<std::uint64_t>(most) && obeys_size_limit(core, subscription))
         return {Ending::size, std::to_string(bytes) + " bytes, queue " + target.name + " takes " +
                                   std::to_string(most)};
     if (expires_first(core, target, target.attributes.delay))
@@ -443,14 +443,14 @@ Undeliverable why_refused(const Core& core, const Queue& target, std::uint64_t b
 
 /// Returns why `target` will never take a message of `bytes`; empty: it may. `target` is null if
 /// the subscribed queue does not exist.
-Undeliverable why_undeliverable(const Core& core, const Subscription& subscription,
-                                const Queue* target, const Publish& publish, std::size_t bytes) {
+Undeliverable why_undeliverable(Core& core, const Subscription& subscription, const Queue* target,
+                                const Publish& publish, std::size_t bytes) {
     if (!target) {
-        const auto& its = subscription.attributes;
-        const bool waits = !its.sns_rules && its.redrive_queue.empty();
+        const bool waits = waits_for_missing_queue(core, subscription);
         return {Ending::missing_target, waits ? "" : "there is no queue " + subscription.address};
     }
-    if (auto cause = why_refused(core, *target, bytes, size_limit_of(*target, publish));
+    if (auto cause =
+            why_refused(core, subscription, *target, bytes, size_limit_of(*target, publish));
         !cause.why.empty())
         return cause;
     if (exceeds_sqs_attributes(subscription, publish))
@@ -558,9 +558,23 @@ std::uint32_t size_of_copy(const Publish& publish, const Copy& copy) {
     return stored_size(publish.bodies[place], publish.properties);
 }
 
-/// Nothing: the quotas have room for the copies.
-std::optional<Refusal> check_quotas(Core& core, Namespace space, const Publish& publish,
-                                    const std::vector<Copy>& copies) {
+/// Nothing: every backlog has room for its copies, which follow one another.
+std::optional<Refusal> check_backlogs(Core& core, const Publish& publish,
+                                      const std::vector<Copy>& copies) {
+    for (auto copy = copies.begin(); copy != copies.end();) {
+        const auto* to = copy->to;
+        std::uint64_t messages = 0, bytes = 0;
+        for (; copy != copies.end() && copy->to == to; ++copy, ++messages)
+            bytes += size_of_copy(publish, *copy);
+        if (auto refusal = check_capacity(core, *to, messages, bytes)) return refusal;
+    }
+    return std::nullopt;
+}
+
+/// Nothing: the backlogs and the quotas have room for the copies.
+std::optional<Refusal> check_room(Core& core, Namespace space, const Publish& publish,
+                                  const std::vector<Copy>& copies) {
+    if (auto refusal = check_backlogs(core, publish, copies)) return refusal;
     const bool limits_delays = core.tenants.quotas_of(space).delayed.has_value();
     std::uint64_t bytes = 0, delayed = 0;
     for (const auto& copy : copies) {
@@ -761,7 +775,9 @@ void deliver_waiting(Core& core, Queue& waiting, Held& held, Queue& target) {
         publisher == Admission::Publisher::none ? 0 : block.body_bytes(held.sequence());
     const auto most =
         publisher == Admission::Publisher::sns ? sqs_message_bytes_max(its) : its.max_message_bytes;
-    if (const auto cause = why_refused(core, target, bytes, most); has_rules && !cause.why.empty())
+    const auto& subscription = *core.topics.subscription(waiting.id());
+    if (const auto cause = why_refused(core, subscription, target, bytes, most);
+        has_rules && !cause.why.empty())
         return give_up_waiting(core, waiting, held, cause.reason, cause.why);
     if (!its.trace)  // else the track of `target` says it
         core.track(waiting, held.stored.id, Happening::moved, "to ", destination_of(target));
@@ -803,6 +819,10 @@ bool exceeds_quota(Core& core, const Command& command) {
 }
 
 Outcome on(Core& core, const Context& context, const Send& send) {
+    return send_to_queue(core, context, send, SizeLimit::applies);
+}
+
+Outcome send_to_queue(Core& core, const Context& context, const Send& send, SizeLimit size_limit) {
     const bool is_open = kind_of(context.space) == Kind::transaction;
     if (is_open)
         if (auto refusal = begin_transaction(core, context, send))
@@ -819,7 +839,8 @@ Outcome on(Core& core, const Context& context, const Send& send) {
     if (auto refusal = check_delay(core, send.delay)) return tl::unexpected(std::move(*refusal));
     const auto hidden_for = CMQ_TRY(delay_of(core, queue, send, context.now));
     const auto wait = std::chrono::ceil<seconds>(hidden_for).count();
-    if (auto refusal = check(core, queue, send, send.bodies, send.counted_bytes))
+    if (auto refusal = check(core, queue, send, send.bodies, send.counted_bytes);
+        refusal && (size_limit == SizeLimit::applies || refusal->reason != Reason::body_too_large))
         return tl::unexpected(std::move(*refusal));
     const auto known_jobs = CMQ_TRY(check_jobs(core, context, queue, send));
     if (auto answer = sent_before(core, queue, send, context.now))
@@ -907,7 +928,7 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
                         planned ? std::span<const Copy>(*planned) : std::span<const Copy>());
     if (!planned) return count_unrouted(queue, messages.size(), planned.error());
     const auto& copies = *planned;
-    if (auto refusal = check_quotas(core, queue.space, publish, copies))
+    if (auto refusal = check_room(core, queue.space, publish, copies))
         return tl::unexpected(std::move(*refusal));
     const Subscription* last = nullptr;
     for (const auto& [to, place, copy] : copies) {  // first, as new dead letters need lower ids

@@ -1,11 +1,25 @@
 #include "broker/apply/subscription_limits.h"
 
+#include <algorithm>
 #include <bit>
+#include <string>
+#include <utility>
 
 #include "api/limits.h"
 
 namespace cmq::broker {
 namespace {
+
+/// Whether `limit`, one of those of `subscription`, is kept by dropping the oldest messages.
+bool drops_oldest(const Subscription& subscription, std::int64_t limit) {
+    return limit != no_backlog_limit || subscription.lifetime != 0;
+}
+
+std::uint64_t most_bytes(const Core& core, const Subscription& subscription) {
+    const auto limit = subscription.attributes.max_bytes;
+    return static_cast<std::uint64_t>(
+        limit == no_backlog_limit ? core.store.options.backlog_bytes_max : limit);
+}
 
 void drop_through(Core& core, Queue& waiting, std::uint64_t last) {
     const auto born = born_from(core.store, waiting, last).value_or(waiting.floor_born);
@@ -59,13 +73,15 @@ void append_waiting(Core& core, Subscription& subscription, const Arrival& messa
     const auto before = waiting.tally.undeleted;
     const bool has_sizes = core.format >= push_format;
     if (!message.sizes.empty()) bytes = message.sizes.front();
-    enforce_count(core, waiting);
+    if (drops_oldest(subscription, subscription.attributes.max_messages))
+        enforce_count(core, waiting);
     if (has_sizes) {
         // Messages from before push_format have no size, and count as empty until they expire.
         if (!subscription.backlog.empty()) core.topics.backlog_of(subscription) = {};
-        const auto most = static_cast<std::uint64_t>(subscription.attributes.max_bytes);
-        enforce_size(core, waiting, most - std::min<std::uint64_t>(bytes, most),
-                     message.first.born);
+        const auto most = most_bytes(core, subscription);
+        if (drops_oldest(subscription, subscription.attributes.max_bytes))
+            enforce_size(core, waiting, most - std::min<std::uint64_t>(bytes, most),
+                         message.first.born);
     } else {
         enforce_estimate(core, waiting, subscription, bytes);
     }
@@ -79,13 +95,27 @@ void append_waiting(Core& core, Subscription& subscription, const Arrival& messa
     put(core, waiting, sized);
 }
 
+/// An empty backlog takes any publish, although purged messages count until they are swept.
+std::optional<Refusal> check_capacity(Core& core, const Subscription& subscription,
+                                      std::uint64_t messages, std::uint64_t bytes) {
+    const bool keeps_count = !drops_oldest(subscription, subscription.attributes.max_messages);
+    const bool keeps_size = !drops_oldest(subscription, subscription.attributes.max_bytes);
+    if (!keeps_count && !keeps_size) return std::nullopt;
+    const auto& waiting = core.waiting_for(subscription);
+    const bool is_full =
+        (keeps_count && std::cmp_greater(waiting.tally.undeleted + messages,
+                                         core.store.options.backlog_messages_max)) ||
+        (keeps_size && waiting.stored_bytes() + bytes > most_bytes(core, subscription));
+    if (!is_full || waiting.tally.undeleted == 0) return std::nullopt;
+    return Refusal{Reason::queue_full, std::string(backlog_field) + waiting.name};
+}
+
 bool fits_backlog(const Core& core, const Queue& queue, std::uint64_t bytes) {
     const auto found = core.topics.all().find(queue.id());
     if (core.format < ledger_format || found == core.topics.all().end() ||
         queue.tally.undeleted == 0)
         return true;
-    return queue.stored_bytes() + bytes <=
-           static_cast<std::uint64_t>(found->second->attributes.max_bytes);
+    return queue.stored_bytes() + bytes <= most_bytes(core, *found->second);
 }
 
 void expire_messages(Core& core, Queue& queue, Stamp now) {

@@ -2,10 +2,13 @@
 //
 // The backlog is limited in number, total size and age. Beyond a limit the oldest messages are
 // dropped and counted, unless the setting dead_letter_expired moves them to a dead-letter queue.
+// In place of a limit that nobody named (no_backlog_limit), it has a capacity, at which a publish
+// is refused. A temporary subscription must not stop publishers, so its capacity acts as a limit.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "broker/apply/core.h"
 
@@ -16,8 +19,13 @@ namespace cmq::broker {
 void append_waiting(Core& core, Subscription& subscription, const Arrival& message,
                     std::size_t bytes);
 
+/// Returns a refusal if `messages` more, of `bytes` together, would exceed a capacity of the
+/// backlog.
+std::optional<Refusal> check_capacity(Core& core, const Subscription& subscription,
+                                      std::uint64_t messages, std::uint64_t bytes);
+
 /// Returns false if `queue` is a subscription's backlog and `bytes` more would exceed its size
-/// limit. A redrive checks this, because the next publish trims an oversized backlog.
+/// limit or capacity. A redrive checks this, because the next publish trims an oversized backlog.
 bool fits_backlog(const Core& core, const Queue& queue, std::uint64_t bytes);
 
 /// Removes expired messages. If `queue` is a subscription's backlog, counts them as dropped.

@@ -20,7 +20,6 @@ std::optional<milliseconds> retry_after(Retry strategy, unsigned attempt, Messag
         return 10 * second + milliseconds(drawn);
     }
     constexpr unsigned longest = 9;  // 2^9 s
-    if (attempt > decay_retries) return std::nullopt;
     return (1U << std::min(attempt - 1, longest)) * second;
 }
 

@@ -13,13 +13,12 @@
 namespace cmq::broker {
 
 inline constexpr unsigned backoff_retries = 3;
-inline constexpr unsigned decay_retries = 176;  // a day, less some minutes
 
 /// How long to wait after attempt `attempt` (from 1) with `message` failed; nothing: that was the
 /// last one.
 ///
 ///     backoff            3 more, each after 10 to 20 s: messages that failed together spread out
-///     exponential_decay  176 more, after 1, 2, 4 ... 512 s, and then each 512 s
+///     exponential_decay  after 1, 2, 4 ... 512 s, and then each 512 s until the message expires
 std::optional<std::chrono::milliseconds> retry_after(Retry strategy, unsigned attempt,
                                                      MessageId message, QueueId subscription);
 

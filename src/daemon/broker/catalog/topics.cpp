@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "api/attributes.h"
+#include "api/limits.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/result.h"
@@ -67,7 +68,10 @@ void Subscription::choose(Filter its_filter) {
 
 std::string Subscription::encoded() const {
     const bool has_policy = !filter.policy.empty() || filter.policy_of_body;
+    const bool lacks_limit =
+        attributes.max_messages == no_backlog_limit || attributes.max_bytes == no_backlog_limit;
     const auto version = std::max({version_in(subscription_table, attributes),
+                                   lacks_limit ? format_20 : topic_format,
                                    delivered + dead_lettered > 0 ? jobs_format : topic_format,
                                    has_policy ? sqs_format : topic_format,
                                    old_secret == OldSecret{} ? topic_format : ledger_format,
@@ -129,8 +133,8 @@ bool Subscription::decode(std::string_view bytes) {
     if (version >= ledger_format.value)
         old_secret = {std::string(in.text()), stamp_of(in.zigzag())};
     if (version >= successor_format.value) former_secrets = get_strings(in);
-    return can_read_row(version, std::max(successor_format, subscription_table.newest())) &&
-           in.done() && policy.has_value() != filter.policy.empty();
+    return can_read_row(version, std::max(format_20, subscription_table.newest())) && in.done() &&
+           policy.has_value() != filter.policy.empty();
 }
 
 Topic* Topics::find(QueueId topic) {

@@ -50,6 +50,7 @@ void bury(Store& store, Queue& queue, Block& block, Bits bits) {
         CMQ_CHECK(chunk != nullptr && chunk->bytes >= bytes);
         store.flush.touch(*chunk);
         chunk->bytes -= bytes;
+        queue.chunk_bytes -= bytes;
         store.stored_bytes_of(queue) -= bytes;
     }
     block.gone |= bits;
@@ -109,6 +110,7 @@ void record_sizes(Store& store, Queue& queue, Chunk& chunk, Block& block,
         bytes += size;
     }
     chunk.bytes += bytes;
+    queue.chunk_bytes += bytes;
     store.stored_bytes_of(queue) += bytes;
 }
 
@@ -166,7 +168,7 @@ void replace_body(Store& store, Queue& queue, std::uint64_t sequence, BodyAt bod
     store.flush.touch(*chunk);
     store.stripes.add(body.index, 1);
     store.stripes.subtract(block.stored(sequence).body.index, 1);
-    for (auto* sum : {&chunk->bytes, &store.stored_bytes_of(queue)})
+    for (auto* sum : {&chunk->bytes, &queue.chunk_bytes, &store.stored_bytes_of(queue)})
         *sum = *sum + bytes - block.bytes_of(block.bit(sequence));
     block.set_size(sequence, bytes);
     block.set_body(sequence, body);

@@ -73,6 +73,7 @@ void Queue::recount(std::uint64_t sequence, const Tally& before, const Tally& af
 
 void Queue::count_loaded(const Chunk& chunk) {
     for (auto* sum : {&tally, &totals.tally}) *sum += chunk.tally;
+    chunk_bytes += chunk.bytes;
 }
 
 void Queue::make_groups() {

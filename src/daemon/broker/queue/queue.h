@@ -126,11 +126,7 @@ public:
     QueueId id() const { return QueueId{key.major}; }
     void set_name(Namespace in, std::string_view text);  // also derives `role`
     /// Includes messages below the floor until they are swept.
-    std::uint64_t stored_bytes() const {
-        std::uint64_t bytes = 0;
-        for (const auto& [number, chunk] : chunks) bytes += chunk.bytes;
-        return bytes;
-    }
+    std::uint64_t stored_bytes() const { return chunk_bytes; }
     Chunk* chunk_of(std::uint64_t sequence);  // null: nothing is left there
     /// Whether nothing can be received now because the queue keeps the order, and an earlier
     /// message is in flight or delayed.
@@ -187,6 +183,7 @@ public:
     Departures departures;             // likewise
     Stamp ready_from{};                // likewise; no message has waited longer, despite rewinds
     Tally tally;                       // sum over chunks; changed by recount
+    std::uint64_t chunk_bytes = 0;     // the sum of Chunk::bytes
     FlowCounts flow;                   // replicas may differ
     /// For FlowCounts::filtered of subscriptions. A topic counts all its messages, and a
     /// subscription those that it took or that preceded its epoch, so a publish need not visit the

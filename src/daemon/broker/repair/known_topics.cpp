@@ -1,5 +1,6 @@
 #include "broker/repair/known_topics.h"
 
+#include "api/limits.h"
 #include "broker/catalog/confirmation.h"
 
 namespace cmq::broker {
@@ -36,12 +37,14 @@ std::vector<QueueId> KnownTopics::topics() const {
 
 void KnownTopics::restore(QueueId topic) { topics_.try_emplace(topic, FilterType::tags); }
 
-void KnownTopics::restore(QueueId topic, QueueId subscription) {
+void KnownTopics::restore(QueueId topic, QueueId subscription, FormatVersion format) {
     restore(topic);
     auto& routes = topics_.at(topic);
     auto& restored = subscriptions_.try_emplace(subscription, Key{topic.value, subscription.value})
                          .first->second;
     if (routes.type() == FilterType::routing_key) restored.filter.bindings = {"#"};
+    if (format >= format_20)
+        restored.attributes.max_messages = restored.attributes.max_bytes = no_backlog_limit;
     routes.add(subscription, restored.filter);
 }
 

@@ -22,8 +22,8 @@ public:
     std::vector<QueueId> topics() const;
 
     /// Makes a lost subscription anew, without a filter or an endpoint: its messages wait to be
-    /// received.
-    void restore(QueueId topic, QueueId subscription);
+    /// received. If `format` allows it, it has no limits, as any might be lower than the lost ones.
+    void restore(QueueId topic, QueueId subscription, FormatVersion format);
     void restore(QueueId topic);
     void drop(QueueId topic);  // with its subscriptions
 

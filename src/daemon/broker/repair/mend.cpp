@@ -372,7 +372,7 @@ private:
             call(*topic, space, name);
         }
         if (known) return;
-        topics_.restore(topic->queue.id(), id);
+        topics_.restore(topic->queue.id(), id, core_.format);
         mended_.forgotten.push_back("what subscription " + waiting.queue.name +
                                     " chose, and where it went");
         adapt(waiting.queue, *topics_.subscription(id));
@@ -453,6 +453,8 @@ private:
         queue.attributes.fifo = kind_of(send.space) == Kind::queue && is_fifo_name(send.queue);
         if (kind_of(send.space) == Kind::queue && core_.format >= jobs_format)
             queue.attributes.retention = forever;  // any other might be shorter than the lost one
+        if (kind_of(send.space) == Kind::subscription && core_.format >= format_20)
+            queue.attributes.retention = forever;
         queue.modified = core_.clock;
         for (const auto& [id, other] : queues_)  // a live queue has the name: this one was deleted
             queue.ended |= !other.nameless && !other.queue.ended &&
