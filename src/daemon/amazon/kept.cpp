@@ -158,7 +158,11 @@ Checked<std::string_view> with_kept(Talk& talk, std::string_view kept,
         all.erase(std::string(name));
         if (value.empty()) continue;
         if (name.ends_with("Policy")) {
-            CMQ_TRY(object_in(name, value));
+            const auto policy = CMQ_TRY(object_in(name, value));
+            if (name == "ReplayPolicy" && !policy.empty())
+                return refuse(errors::invalid,
+                              "ReplayPolicy is not supported, because topics keep no archive. To "
+                              "receive messages again, rewind the subscribed queue: cmq rewind");
         } else {
             CMQ_TRY(check_role_arn(name, value));
         }
@@ -166,7 +170,7 @@ Checked<std::string_view> with_kept(Talk& talk, std::string_view kept,
     }
     const auto text = talk.keep(all.empty() ? "" : to_text(all));
     if (text.size() <= broker::sns_kept_bytes_max) return text;
-    return refuse(errors::invalid, "DeliveryPolicy and ReplayPolicy may have about " +
+    return refuse(errors::invalid, "DeliveryPolicy and SubscriptionRoleArn may have about " +
                                        std::to_string(broker::sns_kept_bytes_max) +
                                        " bytes together.");
 }

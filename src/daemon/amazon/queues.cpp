@@ -239,14 +239,17 @@ Next if_allowed(const Talk& talk, std::string_view queue, const AttributeChanges
         });
 }
 
-/// To create a queue that exists is no error, unless an attribute that is given differs.
+/// To create a queue that exists is no error, unless an attribute that is given differs. SQS cannot
+/// name the retention `forever`, so any retention counts as equal to that.
 Step compare_queue(const Talk& talk, std::string_view queue, const AttributeChanges& given) {
     return ask<QueueView>(
         broker::Query{talk.space, broker::GetQueue{queue}},
         {&errors::name_taken, "There is a queue whose name differs only in case."},
         [&talk, queue, given](const QueueView& view) -> Next {
             const auto& present = view.attributes;
-            const auto wanted = broker::changed(present, given);
+            auto compared = given;
+            if (present.retention == broker::forever) compared.retention.reset();
+            const auto wanted = broker::changed(present, compared);
             if (!wanted)
                 return refuse(errors::name_taken,
                               "A queue already exists with the same name and a different value for "

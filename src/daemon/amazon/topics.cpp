@@ -79,6 +79,7 @@ Checked<broker::AttributeChanges> topic_changes(Talk& talk, std::string_view top
             if (name == "DeliveryPolicy" && talk.is_strict_about(leniency("delivery_ranges")))
                 CMQ_TRY(check_delivery_ranges(value, ""));
             if (name == "DeliveryPolicy") note_unapplied_delivery(talk, value);
+            if (name == "FifoThroughputScope") changes.dedup_by_group = value == "MessageGroup";
             keep_attribute(talk, changes, name, value);
         }
     return changes;

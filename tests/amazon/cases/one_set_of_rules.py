@@ -46,6 +46,27 @@ def a_queue_made_by_cmq_is_listed_with_its_settings(aws):
     _check_cmq_uses(queue)
 
 
+def sqs_leaves_a_retention_of_forever_unless_it_sets_a_shorter_one(aws):
+    name = fresh_name()
+    cmq("queue", "create", name)
+    queue = aws.existing_queue(name)
+
+    def retention():
+        return cmq("queue", "show", name, "-o", "template={retention}")
+
+    forever, shown = retention(), queue.attributes()["MessageRetentionPeriod"]
+    assert shown == "1209600"
+    queue.set(MessageRetentionPeriod=shown)
+    assert aws.queue(name, MessageRetentionPeriod=60).url == queue.url
+    assert retention() == forever
+    queue.set(MessageRetentionPeriod=7200)
+    assert queue.attributes()["MessageRetentionPeriod"] == "7200" and retention() != forever
+
+
+def a_queue_made_by_sqs_keeps_messages_for_four_days(aws):
+    assert aws.queue().attributes()["MessageRetentionPeriod"] == "345600"
+
+
 def cmq_makes_a_fifo_queue_of_a_name_with_the_suffix(aws):
     name = f"{fresh_name()}.fifo"
     cmq("queue", "create", name)

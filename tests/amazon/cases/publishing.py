@@ -179,6 +179,27 @@ def a_fifo_topic_passes_on_order_group_and_deduplication_id(aws):
             for message in queue.drain(3)] == [(text, "g", text) for text in "abc"]
 
 
+def the_throughput_scope_says_whether_groups_share_their_deduplication_ids(aws):
+    for scope, delivered in (("MessageGroup", "abc"), ("Topic", "a")):
+        topic = aws.fifo_topic(FifoThroughputScope=scope)
+        queue = topic.raw_queue(aws.fifo_queue(DeduplicationScope="messageGroup"))
+        for group in "abca":
+            topic.publish(group, MessageGroupId=group, MessageDeduplicationId="same")
+        assert sorted(bodies(queue.drain())) == list(delivered)
+
+
+def a_replay_policy_is_refused(aws):
+    topic, policy = aws.fifo_topic(), {"PointType": "Timestamp", "StartingPoint": "2024-01-01T00:00:00Z"}
+    with refused("InvalidParameter"):
+        topic.subscribe(ReplayPolicy=policy)
+    assert topic.subscriptions() == []
+    subscription = topic.subscribe()
+    with refused("InvalidParameter"):
+        subscription.set(ReplayPolicy=policy)
+    subscription.set(ReplayPolicy="")
+    assert "ReplayPolicy" not in subscription.attributes()
+
+
 def a_fifo_topic_drops_duplicates_for_five_minutes_for_queues_of_both_types(aws):
     topic = aws.fifo_topic()
     queues = (topic.subscribe(aws.fifo_queue(ContentBasedDeduplication=False)).queue, topic.subscribe().queue)

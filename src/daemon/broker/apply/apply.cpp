@@ -44,6 +44,9 @@ void forget_use(Core& core, Queue& queue) {
     queue.throttle = {};
     queue.attributes.pause = 0;
     queue.attributes.labels.reset();
+    // Only SNS sets this on a topic, together with a label.
+    if (core.format >= format_20 && kind_of(queue.space) == Kind::topic)
+        queue.attributes.dedup_by_group = false;
     restart_flow(core, queue);
     if (auto* subscription = core.topics.subscription(queue.id()))
         core.topics.note(*subscription, "", core.clock);

@@ -10,6 +10,17 @@
 namespace cmq::broker {
 namespace {
 
+/// Applies the FifoThroughputScope of SNS to a topic that has it only as a label, as all had before
+/// format 20.
+void apply_throughput_scope(Core& core, Queue& topic) {
+    const auto& labels = topic.attributes.labels;
+    if (!labels) return;
+    const auto scope = labels->find("attribute:FifoThroughputScope");
+    if (scope == labels->end() || scope->second != "MessageGroup") return;
+    core.store.flush.touch(topic);
+    topic.attributes.dedup_by_group = true;
+}
+
 void mark_limits_for_repair(Core& core) {
     for (auto& [id, queue] : core.queues) {
         if (queue.ended || kind_of(queue.space) != Kind::transaction) continue;
@@ -100,8 +111,10 @@ void raise_format(Core& core, FormatVersion to) {
     if (core.format < tenant_format && to >= tenant_format) begin_tenants(core);
     if (core.format < ledger_format && to >= successor_format) mark_legacy_messages(core);
     const bool begins_failures = core.format < outcome_format && to >= outcome_format;
+    const bool applies_scopes = core.format < format_20 && to >= format_20;
     core.format = std::max(core.format, to);
     for (auto& [id, queue] : core.queues) {
+        if (applies_scopes) apply_throughput_scope(core, queue);
         if (begins_failures) {
             core.store.flush.touch(queue);
             queue.failures_from = core.clock;
