@@ -65,53 +65,20 @@ def test_an_emptied_first_node_founds_no_second_cluster_even_if_it_starts_first(
     assert "cluster_changed" not in first.run("cat log")
 
 
-def test_only_a_cluster_that_had_a_second_node_keeps_an_emptied_node_from_starting(cmq):
-    first, second, follower = Network(cmq).hosts(3)
+def test_an_emptied_single_node_founds_a_cluster_only_without_its_record(cmq):
+    [host] = Network(cmq).hosts(1)
 
     def empty():
-        first.kill()
-        first.run("rm -r broker/data; mkdir broker/data")
+        host.kill()
+        host.run("rm -r broker/data; mkdir broker/data")
 
-    def grow():
-        second.run("rm -rf data")
-        second.set_up(second.join_line(first))
-        second.start()
-        wait_until("two replicas", lambda: sum(node["in_sync"] for node in first.nodes()) == 2)
-        second.kill()
-
-    # Backups are no second node.
-    found(first)
-    follower.environment["CMQ_INVITE"] = first.run("cmq key create follower --role operator --invite").strip()
-    follower.run("cmq backup backups")
-    follower.follow("cmq backup --follow copy")
-    follower.await_current_copy()
-    follower.kill()
+    found(host)
     empty()
-    check_founds(first)
+    host.run(check_refuses(host))
+    check_founds(host)
 
-    # The second node is noted although the new cluster was not accepted.
-    grow()
+    # Release 0.6.0 wrote a second line.
+    host.run(f"echo several nodes >> {RECORD}")
     empty()
-    first.run(check_refuses(first))
-    check_founds(first)
-
-    # A record as release 0.5.0 wrote it gets the note at the next start, and keeps it when the node is alone again.
-    grow()
-    first.kill()
-    first.run(f"sed -i 2d {RECORD}")
-    first.start()
-    wait_until("the note", lambda: "several nodes" in first.run(f"cat {RECORD}"))
-    first.await_voters(1)
-    first.run("cmq cluster remove 2")
-    wait_until("the removal", lambda: len(first.nodes()) == 1)
-    first.process.terminate()
-    assert first.process.wait(120) == 0
-    first.run("mv broker/data volume; mkdir broker/data")
-    check_refuses(first)
-
-    # A repair makes a new cluster of one node.
-    first.run("rmdir broker/data; mv volume broker/data; cmq repair broker/data --alone --apply")
-    first.start()
-    first.await_voters(1)
-    empty()
-    check_founds(first)
+    host.run(check_refuses(host))
+    check_founds(host)

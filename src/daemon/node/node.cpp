@@ -158,9 +158,6 @@ Status Node::Parts::start_neighbours() {
     links.remember = [this](const broker::DirectoryView& directory) {
         if (const auto written = write_nodes(*files, options.data, directory); !written)
             log::warn("nodes_not_written", {{"detail", written.error().message}});
-        const auto is_broker = [](const auto& row) { return !broker::is_backup_node(row); };
-        if (options.cluster_record && std::ranges::count_if(directory.nodes, is_broker) > 1)
-            options.cluster_record->note_second_node(*files);
     };
     links.guard = options.copy_guard;
     if (links.guard)

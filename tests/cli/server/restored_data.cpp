@@ -56,6 +56,7 @@ public:
     void restart_empty() {
         stop();
         fs::remove_all(path("broker/data"));
+        fs::remove(path("broker/cmq.yaml.cluster"));
         start("broker");
     }
 
@@ -87,7 +88,20 @@ private:
 }  // namespace
 
 TEST_SUITE("cli") {
-    TEST_CASE("a broker that starts empty says so until that is accepted") {
+    TEST_CASE("a single broker whose volume is missing does not start") {
+        ProductionSite site;
+        good(site.cmq({"queue", "create", "orders"}));
+        good(site.cmq({"send", "orders", "one"}));
+        site.stop();
+        good(site.shell("mv broker/data volume; mkdir broker/data"));
+        CHECK(site.cmq({"serve", "--config", "broker/cmq.yaml", "--port=0"}).status == 12);
+        CHECK(fs::is_empty(site.path("broker/data")));
+        good(site.shell("rmdir broker/data; mv volume broker/data"));
+        site.start("broker");
+        CHECK(good(site.cmq({"receive", "orders"})).out == "one\n");
+    }
+
+    TEST_CASE("a broker that starts on another cluster's data says so until that is accepted") {
         ProductionSite site;
         CHECK(has(site.text("log"), "cluster_founded"));
         const auto first = site.text("broker/cmq.yaml.cluster");
@@ -100,6 +114,7 @@ TEST_SUITE("cli") {
         site.restart_empty();
         CHECK(has(site.text("log"), "cluster_founded"));
         site.stop();
+        std::ofstream(site.path("broker/cmq.yaml.cluster")) << first;
         site.start("broker");
         CHECK(has(site.text("log"), "cluster_changed"));
         CHECK(has(site.text("log"), first.substr(0, 32)));
@@ -131,7 +146,6 @@ TEST_SUITE("cli") {
         CHECK_FALSE(has(site.text("log"), "cluster_"));
         CHECK(site.text("broker/cmq.yaml.cluster") != first);
 
-        fs::remove(site.path("broker/cmq.yaml.cluster"));
         fs::create_directory(site.path("broker/cmq.yaml.cluster.new"));  // stops root, too
         site.restart_empty();
         CHECK(has(site.text("log"), "cluster_not_recorded"));

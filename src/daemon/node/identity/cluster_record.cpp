@@ -12,20 +12,13 @@ namespace cmq::node {
 namespace {
 
 constexpr auto former_clusters_name = "former_clusters";
-constexpr auto second_node_note = "several nodes";
 
-struct RecordedCluster {
-    std::string id;  // empty: there is no record
-    bool had_second_node = false;
-};
-
-Result<RecordedCluster> read_cluster_record(store::Files& files,
-                                            const std::filesystem::path& file) {
+/// Returns the recorded id; empty if there is no record.
+Result<std::string> read_cluster_record(store::Files& files, const std::filesystem::path& file) {
     constexpr std::size_t id_bytes = 32;
     const auto bytes = CMQ_TRY(read_if_there(files, file));
     const auto text = decode_text(bytes.value_or(""));
-    return RecordedCluster{std::string(bare_value(text).substr(0, id_bytes)),
-                           text.find(second_node_note) != std::string::npos};
+    return std::string(bare_value(text).substr(0, id_bytes));
 }
 
 }  // namespace
@@ -48,26 +41,24 @@ ClusterRecord::ClusterRecord(const std::filesystem::path& configuration)
 Status ClusterRecord::check_may_found(store::Files& files,
                                       const std::filesystem::path& data) const {
     // The start reports a record or an identity that cannot be read.
-    const auto recorded = read_cluster_record(files, file_).value_or(RecordedCluster{});
-    if (!recorded.had_second_node || cluster::has_identity(files, data).value_or(true)) return {};
+    const auto recorded = read_cluster_record(files, file_).value_or("");
+    if (recorded.empty() || cluster::has_identity(files, data).value_or(true)) return {};
     return fail(Code::unavailable,
                 std::filesystem::absolute(data).lexically_normal().string() +
-                    " has no data, but this node was one of several in cluster " +
-                    printable(recorded.id) +
+                    " has no data, but this configuration ran cluster " + printable(recorded) +
                     "; starting it would create a new, empty cluster. If a volume is not mounted, "
-                    "mount it. If the data is lost, replace this node: cmq cluster replace --help; "
-                    "if no node has it, restore a backup: cmq restore --help. To start afresh, "
-                    "without the other nodes: rm " +
+                    "mount it. If the data is lost and other nodes have it, replace this node: "
+                    "cmq cluster replace --help; if none has it, restore a backup: "
+                    "cmq restore --help. To start afresh, without the data: rm " +
                     shell_word(file_.string()));
 }
 
 void ClusterRecord::compare(store::Files& files, const std::filesystem::path& data,
                             const std::string& cluster) {
     cluster_ = cluster;
-    const std::lock_guard file_lock(file_mutex_);
     const auto record = read_cluster_record(files, file_);
     if (!record) return log::warn("cluster_not_recorded", {{"detail", record.error().message}});
-    const auto& recorded = record->id;
+    const auto& recorded = *record;
     if (recorded == cluster) return;
     const auto former = former_clusters(files, data);
     if (recorded.empty() || (former && std::ranges::count(*former, recorded) > 0))
@@ -84,17 +75,8 @@ void ClusterRecord::compare(store::Files& files, const std::filesystem::path& da
     mismatch_ = found;
 }
 
-void ClusterRecord::note_second_node(store::Files& files) {
-    const std::lock_guard file_lock(file_mutex_);
-    has_second_node_ = true;
-    // Without a record, `compare` or `refresh` writes the note together with the id.
-    const auto recorded = read_cluster_record(files, file_).value_or(RecordedCluster{});
-    if (!recorded.id.empty() && !recorded.had_second_node) write(files, recorded.id);
-}
-
 void ClusterRecord::refresh(store::Files& files) {
     if (mismatch().empty() || files.exists(file_).value_or(true)) return;
-    const std::lock_guard file_lock(file_mutex_);
     write(files, cluster_);
     log::info("cluster_accepted", {{"cluster", cluster_}});
     const std::lock_guard lock(mutex_);
@@ -106,10 +88,8 @@ std::string ClusterRecord::mismatch() const {
     return mismatch_;
 }
 
-void ClusterRecord::write(store::Files& files, const std::string& cluster) {
-    auto text = cluster + '\n';  // Release 0.5.0 reads only the id, so the id comes first.
-    if (has_second_node_) text += std::string(second_node_note) + '\n';
-    auto written = write_whole(files, file_, text);
+void ClusterRecord::write(store::Files& files, const std::string& cluster) const {
+    auto written = write_whole(files, file_, cluster + '\n');
     if (written) written = files.sync_directory(file_.parent_path());
     if (!written) log::info("cluster_not_recorded", {{"detail", written.error().message}});
 }

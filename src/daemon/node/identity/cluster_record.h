@@ -1,8 +1,7 @@
 // node/identity/cluster_record.h: detects that a broker has started on a different data directory
 // than before, for example because its volume is not mounted.
 //
-//     cmq.yaml.cluster       the id of the cluster last started with the cmq.yaml beside it, and
-//                            the line "several nodes" if that cluster ever had a second node
+//     cmq.yaml.cluster       the id of the cluster last started with the cmq.yaml beside it
 //     DATA/former_clusters   the cluster's earlier ids (before a restore or repair), oldest first
 #pragma once
 
@@ -27,14 +26,12 @@ class ClusterRecord {
 public:
     explicit ClusterRecord(const std::filesystem::path& configuration);
 
-    /// Fails with `unavailable` if the data directory `data` is uninitialised, but the cluster last
-    /// started with this configuration had other nodes. A start would then create a second cluster.
+    /// Fails with `unavailable` if the data directory `data` is uninitialised, but this
+    /// configuration has run a cluster. A start would serve without its messages, and reuse ids.
     Status check_may_found(store::Files& files, const std::filesystem::path& data) const;
     /// Saves the id `cluster`. If the saved id is neither this nor a former one, warns instead.
     void compare(store::Files& files, const std::filesystem::path& data,
                  const std::string& cluster);
-    /// Records that the cluster has several nodes, not counting those of `cmq backup`. Thread-safe.
-    void note_second_node(store::Files& files);
     /// Recreates the file that records the cluster's id, if it was deleted. Call it regularly.
     void refresh(store::Files& files);
 
@@ -43,12 +40,10 @@ public:
     const std::filesystem::path& file() const { return file_; }
 
 private:
-    void write(store::Files& files, const std::string& cluster);  // the caller holds file_mutex_
+    void write(store::Files& files, const std::string& cluster) const;
 
     const std::filesystem::path file_;
     std::string cluster_;
-    std::mutex file_mutex_;  // separate from mutex_, so that mismatch() never waits for the disk
-    bool has_second_node_ = false;
     mutable std::mutex mutex_;
     std::string mismatch_;
 };
