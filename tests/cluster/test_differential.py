@@ -387,9 +387,11 @@ class Run:
         await_schedule("nextTime")
         self.pick([self.delete_queue, self.change_queue, self.change_queue])(target)
         self.settle()
-        self.both("MoveClock", milliseconds=HOUR * 1000)
-        await_schedule("sentMsgNum", "missedMsgNum")
-        self.settle()
+        # Differs: the first run that finds its queue full or missing waits in the outbox.
+        if not self.obstacle(target):
+            self.both("MoveClock", milliseconds=HOUR * 1000)
+            await_schedule("sentMsgNum", "missedMsgNum")
+            self.settle()
         self.both("DeleteSchedule", scheduleName="hourly")
 
     WEIGHTS = {create_queue: 4, delete_queue: 3, change_queue: 5, subscribe: 6, unsubscribe: 1, redirect: 4,

@@ -861,6 +861,14 @@ def drain_waiting(api, queue, count):
     return sorted(drain(api, queue), key=lambda one: one["msgBody"].split()[0])
 
 
+def resume_narrow(api, name):
+    """Returns the waiting messages that fit the lowered size limit. From format 20 on, the other arrives too."""
+    messages = drain_waiting(api, f"{name}-narrow", 2)
+    fitting = [one for one in messages if not one["msgBody"].startswith("too large later")]
+    assert len(messages) - len(fitting) == (api("DescribeCluster")["format_version"] >= 20)
+    return fitting
+
+
 def resume_webhook(api, name, endpoint):
     """Returns what is pushed, and the secrets that have signed it."""
     api("SetSubscriptionAttributes", topicName=f"{name}-hooks", subscriptionName="paused", pauseSeconds=0,
@@ -925,7 +933,7 @@ def resume(api, kept, version):
         answers[f"jobs {name}"] = drain(api, f"{name}-results")
         api("DeleteResults", throughJob=answers.ask(api, "GetResults", **jobs)["throughJob"], close="true", **jobs)
         answers[f"closed ticket {name}"] = api.signed("GetResults", **jobs)["code"]
-        answers[f"admitted {name}"] = drain_waiting(api, f"{name}-narrow", 2)
+        answers[f"admitted {name}"] = resume_narrow(api, name)
         answers[f"keys {name}"] = {kind: api.with_key(key).signed("ListQueue")["code"]
                                    for kind, key in its["keys"].items()}
         if version >= SUCCESSOR_FORMAT:

@@ -186,16 +186,17 @@ void check_subscription(Linked& linked) {
     linked.ask(engine::request_of({subscriptions, broker::ClearQueue{"events.all"}}, {}));
     CHECK(linked.subscription().queue.ready == 0);
 
-    for (const auto& body : Texts{std::string(2'000, 'x'), "first", "second"}) linked.publish(body);
+    const std::string large(2'000, 'x');
+    for (const auto& body : Texts{large, "second"}) linked.publish(body);
     linked.run(broker::CreateQueue{
         "inbox", {.max_messages = 1, .max_message_bytes = 1'024, .any_range = true}});
     linked.fleet.live(3s);
     const auto blocked = linked.subscription();
     CHECK(blocked.failure == "the queue is full");
-    CHECK(blocked.dropped == 1);
+    CHECK(blocked.dropped == 0);
     CHECK(blocked.delivered == 1);
     CHECK(blocked.queue.ready == 1);
-    CHECK(linked.bodies_in("inbox") == Texts{"first"});
+    CHECK(linked.bodies_in("inbox") == Texts{large});
     CHECK(
         std::get<broker::SubscriptionList>(*linked.look(broker::ListSubscriptions{{}, {}}).outcome)
             .subscriptions.size() == 1);
@@ -224,23 +225,31 @@ void check_schedule(Linked& linked) {
         return std::get<broker::ScheduleList>(*linked.look(broker::ListSchedules{}).outcome)
             .schedules.at(0);
     };
-    const auto run_once = [&] {
+    const auto run_once = [&](std::string_view body) {
         const auto before = schedule();
-        linked.run(broker::RunSchedule{before.id, before.next, linked.fleet.wall() + 1h, {"tick"}});
-        linked.await_delivery();
+        linked.run(broker::RunSchedule{before.id, before.next, linked.fleet.wall() + 1h, {body}});
+        linked.fleet.live(3s);
     };
     linked.run(broker::AddSchedule{"hourly", "failed", "tick", 3'600});
-    run_once();
+    run_once("tick");
     CHECK(linked.bodies_in("failed") == Texts{"tick"});
+
+    // The run that meets an obstacle waits in the outbox, and later ones are missed.
     linked.run(broker::SetQueueAttributes{"failed", {.max_messages = 1, .any_range = true}});
-    run_once();
+    const std::string large(2'000, 'x');
+    run_once(large);
+    run_once("missed");
     CHECK(schedule().failure == "the queue is full");
     linked.run(broker::DeleteQueue{"failed"});
-    run_once();
+    linked.fleet.live(3s);
+    run_once("missed");
+    CHECK(schedule().failure == "the queue is missing");
+    linked.run(broker::CreateQueue{"failed", {.max_message_bytes = 1'024}});
+    linked.await_delivery();
+    CHECK(linked.bodies_in("failed") == Texts{large});
     const auto after = schedule();
-    CHECK(after.runs == 1);
+    CHECK(after.runs == 2);
     CHECK(after.missed == 2);
-    CHECK(after.failure == "the queue is missing");
 }
 
 enum class RemovalStage : std::uint8_t { logged, retired, dropped, spread, renewed };

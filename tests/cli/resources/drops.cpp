@@ -85,7 +85,7 @@ TEST_SUITE("cli") {
         RawServer server;
         site.out({"queue", "create", "small", "--max-message-size", "1024"});
         site.out({"topic", "create", "shop"});
-        site.out({"subscribe", "shop", "small", "--to", "queue:small"});
+        site.out({"subscribe", "shop", "small", "--to", "queue:small", "--sns-rules", "on"});
         site.out({"subscribe", "shop", "web", "--to", server.url(), "--final-4xx", "on"});
         site.out({"publish", "shop", std::string(2'000, 'x')});
         auto connection = server.accept();

@@ -139,20 +139,17 @@ TEST_SUITE("cli") {
         }
     }
 
-    SCENARIO("entrances: a message that waited gets the size limit and the delay of its queue") {
+    SCENARIO("entrances: a published message gets the delay of its queue, but not its size limit") {
         good({"queue", "create", "inbox"});
         good({"topic", "create", "news"});
         good({"subscribe", "news", "all", "--to", "queue:inbox"});
         good({"queue", "delete", "inbox", "--yes"});
-        const auto publish = [] {
-            good({"publish", "news", std::string(1'025, 'x')});
-            return good({"publish", "news", std::string(1'024, 'x'), "--attribute", "a=b"}).out;
-        };
+        const auto publish = [] { return good({"publish", "news", std::string(1'025, 'x')}).out; };
         auto ids = publish();
         good({"queue", "create", "inbox", "--max-message-size", "1KiB", "--delay", "1h"});
-        await_shown("news.all", fates, "0 0 1");
+        await_shown("news.all", fates, "0 0 0");
         ids += publish();
-        CHECK(has(good({"subscription", "show", "news.all", "-o", "json"}).out, "\"size\""));
+        CHECK(shown("news.all", fates) == "0 0 0");
         CHECK(shown("inbox", "{ready} {delayed}") == "0 2");
         good({"clock", "advance", "1h"});
         CHECK(good({"receive", "inbox", "--drain", "-o", "template={id}"}).out == ids);

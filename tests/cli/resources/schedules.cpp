@@ -1,10 +1,11 @@
-// Schedules in a real broker: missing time zones, and lists of more than one page.
+// Schedules in a real broker: outages, missing time zones, and lists of more than one page.
 #include <doctest/doctest.h>
 
 #include <functional>
 #include <nlohmann/json.hpp>
 
 #include "client/client.h"
+#include "tests/chaos/faked_clock.h"
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
@@ -50,6 +51,26 @@ cmq::client::Client client_of(const Broker& broker) {
 }  // namespace
 
 TEST_SUITE("cli") {
+    TEST_CASE("schedules: an outage ends with the latest run, whatever the queue's size limit") {
+        const TemporaryDirectory directory;
+        const cmq::chaos::FakedClock clock(directory.path() / "clock");
+        Broker broker({}, clock.place().environment);
+        const std::string body(2'000, 'x');
+        succeeds(broker, {"queue", "create", "q"});
+        succeeds(broker, {"schedule", "add", "report", "--every", "2h", "--to", "q", body});
+        succeeds(broker, {"queue", "set", "q", "--max-message-size", "1KiB"});
+        await_schedule(broker, [](const Json& one) { return !one.at("next").is_null(); });
+        broker.stop();
+        clock.move(std::chrono::hours{9});
+        broker.restart();
+
+        const auto after =
+            await_schedule(broker, [](const Json& one) { return one.at("sent") > 0; });
+        CHECK(after.at("sent") == 1);
+        CHECK(after.at("missed") == 3);
+        CHECK(broker.cmq({"receive", "q", "--drain"}).out == body + '\n');
+    }
+
     TEST_CASE("schedules: one whose time zone is missing says so until it is installed") {
         need_time_zones();
         const TemporaryDirectory zones;
@@ -72,7 +93,7 @@ TEST_SUITE("cli") {
         succeeds(broker,
                  {"schedule", "add", "utc", "--cron", "0 */24 * * SAT-SUN", "--to", "q", "x"});
 
-        // More runs are missed than the leader counts at once, and none of them is sent late.
+        // More runs are missed than the leader counts at once, and only the latest is sent.
         succeeds(broker, {"clock", "advance", "20h"});
         install();
         const auto recovered =

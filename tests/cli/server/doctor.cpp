@@ -217,7 +217,7 @@ const std::vector<Loss> losses{
      "cmq publish t 1; "},
     {"size",
      "cmq topic create t; cmq queue create q --max-message-size 1KiB; "
-     "cmq subscribe t s --to queue:q",
+     "cmq subscribe t s --to queue:q --sns-rules on",
      "cmq publish t \"$(printf %2000d 1)\"; "},
     {"undecided_transaction", "cmq queue create q",
      "cmq send q 1 --transaction; cmq clock advance 16d; "},

@@ -385,7 +385,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("progress: the remedy of a schedule ends its finding before the next run") {
         const WatchedShop shop;
-        for (const std::string obstacle : {"cmq queue set q --max-message-size 1KiB",
+        for (const std::string obstacle : {"cmq queue set q --max-messages 1; cmq send q 1",
                                            "cmq namespace set default --max-bytes 1000"}) {
             shop.must(
                 "cmq queue create q; cmq schedule add s --every 1d --to q \"$(printf %2000d "

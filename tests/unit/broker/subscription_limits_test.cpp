@@ -200,10 +200,11 @@ TEST_SUITE("unit/broker") {
         Limited broker(backlog_bytes.usual);
         REQUIRE(broker.create({.max_messages = 1, .any_range = true}));
         REQUIRE(broker.apply(CreateQueue{"dead", {}}));
-        REQUIRE(broker.apply(SetSubscription{.topic = "news",
-                                             .name = "s",
-                                             .to = Endpoint{Protocol::queue, "q", {}},
-                                             .attributes = {.redrive_queue = "dead"}}));
+        REQUIRE(broker.apply(
+            SetSubscription{.topic = "news",
+                            .name = "s",
+                            .to = Endpoint{Protocol::queue, "q", {}},
+                            .attributes = {.redrive_queue = "dead", .sns_rules = true}}));
         const auto pass = [&broker](std::chrono::hours time) {
             broker.restart();
             broker.now += time;

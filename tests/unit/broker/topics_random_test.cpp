@@ -15,7 +15,9 @@ using Ids = std::deque<std::uint64_t>;
 /// are pushed and send their dead letters to a third queue.
 class News : public Broker {
 public:
-    explicit News(std::uint64_t seed) : seed_(seed) {
+    explicit News(std::uint64_t seed)
+        : Broker({.backlog_messages_max = seed % 2 == 0 ? 20 : backlog_messages_capacity}),
+          seed_(seed) {
         REQUIRE(apply(RaiseFormat{latest_format, {}}));
         REQUIRE(apply(CreateTopic{"news", {}, FilterType::tags}));
         REQUIRE(apply(CreateQueue{"dead", {}}));
@@ -54,7 +56,7 @@ public:
         CHECK(found == dead_);
     }
 
-    std::uint64_t redriven = 0;
+    std::uint64_t redriven = 0, refusals = 0;
 
 private:
     struct Told {
@@ -91,11 +93,24 @@ private:
         const auto tags = some_tags();
         const std::vector<std::string_view> bodies(1 + draw(3), "body");
         const auto sent = apply(Publish{"news", {}, {{}, {tags.begin(), tags.end()}}, bodies});
+        const auto gets = [&](const Told& told) {
+            const auto has = [&](const std::string& tag) { return tags.contains(tag); };
+            return told.tags.empty() || std::ranges::any_of(told.tags, has);
+        };
+        const bool is_full = std::ranges::any_of(subscriptions_, [&](const auto& entry) {
+            return gets(entry.second) &&
+                   std::cmp_greater(entry.second.waiting.size() + bodies.size(),
+                                    options.backlog_messages_max);
+        });
+        REQUIRE((refused(sent) == Reason::queue_full) == is_full);
+        if (is_full) {
+            ++refusals;
+            return;
+        }
         bool matches = false;
         const auto first = sent ? std::get<Sent>(*sent).first.value : 0;
         for (auto& [name, told] : subscriptions_) {
-            const auto has = [&](const std::string& tag) { return tags.contains(tag); };
-            if (!told.tags.empty() && std::ranges::none_of(told.tags, has)) continue;
+            if (!gets(told)) continue;
             matches = true;
             const auto queue = queues_.find(told.to);
             auto& where =
@@ -114,6 +129,7 @@ private:
         command.name = name;
         command.to = {to.empty() ? Protocol::pull : Protocol::queue, to, {}};
         command.tags = {tags.begin(), tags.end()};
+        command.attributes.max_messages = no_backlog_limit;
         const auto max_receives = static_cast<std::uint32_t>(to.empty() ? draw(4) : 0);
         if (max_receives > 0) {
             command.to = {Protocol::http, "http://web/", {}};
@@ -257,7 +273,7 @@ private:
 
 TEST_SUITE("unit/broker") {
     TEST_CASE("random publishes reach whom they match, in order, once, or become dead letters") {
-        std::uint64_t redriven = 0;
+        std::uint64_t redriven = 0, refusals = 0;
         for (std::uint64_t seed = 1; seed <= 20; ++seed) {
             CAPTURE(seed);
             News news(seed);
@@ -267,8 +283,10 @@ TEST_SUITE("unit/broker") {
                 if (at % 10 == 0) news.compare();
             }
             redriven += news.redriven;
+            refusals += news.refusals;
         }
         CHECK(redriven > 100);
+        CHECK(refusals > 100);
     }
 }
 

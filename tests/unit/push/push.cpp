@@ -18,19 +18,20 @@ TEST_SUITE("unit/push") {
         CHECK(world.figures.taken == 3);
     }
 
-    SCENARIO("an endpoint that never answers well is tried 177 times within a day") {
+    SCENARIO("an endpoint that never answers well is tried until the retention ends") {
         World world;
         world.endpoint = [](const push::Letter& letter) {
             return letter.request.body == "bad" ? status(500) : taken;
         };
         world.subscribe();
         world.publish("bad");
-        world.publish("good");
         world.live(999ms);
         CHECK(world.show().failure == "answered with HTTP status 500");
         CHECK(world.show().failed == 1);
         CHECK(world.show().next_attempt == world.began + 1s);
-        world.live(24h);
+        world.live(1h);
+        world.publish("good");
+        world.live(25h);
         REQUIRE(world.attempts.size() == 178);
         milliseconds expected{0};
         for (int attempt = 0; attempt < 177; ++attempt) {
@@ -42,7 +43,25 @@ TEST_SUITE("unit/push") {
         CHECK(world.pushed().back() == "good");  // not before
         CHECK(world.show().dropped == 1);
         CHECK(world.show().failure.empty());
-        CHECK(world.figures.given_up == 1);
+        CHECK(world.figures.given_up == 0);
+    }
+
+    SCENARIO("a subscription that keeps messages forever outlasts an outage of a week") {
+        World world;
+        bool is_down = true;
+        world.endpoint = [&](const auto&) { return is_down ? status(503) : taken; };
+        broker::Subscribe command;
+        command.to = {Protocol::http, "http://example.com/hook", {}};
+        command.attributes.retention = broker::forever;
+        world.subscribe(std::move(command));
+        world.publish("kept");
+        world.live(168h);
+        REQUIRE(world.attempts.size() > 1'000);
+        CHECK(world.attempts[1'000].at - world.attempts[999].at == 512s);
+        is_down = false;
+        world.live(168h + 512s);
+        CHECK(world.show().delivered == 1);
+        CHECK(world.show().dropped == 0);
     }
 
     SCENARIO("the other strategy tries three more times, 10 to 20 seconds apart") {

@@ -122,13 +122,16 @@ TEST_SUITE("unit/push") {
         CHECK(stream.far.kept == published);
     }
 
-    SCENARIO("what the other queue would refuse again is given up, and only that") {
+    SCENARIO("what the other queue rejects waits until that queue takes it") {
         Stream stream;
         const std::string large(2'000, 'x');
         for (const auto& body : {std::string("1"), large, std::string("2")}) stream.publish(body);
         stream.live(1h);
-        CHECK(stream.far.kept == Bodies{"1", "2"});
-        CHECK(stream.show().dropped == 1);
+        CHECK(stream.far.kept == Bodies{"1"});
+        REQUIRE(stream.far.set({.max_message_bytes = 4'096}));
+        stream.live(1h + 10s);
+        CHECK(stream.far.kept == Bodies{"1", large, "2"});
+        CHECK(stream.show().dropped == 0);
     }
 
     SCENARIO("what is too much at once goes one by one, and is never given up") {
