@@ -101,7 +101,16 @@ TEST_SUITE("unit/cluster") {
 
     SCENARIO("a question keeps its number when an earlier one is deleted") {
         CHECK(broker::AnyQuestion(broker::ListTickets{}).index() == 29);
-        CHECK(broker::AnyQuestion(broker::PeekDeclared{}).index() == 33);
+        CHECK(broker::AnyQuestion(broker::DescribeFlow{}).index() == 31);
+        CHECK(broker::AnyQuestion(broker::RetiredQuestion<33>{}).index() == 33);
+    }
+
+    SCENARIO("a deleted question of an older node is understood, whatever its fields") {
+        const broker::Query query{{2}, broker::RetiredQuestion<32>{}};
+        const auto bytes = encode(Call{query}, 0ms) + "\1q\7command";
+        const auto read = decode_call(bytes);
+        REQUIRE(read);
+        CHECK(std::get<broker::Query>(read->call.what).question.index() == 32);
     }
 
     // The file has random answers, as the release that introduced the version encoded them.
@@ -110,12 +119,15 @@ TEST_SUITE("unit/cluster") {
         std::set<std::size_t> kinds;
         for (std::string line; file >> line;) {
             CAPTURE(line);
-            const auto answer = decode_answer(base64_decode(line).value());
+            const auto bytes = base64_decode(line).value();
+            const auto retired = broker::AnyReply(broker::RetiredReply{}).index();
+            if (bytes.at(1) == 1 && bytes.at(2) == static_cast<char>(retired)) continue;
+            const auto answer = decode_answer(bytes);
             REQUIRE(answer);
             CHECK(base64_encode(encode(*answer, oldest_answers)) == line);
             if (answer->outcome) kinds.insert(answer->outcome->index());
         }
-        CHECK(kinds.size() == 44);
+        CHECK(kinds.size() == 43);
     }
 
     SCENARIO("an answer that this program cannot understand harms nobody") {

@@ -95,7 +95,14 @@ void constrain(broker::KeyChanged& changed) {
 void constrain(broker::KeyList& list) {
     for (auto& view : list.keys) view.unknown_rights.clear();
 }
-void constrain(broker::Query& query) { query.key = {}; }  // the leader sets it
+void constrain(broker::Query& query) {
+    query.key = {};  // the leader sets it
+    using broker::RetiredQuestion;
+    if (holds<RetiredQuestion<30>, RetiredQuestion<32>, RetiredQuestion<33>>(query.question)) {
+        query.asked.clear();  // All that follows such a question is skipped.
+        query.is_follow_up = false;
+    }
+}
 void constrain(broker::Command& command) {
     std::visit([](auto& action) { constrain(action); }, command.action);
 }
