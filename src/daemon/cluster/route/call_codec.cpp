@@ -135,6 +135,10 @@ auto members(is<broker::TrackEvent> auto& r) {
 }
 auto members(is<broker::TrackLine> auto& r) { return std::tie(r.index, r.number, r.event); }
 
+// broker/tenant_fields.h lists the members of a stored struct in up to three parts. Nodes also
+// send the usage of a shard.
+auto ledger_members(is<broker::ShardState> auto& r) { return std::tie(r.usage); }
+
 /// Writes or reads the listed fields of one struct (api/fields.h), in the order of their positions.
 template <class Codec, class Pointer>
 class ListedFields {
@@ -251,10 +255,6 @@ public:
         put_members(delivery);
         if (delivery.report) put(delivery.report->job);
     }
-    void put(const broker::ShardState& state) {
-        put_members(state);
-        put(state.usage);
-    }
     void put(const broker::Query& query) {
         put_members(query);
         if (query.asked.empty() && !query.is_follow_up) return;
@@ -290,7 +290,11 @@ private:
     void put_members(const HasFieldList auto& all) {
         ListedFields<Writer, const void*>::transfer(*this, version_, all);
     }
-    void put_members(const auto& all) { put_each(members(all)); }
+    void put_members(const auto& all) {
+        put_each(members(all));
+        if constexpr (requires { ledger_members(all); }) put_each(ledger_members(all));
+        if constexpr (requires { successor_members(all); }) put_each(successor_members(all));
+    }
     void put_each(const auto& tied) {
         std::apply([&](const auto&... each) { (put(each), ...); }, tied);
     }
@@ -369,10 +373,6 @@ public:
         get_members(delivery);
         if (delivery.report) get(delivery.report->job);
     }
-    void get(broker::ShardState& state) {
-        get_members(state);
-        get(state.usage);
-    }
     void get(broker::Query& query) {
         get_members(query);
         if (in_.left() == 0) return;
@@ -418,7 +418,11 @@ private:
     void get_members(HasFieldList auto& all) {
         ListedFields<Reader, void*>::transfer(*this, version_, all);
     }
-    void get_members(auto& all) { get_each(members(all)); }
+    void get_members(auto& all) {
+        get_each(members(all));
+        if constexpr (requires { ledger_members(all); }) get_each(ledger_members(all));
+        if constexpr (requires { successor_members(all); }) get_each(successor_members(all));
+    }
     void get_each(const auto& tied) {
         std::apply([&](auto&... each) { (get(each), ...); }, tied);
     }
