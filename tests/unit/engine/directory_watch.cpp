@@ -15,8 +15,8 @@ broker::NodeEntry row(std::uint64_t number, const std::string& address) {
 }
 
 /// A lone node that has told who it is.
-struct Founder : World {
-    Founder() {
+struct LoneNode : World {
+    LoneNode() {
         group.handle(SetSelf{row(1, "a")});
         settle();
     }
@@ -42,7 +42,7 @@ raft::NodeId raft_id(const broker::NodeEntry& entry) { return raft::NodeId{entry
 
 TEST_SUITE("unit/engine") {
     SCENARIO("the directory is given at first and when it changed") {
-        Founder world;
+        LoneNode world;
         DirectoryWatch watch({});
         const auto first = watch.news(world.state);
         REQUIRE(first);
@@ -60,7 +60,7 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("who moved is found where it says, until the directory has a row of it") {
-        Founder world;
+        LoneNode world;
         world.add_second();
         DirectoryWatch watch({});
         (void)watch.news(world.state);
@@ -88,7 +88,7 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("who starts with an old state learns where others are now") {
-        Founder world;
+        LoneNode world;
         DirectoryWatch watch(row(2, "b"));
         (void)watch.news(world.state);
         auto later = world.state.nodes();
@@ -113,7 +113,7 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("a new address that others know, too, still counts when the state has the old one") {
-        Founder elsewhere, world;
+        LoneNode elsewhere, world;
         elsewhere.add_second();
         auto nodes = elsewhere.state.nodes();
         DirectoryWatch watch(row(1, "a"));
@@ -129,7 +129,7 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("a row that is wrong is told again and again, until it is right") {
-        Founder world;
+        LoneNode world;
         DirectoryWatch watch(row(1, "moved"));
         const auto now = world.clock.ticks;
         CHECK(watch.correction(world.state, now) == row(1, "moved"));
@@ -144,7 +144,7 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("a leader writes the row of a member that asks for it, and of no other") {
-        Founder world;
+        LoneNode world;
         world.add_second();
         const auto moved = row(2, "moved");
         REQUIRE(world.ask(raft_id(moved), OwnRow{moved}));
