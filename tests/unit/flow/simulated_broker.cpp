@@ -46,7 +46,6 @@ std::string done(Json fields = Json::object()) {
 
 Json with_outcome(Json fields, const broker::LeaseOutcome& lease) {
     fields.update({{"outcome", lease.outcome},
-                   {"allGroupsBlocked", queue.is_blocked.value_or(false)},
                    {"retryDelaySeconds", lease.delay},
                    {"deadLetterQueueName", lease.dead_letters},
                    {"leaseEndedBy", lease.ended_by}});
