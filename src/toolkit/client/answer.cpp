@@ -407,7 +407,7 @@ private:
         } else if constexpr (requires { value.count(); }) {
             value = T{integer(from)};
         } else if (expect(from.IsObject(), " is not an object")) {
-            JsonReader nested(from, status_, context & Shown::topics);
+            JsonReader nested(from, status_, (context & Shown::topics) | (shown_ & Shown::brief));
             fields(nested, value);
         }
     }
