@@ -89,7 +89,7 @@ def test_no_link_is_dead_the_indexes_list_every_page_and_backticks_pair_up():
     assert not problems, problems
 
 
-def test_every_man_page_that_was_released_or_is_named_anywhere_is_installed_and_renders(tmp_path):
+def test_every_man_page_that_is_named_anywhere_is_installed_and_renders(tmp_path):
     need_tools("go-md2man", "groff")
     problems = "\n".join(page_problems(tmp_path))
     assert not problems, problems
