@@ -108,7 +108,8 @@ inline constexpr ForeignWord foreign_options[]{
     {"f|i|file|input|from", "", "it reads standard input: cmq import QUEUE < FILE", "import"},
     {"topic|exchange|subject", "", "for a topic, use cmq publish", "send"},
     {"queue", "", "for a queue, use cmq send", "publish"},
-    {"e|x|cmd|command|run|handler", "", "a program to run goes after --", "receive"},
+    {"e|x|exec|cmd|command|run|handler", "", "a program to run goes after --", "receive"},
+    {"f|follow", "", "it always follows", "tail"},
     {"since|from", "--to", "", "rewind"},
 
     {"q|queue|routing-key|stream|source|from|to|name", "QUEUE"},
