@@ -36,6 +36,8 @@ LOSSY_FORMAT = 10  # that of e75e2e40, see `repaired`
 
 # These keys differ between two runs of one release.
 VOLATILE = {"requestId", "delay", "failure", "failedAttempts", "nextAttemptTime", "lastUseTimeMs", "unchangedSeconds"}
+# These keys of commands had other names up to 0.6.0.
+RENAMED = {"active": "ready", "inactive": "in_flight", "rewindable": "deleted", "visible": "next_visible"}
 
 
 def seconds_of(value):
@@ -64,7 +66,8 @@ def differences(old, new, path, slack):
     """Yields what `new` lacks or has otherwise. It may have more keys."""
     if isinstance(old, dict) and isinstance(new, dict):
         for key in old.keys() - VOLATILE:
-            yield from differences(old[key], new.get(key, "<missing>"), f"{path}: {key}", slack)
+            value = new.get(key, new.get(RENAMED.get(key), "<missing>"))
+            yield from differences(old[key], value, f"{path}: {key}", slack)
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for at, (one, other) in enumerate(zip(old, new)):
             yield from differences(one, other, f"{path}[{at}]", slack)
