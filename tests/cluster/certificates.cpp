@@ -137,6 +137,14 @@ struct AgingCluster : Command {
     std::vector<std::unique_ptr<Process>> running;
 };
 
+/// The doctor may have other findings, such as a low limit of open files on this machine.
+void check_no_certificate_ends(AgingCluster& cluster) {
+    const auto report = cluster.cmq({"doctor", "-o", "json"});
+    CHECK((report.status == 0 || report.status == 1));
+    CHECK(has(report.out, "\"findings\":"));
+    CHECK_FALSE(has(report.out, "certificate-ends"));
+}
+
 }  // namespace
 
 TEST_SUITE("cluster") {
@@ -156,7 +164,7 @@ TEST_SUITE("cluster") {
         cluster.running.pop_back();  // new connections verify the certificates of the other nodes
         cluster.start("2");
         cluster.check_serves();
-        CHECK_FALSE(has(good(cluster.cmq({"doctor", "-o", "json"})).out, "certificate-ends"));
+        check_no_certificate_ends(cluster);
 
         cluster.clock.move(days{0});  // as if the clocks had been wrong
         cluster.check_serves();
@@ -179,7 +187,7 @@ TEST_SUITE("cluster") {
         cluster.trust(extended + cluster.eventually({"cluster", "rotate", "start"}));
         cluster.trust(cluster.eventually({"cluster", "rotate", "finish"}));
         cluster.check_serves();
-        CHECK_FALSE(has(good(cluster.cmq({"doctor", "-o", "json"})).out, "certificate-ends"));
+        check_no_certificate_ends(cluster);
     }
 
     SCENARIO("the metric of the listener's certificate covers its CA") {
