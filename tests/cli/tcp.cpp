@@ -48,7 +48,8 @@ public:
             const bool greets = packet.command == tcp::command::authenticate;
             if (!greets && !json) return answer.cut();
             cmq::net::Response response;
-            response.body = greets ? tcp::encode_done(packet) : tcp::encode_answer(packet, *json);
+            response.body = greets ? tcp::encode_done(packet)
+                                   : tcp::encode_answer(packet, *json, cmq::broker::latest_format);
             response.known = true;
             answer.send(std::move(response));
         };
@@ -134,6 +135,13 @@ TEST_SUITE("cli") {
         const auto all = tcp.cmq({"receive", "q", "--drain"});
         CHECK(all.status == 0);
         CHECK(all.out == lines(1000));
+    }
+
+    TEST_CASE("over TCP a command learns the format in force") {
+        const TcpBroker tcp;
+        REQUIRE(tcp.cmq({"topic", "create", "events"}).status == 0);
+        CHECK(tcp.cmq({"subscribe", "events", "all", "--max-messages", "none"}).status == 0);
+        CHECK(tcp.cmq({"queue", "set", "q", "--retention", "1h"}).status == 0);
     }
 
     TEST_CASE("streams of messages move from HTTPS to TCP with TLS, never to the plain port") {

@@ -174,6 +174,7 @@ std::optional<Reply> read_reply(std::string_view bytes) {
         }
         if (each.number == field::command) reply.command = static_cast<std::int32_t>(each.value);
         if (each.number == field::result) reply.result = static_cast<std::int32_t>(each.value);
+        if (each.number == field::format) reply.format = each.value;
     });
     if (!is_whole || !has_number || is_question) return std::nullopt;
     return reply;

@@ -30,7 +30,7 @@ inline constexpr std::int32_t action = 2000;
 namespace field {
 inline constexpr std::uint32_t number = 1, command = 2, result = 3, error = 4, received = 26,
                                all_received = 27, not_deleted = 28, ids = 29, introduction = 199,
-                               ended = 222, check_back = 223, action = 250;
+                               ended = 222, check_back = 223, action = 250, format = 251;
 }  // namespace field
 
 struct Packet {
@@ -82,6 +82,7 @@ struct Reply {
     std::int64_t number = 0;
     std::int32_t command = 0, result = 0;
     std::string_view error{}, json{};
+    std::uint64_t format = 0;  // in force, in the reply to command::action; 0: not stated
 };
 /// Parses a reply. Returns nothing if it is malformed, or is really a request from the broker.
 std::optional<Reply> read_reply(std::string_view bytes);

@@ -329,8 +329,12 @@ std::string check_back(std::string_view queue, broker::MessageId id) {
 
 std::string encode_done(const Packet& asked) { return reply_to(asked, 0).take(); }
 
-std::string encode_answer(const Packet& asked, std::string_view answer) {
-    return reply_to(asked, 0, answer.size()).bytes(field::action, answer).take();
+std::string encode_answer(const Packet& asked, std::string_view answer,
+                          broker::FormatVersion format) {
+    return reply_to(asked, 0, answer.size())
+        .number(field::format, format.value)
+        .bytes(field::action, answer)
+        .take();
 }
 
 }  // namespace cmq::protocol::tcp

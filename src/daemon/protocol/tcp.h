@@ -26,8 +26,9 @@ struct EncodedReply {
 EncodedReply encode(const Packet& asked, const broker::Answer& answer);
 std::string encode_error(const Packet& asked, const WireError& error);
 std::string encode_error(const Packet& asked, int result, std::string_view message);
-std::string encode_done(const Packet& asked);                           // success, without a result
-std::string encode_answer(const Packet& asked, std::string_view json);  // to command::action
+std::string encode_done(const Packet& asked);  // success, without a result
+/// Encodes the reply to command::action, which states the format in force.
+std::string encode_answer(const Packet& asked, std::string_view json, broker::FormatVersion format);
 
 /// Asks a producer what became of a message that it sent in a transaction.
 std::string check_back(std::string_view queue, broker::MessageId id);

@@ -240,7 +240,8 @@ public:
         answer_.send_made(
             [self = self(), this, make = std::move(make)] {
                 auto response = make();
-                response.body = protocol::tcp::encode_answer(packet_, response.body);
+                response.body =
+                    protocol::tcp::encode_answer(packet_, response.body, service.router.format());
                 return response;
             },
             std::move(written));

@@ -195,9 +195,8 @@ public:
     Result<Watched> watch(std::string_view queue, const WatchOptions& options);
     Status unwatch(std::string_view queue, const std::string& cursor);
 
-    /// Returns the format in force, as the latest answer over HTTP states it; one that states none
-    /// means format 19. Sends a request, which any key may make, only if no answer has told it yet.
-    /// errors  invalid: no endpoint speaks HTTP.
+    /// Returns the format in force, as the latest answer states it; one that states none means
+    /// format 19. Sends a request, which any key may make, only if no answer has told it yet.
     Result<broker::FormatVersion> format();
     /// Checks that `needed` is in force. Call it before any change that needs it, as a broker
     /// ignores the parameters that it does not know.

@@ -53,7 +53,7 @@ public:
         int status = 0;
         std::string body;
         std::optional<Stamp> date{};                    // by the server's clock
-        std::optional<broker::FormatVersion> format{};  // from the header X-Cmq-Format
+        std::optional<broker::FormatVersion> format{};  // in force, if the answer states it
     };
     /// How long a request may take.
     struct Limit {

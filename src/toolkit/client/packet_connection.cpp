@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "client/requests.h"
+#include "wire/packets.h"
 
 namespace cmq::client {
 
@@ -87,8 +88,11 @@ Result<Connection::Answer> PacketConnection::answer_in(Exchange& exchange) const
     if (!answer && answer.error().code == Code::unknown_outcome)
         return fail(Code::unknown_outcome, answer.error().message + "; it may have been done");
     auto response = CMQ_TRY(std::move(answer));
+    std::optional<broker::FormatVersion> format;
+    if (const auto reply = protocol::tcp::read_reply(response.body); reply && reply->format != 0)
+        format = broker::FormatVersion{reply->format};
     auto text = CMQ_TRY(text_in(std::move(response), endpoint_));
-    return Connection::Answer{200, std::move(text), {}};
+    return Connection::Answer{200, std::move(text), {}, format};
 }
 
 bool PacketConnection::is_connecting() {

@@ -123,7 +123,6 @@ private:
         bool settles = false;   // a received message: `cancel` does not end the search for a leader
         bool receives = false;  // messages in a lost answer are hidden from the next attempt
         const Call* sent = nullptr;  // if it stores messages
-        bool needs_http = false;
     };
     /// What the attempts at one question have found.
     struct Search {
@@ -396,9 +395,8 @@ Result<std::string> NetworkSession::ask_current(const Question& question, Search
             continue;
         if (answer->date) ahead_ = ahead_of(*answer->date, clock_.wall());
         if (error && may_pass(*error)) return tl::unexpected(*error);
-        // A refusal without the header may come from a part of the broker that never states it.
-        if (answer->format || (!error && speaks_http(connections_[current_])))
-            format_ = answer->format.value_or(broker::format_19);
+        // A refusal without a format may come from a part of the broker that never states it.
+        if (answer->format || !error) format_ = answer->format.value_or(broker::format_19);
         return std::move(answer->body);
     }
 }
@@ -406,8 +404,6 @@ Result<std::string> NetworkSession::ask_current(const Question& question, Search
 /// One round: the endpoint that worked last, then the others if they may do better.
 Result<std::string> NetworkSession::ask_each(const Question& question, Search& search) {
     search = {std::move(search.lost), round()};
-    if (question.needs_http)
-        std::erase_if(search.untried, [this](auto at) { return !speaks_http(connections_[at]); });
     std::optional<Error> best;
     while (!search.untried.empty() && !is_over(question.end)) {
         current_ = search.untried.front();
@@ -663,13 +659,8 @@ Status NetworkSession::ready() {
 /// The request waits for a leader, as a node that is starting does not know the format yet.
 Result<broker::FormatVersion> NetworkSession::format() {
     if (format_) return *format_;
-    if (std::ranges::none_of(connections_, speaks_http))
-        return fail(Code::invalid,
-                    "only answers over HTTP state the broker's format, which this needs; add the "
-                    "broker's https:// endpoint, after a comma");
     const auth::Parameters parameters{{"skipFaults", "true"}};
-    Question question{"GetNamespace", parameters, Repeat::elsewhere, options_.deadline};
-    question.needs_http = true;
+    const Question question{"GetNamespace", parameters, Repeat::elsewhere, options_.deadline};
     const auto answer = CMQ_TRY(answer_to(question));
     if (!format_) CMQ_TRY(decode_done(answer));
     return format_.value_or(broker::format_19);

@@ -362,7 +362,6 @@ TEST_SUITE("unit/client") {
     TEST_CASE("before the first answer, the format costs one request") {
         FakeBroker fake;
         auto expected = broker::format_20;
-        auto endpoints = fake.url();
         fake.on("GetNamespace", [](const auto&) { return done; });
         SUBCASE("without the header") { expected = broker::format_19; }
         SUBCASE("with the header") { fake.set_header("X-Cmq-Format", "20"); }
@@ -370,11 +369,7 @@ TEST_SUITE("unit/client") {
             fake.set_header("X-Cmq-Format", "20");
             fake.on("GetNamespace", [](const auto&) { return forbidden; });
         }
-        SUBCASE("an endpoint for TCP is passed over") {
-            fake.set_header("X-Cmq-Format", "20");
-            endpoints = "tcp://127.0.0.1:" + std::to_string(fake.port()) + ',' + fake.url();
-        }
-        auto client = connect(endpoints);
+        auto client = connect(fake.url());
         CHECK(client.format() == expected);
         CHECK(client.require_format(expected, "--option"));
         CHECK(fake.requests().size() == 1);
@@ -386,9 +381,6 @@ TEST_SUITE("unit/client") {
         const auto refused = connect(fake.url()).require_format(broker::format_20, "--new");
         REQUIRE_FALSE(refused);
         CHECK(refused.error().code == Code::forbidden);
-        const auto over_tcp = connect("tcp://127.0.0.1:" + std::to_string(fake.port())).format();
-        REQUIRE_FALSE(over_tcp);
-        CHECK(over_tcp.error().code == Code::invalid);
     }
 
     TEST_CASE("all queues are read, page by page") {
