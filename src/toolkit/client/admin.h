@@ -17,11 +17,6 @@
 namespace cmq::client {
 
 class Session;
-struct SubscribeOptions;
-
-/// Queues that a preview takes as created or changed. Each item is from `declaration_of`.
-using DeclaredQueues = std::span<const std::string>;
-std::string declaration_of(std::string_view queue, const broker::AttributeChanges& changes);
 
 /// Every call may also return the errors that all calls of Client share.
 class Admin {
@@ -67,17 +62,6 @@ public:
     Result<broker::Activity> activity();  // of all namespaces and shards, at one moment
     Result<broker::FlowList> flow();
 
-    // These return what the change or deletion of a queue, subscription or topic would lose.
-    Result<broker::LossPeeked> peek_change(std::string_view queue,
-                                           const broker::AttributeChanges& changes,
-                                           DeclaredQueues declared);
-    Result<broker::LossPeeked> peek_change(std::string_view topic, std::string_view name,
-                                           const SubscribeOptions& options,
-                                           DeclaredQueues declared);
-    Result<broker::LossPeeked> peek_topic_change(std::string_view topic,
-                                                 const broker::AttributeChanges& changes,
-                                                 DeclaredQueues declared);
-    Result<broker::LossPeeked> peek_deletion(std::string_view name);
     /// Returns the earliest possible rewind.
     Result<RewindPeeked> oldest_rewind(std::string_view queue);
     Result<broker::ConsumerList> consumers(std::string_view queue);
@@ -108,10 +92,6 @@ public:
     Status ready();
 
 private:
-    Result<broker::LossPeeked> preview(const char* action,
-                                       std::vector<std::pair<std::string, std::string>> parameters,
-                                       DeclaredQueues declared);
-
     Session& session_;
 };
 

@@ -626,10 +626,6 @@ Result<broker::ConsumerList> decode_consumers(std::string_view answer) {
     return listed_in<broker::ConsumerList>(CMQ_TRY(fields_of(answer)));
 }
 
-Result<broker::LossPeeked> decode_loss(std::string_view answer) {
-    return listed_in<broker::LossPeeked>(CMQ_TRY(fields_of(answer)));
-}
-
 Result<RewindPeeked> decode_rewind_peeked(std::string_view answer) {
     return listed_in<RewindPeeked>(CMQ_TRY(fields_of(answer)));
 }

@@ -23,4 +23,9 @@ void add_texts_and_booleans(auth::Parameters& parameters, const auto& table, con
     for (const auto& row : table.booleans) add_choice(parameters, row.name, changes.*row.change);
 }
 
+inline void add_check(auth::Parameters& parameters, broker::LossCheck check) {
+    if (check == broker::LossCheck::refuse) add_choice(parameters, "refuseLoss", true);
+    if (check == broker::LossCheck::dry_run) add_choice(parameters, "dryRun", true);
+}
+
 }  // namespace cmq::client

@@ -4,7 +4,6 @@
 #include "client/answer.h"
 #include "client/attributes.h"
 #include "client/session.h"
-#include "wire/form.h"
 #include "wire/form_content.h"
 
 namespace cmq::client {
@@ -23,15 +22,6 @@ auth::Parameters with_attributes(std::string_view queue, const broker::Attribute
     if (changes.dead_letters || changes.max_age || changes.retention ||
         broker::exceeds_cmq_ranges(changes))
         add_choice(parameters, "anyRange", true);
-    return parameters;
-}
-
-/// Unlike SetQueueAttributes, PeekChange takes the removal of the dead-letter queue, too.
-auth::Parameters with_previewed(std::string_view queue, broker::AttributeChanges changes) {
-    if (changes.dead_letters != "") return with_attributes(queue, changes);
-    changes.dead_letters.reset();
-    auto parameters = with_attributes(queue, changes);
-    add_choice(parameters, "deadLetterQueueNameCleared", true);
     return parameters;
 }
 
@@ -91,36 +81,22 @@ Result<std::string> Client::create_queue(std::string_view queue,
     return decode_queue_id(answer);
 }
 
-Status Client::set_queue(std::string_view queue, const broker::AttributeChanges& changes) {
-    if (changes.dead_letters == "") {  // the API treats an empty value as absent
+Status Client::set_queue(std::string_view queue, const broker::AttributeChanges& changes,
+                         broker::LossCheck check) {
+    auto others = changes;
+    const bool unbinds = changes.dead_letters == "";  // the API treats an empty value as absent
+    if (unbinds) others.dead_letters.reset();
+    auto parameters = with_attributes(queue, others);
+    if (unbinds && check != broker::LossCheck::none) {
+        add_choice(parameters, "deadLetterQueueNameCleared", true);
+    } else if (unbinds) {  // Format 19 has only this way.
         const auto unbound = CMQ_TRY(session_->call("UnbindDeadLetter", of_queue(queue)));
         CMQ_TRY(decode_done(unbound));
-        auto others = changes;
-        others.dead_letters.reset();
-        const bool has_more =
-            others.query_interval || others.max_queries || names_any(broker::queue_table, others);
-        return has_more ? set_queue(queue, others) : Status{};
+        if (parameters == of_queue(queue)) return {};
     }
-    const auto answer =
-        CMQ_TRY(session_->call("SetQueueAttributes", with_attributes(queue, changes)));
-    return decode_done(answer);
-}
-
-std::string declaration_of(std::string_view queue, const broker::AttributeChanges& changes) {
-    return protocol::to_form(with_previewed(queue, changes));
-}
-
-Result<broker::LossPeeked> Admin::preview(const char* action, auth::Parameters parameters,
-                                          DeclaredQueues declared) {
-    parameters.emplace_back("change", action);
-    add_list(parameters, "declaredQueue", declared);
-    return decode_loss(CMQ_TRY(session_.preview("PeekChange", parameters)));
-}
-
-Result<broker::LossPeeked> Admin::peek_change(std::string_view queue,
-                                              const broker::AttributeChanges& changes,
-                                              DeclaredQueues declared) {
-    return preview("SetQueueAttributes", with_previewed(queue, changes), declared);
+    add_check(parameters, check);
+    const auto repeat = check == broker::LossCheck::dry_run ? Repeat::elsewhere : Repeat::never;
+    return decode_done(CMQ_TRY(session_->call("SetQueueAttributes", parameters, repeat)));
 }
 
 Status Client::delete_queue(std::string_view queue) {

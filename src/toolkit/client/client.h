@@ -95,7 +95,10 @@ public:
 
     /// Returns the queue's id. errors  exists; invalid: an attribute is out of range.
     Result<std::string> create_queue(std::string_view queue, const broker::AttributeChanges& with);
-    Status set_queue(std::string_view queue, const broker::AttributeChanges& changes);
+    /// Any `check` needs format 20, as an older broker ignores it and makes the change.
+    /// errors  exists: Reason::would_drop.
+    Status set_queue(std::string_view queue, const broker::AttributeChanges& changes,
+                     broker::LossCheck check = broker::LossCheck::none);
     Status delete_queue(std::string_view queue);
     Status purge_queue(std::string_view queue);  // every message, rewindable ones too
     Status rewind_queue(std::string_view queue, Stamp to);

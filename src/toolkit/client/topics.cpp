@@ -54,15 +54,6 @@ auth::Parameters of_subscription(std::string_view topic, std::string_view name,
     return parameters;
 }
 
-auth::Parameters of_update(std::string_view topic, std::string_view name,
-                           const SubscribeOptions& options) {
-    auto parameters = of_subscription(topic, name, options);
-    if (!options.to.empty() || options.removes_target) add_target(parameters, options.to);
-    if (const auto& kept = options.keep_old_secret)
-        parameters.emplace_back("keepOldSecretSeconds", std::to_string(kept->count()));
-    return parameters;
-}
-
 void add_topic_attributes(auth::Parameters& parameters, const broker::AttributeChanges& changes) {
     add_numbers(parameters, broker::topic_table, changes);
     add_texts_and_booleans(parameters, broker::topic_table, changes);
@@ -122,31 +113,15 @@ Status Topics::subscribe(std::string_view topic, std::string_view name,
 }
 
 Status Topics::set_subscription(std::string_view topic, std::string_view name,
-                                const SubscribeOptions& options) {
-    const auto parameters = of_update(topic, name, options);
+                                const SubscribeOptions& options, broker::LossCheck check) {
+    auto parameters = of_subscription(topic, name, options);
+    if (!options.to.empty() || options.removes_target) add_target(parameters, options.to);
+    if (const auto& kept = options.keep_old_secret)
+        parameters.emplace_back("keepOldSecretSeconds", std::to_string(kept->count()));
+    add_check(parameters, check);
     const auto answer =
         CMQ_TRY(session_.call("SetSubscriptionAttributes", parameters, Repeat::once));
     return decode_done(answer);
-}
-
-Result<broker::LossPeeked> Admin::peek_change(std::string_view topic, std::string_view name,
-                                              const SubscribeOptions& options,
-                                              DeclaredQueues declared) {
-    return preview("SetSubscriptionAttributes", of_update(topic, name, options), declared);
-}
-
-Result<broker::LossPeeked> Admin::peek_topic_change(std::string_view topic,
-                                                    const broker::AttributeChanges& changes,
-                                                    DeclaredQueues declared) {
-    auto parameters = of_topic(topic);
-    add_topic_attributes(parameters, changes);
-    return preview("SetTopicAttributes", std::move(parameters), declared);
-}
-
-Result<broker::LossPeeked> Admin::peek_deletion(std::string_view name) {
-    if (const auto named = broker::subscription_in(name))
-        return preview("Unsubscribe", of_subscription(named->topic, named->name), {});
-    return preview("DeleteQueue", of_queue(name), {});
 }
 
 Status Topics::clear_tags(std::string_view topic, std::string_view name) {

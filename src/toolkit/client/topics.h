@@ -53,8 +53,10 @@ public:
     Status subscribe(std::string_view topic, std::string_view name,
                      const SubscribeOptions& options);
     /// Lists that are not empty replace the present ones. Renews the lifetime, if it has one.
+    /// `check` is as for Client::set_queue.
     Status set_subscription(std::string_view topic, std::string_view name,
-                            const SubscribeOptions& options);
+                            const SubscribeOptions& options,
+                            broker::LossCheck check = broker::LossCheck::none);
     Status clear_tags(std::string_view topic, std::string_view name);  // it gets all messages again
     /// The broker pushes a test message. errors  invalid: the subscription is not pushed.
     Result<SubscriptionTest> test_subscription(std::string_view topic, std::string_view name);
