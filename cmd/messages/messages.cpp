@@ -535,13 +535,14 @@ struct TransactionList final : Command {
             "Lists messages that were sent in a transaction, by cmq send --transaction or by a TCP "
             "producer, and have been neither committed nor rolled back. The broker can query only "
             "TCP producers for the outcome. While the queue has no such producer, a pending "
-            "message is dropped after 15 days, regardless of the queue's retention, and is not "
-            "dead-lettered.");
+            "message lasts for the queue's retention, but at least 15 days. It is then dropped, "
+            "and not dead-lettered.");
         arguments.about(
             "Starting at the time in the NEXT QUERY column, the broker queries a connected "
             "producer that uses a TCP SDK, even about messages sent by other producers. After the "
             "last unanswered query the message is dropped, or dead-lettered if the queue has a "
-            "dead-letter queue. See cmq-api(7).");
+            "dead-letter queue. In a queue that keeps messages forever and has none, queries go on "
+            "unless --max-queries was given. See cmq-api(7).");
         arguments.queue(queue);
         arguments.option("--count", count, "maximum number of messages to list",
                          count_within(broker::peek));

@@ -530,12 +530,15 @@ struct Subscribe : Taking {
         auto client = CMQ_TRY(client::Client::open(connection));
         if (name) {
             options = CMQ_TRY(suited(client, topic, std::move(options)));
-            const auto subscribed = cmd::subscribe(client, topic, *name, options);
+            const auto all = CMQ_TRY(with_subscription_defaults(client, options));
+            const auto subscribed = cmd::subscribe(client, topic, *name, all);
             if (!subscribed && subscribed.error().code == Code::exists)
                 if (const auto present = client.topics().subscription(topic, *name))
                     return compare(context, client, *present, options);
             if (!subscribed) return subscribed;
             context.out << "subscribed " << topic << '.' << *name << '\n';
+            if (const auto note = note_on_backlog_limits(topic, *name, all); !note.empty())
+                context.err << "cmq: warning: " << note << context.namespace_option() << '\n';
             if (options.to.empty()) warn_of_unfed_queue(context, client, *name);
             return {};
         }

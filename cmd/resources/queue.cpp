@@ -9,13 +9,13 @@
 #include "base/text.h"
 #include "cli/attributes.h"
 #include "cli/cli.h"
+#include "cli/consent.h"
 #include "cli/errors.h"
 #include "cli/message_printer.h"
 #include "cli/output.h"
 #include "cli/print.h"
 #include "cli/progress.h"
 #include "cmd/commands.h"
-#include "cmd/plan/loss.h"
 #include "cmd/resources/outbox_notice.h"
 #include "expect/condition.h"
 #include "flow/inspect/observing.h"
@@ -72,7 +72,7 @@ struct QueueCreate final : Command {
     }
 
     Status run(Context& context) override {
-        auto given = CMQ_TRY(attributes.changes(broker::retention.usual));
+        auto given = CMQ_TRY(attributes.changes(broker::new_retention));
         if (is_fifo) given.fifo = true;
         if (has_priorities) given.priorities = true;
         if (is_fair) given.fair = true;
@@ -84,9 +84,7 @@ struct QueueCreate final : Command {
         CMQ_TRY(check_transactions(kind, given));
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        auto all = given;
-        if (!all.rewind) all.rewind = new_rewind(given.retention.value_or(broker::retention.usual));
-        const auto id = client.create_queue(queue, all);
+        const auto id = client.create_queue(queue, with_queue_defaults(given));
         if (!id && id.error().code == Code::exists)
             if (const auto present = client.queue(queue))  // none: only the case differs
                 return compare(context, *present, given, form);
@@ -123,14 +121,16 @@ struct QueueSet final : Command {
     QueueSet() : Command("queue set", "Change the attributes of a queue") {}
     std::string queue;
     QueueAttributes attributes;
-    LossCheck loss;
+    Consent consent;
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Only the given attributes change. They also apply to messages already in the queue.");
+            "Only the given attributes change. They also apply to messages already in the queue. "
+            "A change that would drop messages or results asks first; without a terminal it needs "
+            "--yes, or the exit status is 7.");
         arguments.queue(queue);
         attributes.describe(arguments);
-        loss.describe(arguments);
+        consent.describe(arguments);
         arguments.output({Format::plain, Format::json}, keys_of(queue_record(std::string())));
         arguments.connects_to_namespace();
         arguments.example("cmq queue set orders --retention 1d", "keep messages for one day");
@@ -149,8 +149,7 @@ struct QueueSet final : Command {
         if (changes.query_interval || changes.max_queries)
             if (const auto present = client.queue(queue))
                 CMQ_TRY(check_transactions(present->attributes, changes));
-        CMQ_TRY(loss.run(client, queue, changes, context.err));
-        const auto changed = client.set_queue(queue, changes);
+        const auto changed = consent.change(context, client, queue, changes);
         if (!changed) return explained(client, "change", queue, attributes, changed.error());
         print(context.out, "changed " + queue, queue_record(queue), form);
         return {};
@@ -250,7 +249,7 @@ Record queue_record(const client::QueueDetails& queue) {
     add("query_interval", "transaction query interval",
         policy ? Value{std::chrono::seconds{policy->query_interval}} : Value{});
     add("max_queries", "maximum transaction queries",
-        policy ? Value{policy->max_queries} : Value{});
+        policy && policy->max_queries > 0 ? Value{policy->max_queries} : Value{});
     record.fields.push_back({{"created", "created"}, queue.created});
     record.fields.push_back({{"modified", "modified"}, queue.modified});
     add("dropped", "dropped", queue.drops ? Value{broker::total_of(*queue.drops)} : Value{});
@@ -719,10 +718,6 @@ Status QueueEmptying::ask(const Context& context, client::Client& client) const 
     std::string notice;
     if (call == &client::Client::delete_queue) {  // A purge keeps the results.
         if (details.undeleted() > 0) notice = outbox_notice(client, queue);
-        // If the preview fails, the question leaves out what the deletion means for others.
-        const auto verdict = client.admin().peek_deletion(queue).value_or(broker::LossPeeked{});
-        for (const auto& loss : verdict.losses)
-            if (!loss.is_certain) notice += " This may also drop " + loss.text + '.';
         const auto tickets = client::Ticket::list(client, queue);
         if (tickets && !tickets->empty())
             what += " and the results of " + counted(tickets->size(), "ticket");

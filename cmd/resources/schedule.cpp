@@ -21,8 +21,8 @@ struct ScheduleAdd final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "The message is sent exactly once per occurrence, even if the leader changes. "
-            "Occurrences missed while no broker was running are logged and counted, but not sent "
-            "later.");
+            "After an outage, the latest missed occurrence is sent; earlier ones are only logged "
+            "and counted.");
         arguments.required("name", schedule.name,
                            "schedule name: a letter, then up to 63 letters, digits, '-' or '_'");
         arguments.required("body", schedule.body,

@@ -2,11 +2,11 @@
 // Pausing a subscription and pausing a queue are one command.
 #include "api/webhook.h"
 #include "cli/attributes.h"
+#include "cli/consent.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/webhook.h"
 #include "cmd/commands.h"
-#include "cmd/plan/loss.h"
 #include "cmd/resources/outbox_notice.h"
 
 namespace cmq::cmd {
@@ -107,14 +107,15 @@ struct SubscriptionSet final : SubscriptionCommand {
         : SubscriptionCommand("subscription set",
                               "Change a subscription's filter, target or limits") {}
     SubscribeOptions given;
-    LossCheck loss;
+    Consent consent;
     bool wants_all = false;
     std::optional<std::chrono::seconds> keep_old_secret;
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "New filters apply to messages published from now on; a new target and its options "
-            "also apply to messages that are already waiting.");
+            "also apply to messages that are already waiting. A change that would drop messages "
+            "asks first; without a terminal it needs --yes, or the exit status is 7.");
         describe_names(arguments);
         describe_filter(arguments, given.tags, given.bindings);
         arguments.flag("--all-tags", wants_all, "remove the tag filter; same as --tag ''");
@@ -123,7 +124,7 @@ struct SubscriptionSet final : SubscriptionCommand {
                          "also sign a webhook's pushes with its previous secret for this long; 0s "
                          "stops using the previous secret",
                          seconds_within({0, broker::rotation_grace.most, 0}));
-        loss.describe(arguments);
+        consent.describe(arguments);
         describe_result(arguments);
         arguments.example("cmq subscription set news audit --tag sport --tag money",
                           "select messages that have either tag");
@@ -152,18 +153,17 @@ struct SubscriptionSet final : SubscriptionCommand {
         if (keep_old_secret)
             options.secret = CMQ_TRY(
                 explain(client, "change", full_name(), secret_to_send(client, options.secret)));
-        CMQ_TRY(loss.run(client, full_name(), options, context.err));
+        if (const auto done = consent.change(context, client, topic, name, options); !done)
+            return explained(client, "change", full_name(), options, done.error());
         if (wants_all)
             CMQ_TRY(
                 explain(client, "change", full_name(), client.topics().clear_tags(topic, name)));
-        if (const auto done = client.topics().set_subscription(topic, name, options); !done)
-            return explained(client, "change", full_name(), options, done.error());
         print(context.out, "changed " + full_name(), subscription_record(topic, name), form);
         return {};
     }
 
 private:
-    /// Returns the present target if --to is redacted, which a preview would take literally.
+    /// Returns the present target if --to is redacted, which the broker would take literally.
     Result<std::string> url_to_compare(Context& context) const {
         if (!broker::is_redacted_url(given.to)) return std::string();
         auto client = CMQ_TRY(context.connect());
@@ -269,7 +269,6 @@ struct Pausing final : SubscriptionCommand {
     const bool pauses = path.ends_with("pause"), is_queue = path.starts_with("queue");
     std::string queue;
     std::optional<std::chrono::seconds> length;
-    LossCheck loss;
 
     void describe(Arguments& arguments) override {
         if (is_queue) {
@@ -280,11 +279,10 @@ struct Pausing final : SubscriptionCommand {
         if (pauses) {
             arguments.about(
                 "New messages are still accepted, and consumers can finish the messages in flight. "
-                "A receive waits as on an empty queue. Messages still expire at the end of their "
-                "retention. A new pause replaces the one before.");
+                "A receive waits as on an empty queue. Messages still expire if the retention is "
+                "limited. A new pause replaces the one before.");
             arguments.option("--for", length, "resume after this time",
                              seconds_within({1, broker::year, 0}));
-            loss.describe(arguments);
         }
         arguments.output({Format::plain, Format::json}, keys_of(record()));
         arguments.connects_to_namespace();
@@ -300,7 +298,6 @@ struct Pausing final : SubscriptionCommand {
         }
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        CMQ_TRY(check_loss(client, context.err));
         CMQ_TRY(explain(client, pauses ? "pause" : "resume", queue, change(client)));
         print(context.out,
               (pauses ? "paused " : "resumed ") + queue +
@@ -315,13 +312,6 @@ private:
     Record record() const {
         if (is_queue) return {{{{"queue", "QUEUE"}, queue}}};
         return subscription_record(topic, name);
-    }
-
-    Status check_loss(client::Client& client, std::ostream& err) const {
-        if (!broker::subscription_in(queue))
-            return loss.run(client, queue, broker::AttributeChanges{.pause = seconds()}, err);
-        return loss.run(client, queue, client::SubscribeOptions{.attributes = {.pause = seconds()}},
-                        err);
     }
 
     Status change(client::Client& client) const {

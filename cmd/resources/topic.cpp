@@ -4,7 +4,6 @@
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/plan/loss.h"
 
 namespace cmq::cmd {
 namespace {
@@ -63,6 +62,8 @@ struct TopicCreate final : TopicCommand {
         arguments.flag("--by-routing-key", by_routing_key,
                        "filter by routing key instead of tags; cannot be changed later");
         attributes.describe(arguments);
+        arguments.show_defaults(
+            {{"--max-message-size", config::format_size(broker::new_message_bytes)}});
         describe_result(arguments);
         arguments.example("cmq topic create news",
                           "create a topic whose subscriptions can filter by tag");
@@ -72,7 +73,8 @@ struct TopicCreate final : TopicCommand {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         const auto given = attributes.changes();
-        const auto created = client.topics().create(topic, by_routing_key, given);
+        const auto created =
+            client.topics().create(topic, by_routing_key, with_topic_defaults(given));
         if (!created && created.error().code == Code::exists)
             if (const auto present = client.topics().find(topic))  // none: only the case differs
                 return compare(context, *present, given, form);
@@ -105,16 +107,14 @@ struct TopicSet final : TopicCommand {
         describe_name(arguments);
         attributes.describe(arguments);
         describe_result(arguments);
-        arguments.example("cmq topic set news --max-message-size 1MiB",
-                          "accept bodies of up to 1 MiB");
+        arguments.example("cmq topic set news --max-message-size 64KiB",
+                          "refuse bodies of more than 64 KiB");
     }
 
     Status run(Context& context) override {
         if (!attributes.are_given())
             return fail(Code::invalid, "nothing to change. See: cmq topic set --help");
-        return change(context, "change", "changed", [&](client::Client& client) -> Status {
-            const auto loss = forecast_topic_loss(client, topic, attributes.changes());
-            CMQ_TRY(LossCheck{}.report(topic, loss, context.err));
+        return change(context, "change", "changed", [&](client::Client& client) {
             return client.topics().set(topic, attributes.changes());
         });
     }

@@ -8,6 +8,7 @@
 #include "api/errors.h"
 #include "base/log_output.h"
 #include "base/text.h"
+#include "cli/attributes.h"
 #include "cli/errors.h"
 #include "cmd/commands.h"
 #include "cmd/commit.h"
@@ -335,8 +336,7 @@ struct Serve final : Command, ServeOptions {
         if (!queues.empty()) {
             auto client = CMQ_TRY(client_of(context, served.access).connect());
             for (const auto& queue : queues) {
-                const auto made =
-                    client.create_queue(queue, {.rewind = broker::usual_rewind, .sqs_sizes = true});
+                const auto made = client.create_queue(queue, with_queue_defaults({}));
                 if (!made && made.error().code != Code::exists)
                     return fail_in("could not create the queue \"" + queue + '"', made.error());
             }

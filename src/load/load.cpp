@@ -24,7 +24,6 @@ constexpr std::uint64_t parties_max = 1024;
 constexpr unsigned drainers = 4;  // receivers of a run that had none, once sending is over
 constexpr auto lease_of_new_queue = 30s, lease_of_verified_queue = 5s;
 constexpr std::int64_t lease_max_verified = 60;  // s: the end of a run waits for a lease to lapse
-constexpr std::int64_t message_bytes_of_new_queue = 65'536;
 
 Status check_between(std::string_view name, std::uint64_t value, std::uint64_t low,
                      std::uint64_t high) {
@@ -70,8 +69,9 @@ public:
             options.verify == Verify::yes ? lease_of_verified_queue : lease_of_new_queue;
         broker::AttributeChanges attributes;
         attributes.visibility_timeout = lease.count();
+        attributes.retention = broker::new_retention;
         attributes.max_message_bytes =
-            std::max(message_bytes_of_new_queue, static_cast<std::int64_t>(options.body_bytes));
+            std::max(broker::new_message_bytes, static_cast<std::int64_t>(options.body_bytes));
         CMQ_TRY(client.create_queue(options.queue, attributes));
         LoadQueue made(options.broker, lease);
         made.created_ = options.queue;

@@ -385,7 +385,10 @@ bool Node::responds(std::chrono::microseconds patience) const {
 
 Status Node::create_queue(const std::string& name) {
     const auto& keys = parts_->options.keys;
-    const broker::AttributeChanges attributes{.rewind = broker::usual_rewind, .sqs_sizes = true};
+    const broker::AttributeChanges attributes{.max_message_bytes = broker::new_message_bytes,
+                                              .retention = broker::new_retention,
+                                              .rewind = broker::usual_rewind,
+                                              .any_range = true};
     const auto create = [&] {
         const broker::Command command{keys.empty() ? broker::Namespace{1} : keys.front().space,
                                       broker::CreateQueue{name, attributes}};

@@ -188,6 +188,20 @@ void NumberOption::describe(Arguments& arguments, std::string_view name, std::st
     }
 }
 
+void NumberOption::describe(Arguments& arguments, const broker::SubscriptionNumber& row) {
+    describe(arguments, row.option, row.help, row.unit, row.range);
+    if (row.option != "--max-messages" && row.option != "--max-size") return;
+    auto& option = arguments.all().back();
+    option.help += ", or none";
+    option.assign = [this, limit = option.assign](const std::string& text) -> Status {
+        size_.reset();
+        count_.reset();
+        if (text != none) return limit(text);
+        count_ = broker::no_backlog_limit;
+        return {};
+    };
+}
+
 std::optional<std::int64_t> NumberOption::number() const {
     if (duration_) return duration_->count();
     if (size_) return number_in(*size_);
@@ -304,7 +318,7 @@ void QueueAttributes::describe(Arguments& arguments) {
     arguments.heading("Delivery", {"--visibility-timeout", "--polling-wait", "--delay",
                                    "--max-in-flight", "--rate", "--burst"});
     arguments.heading("Storage", {"--retention", "--rewind", "--max-message-size", "--max-messages",
-                                  "--refuse-loss"});
+                                  "--yes", "--refuse-loss"});
     arguments.heading("Retries and dead letters",
                       {"--retry-delay", "--dead-letter", "--max-receives", "--max-age"});
     arguments.heading("Order and deduplication", {"--fifo", "--priorities", "--fair",
@@ -316,15 +330,20 @@ void QueueAttributes::describe(Arguments& arguments) {
 
 void show_queue_defaults(Arguments& arguments) {
     auto usual = broker::usual_attributes();
-    usual.rewind = new_rewind(usual.retention);
+    (void)broker::change(broker::queue_table, usual, with_queue_defaults({}));  // all are in range
     show_table_defaults(arguments, broker::queue_table, usual);
-    arguments.show_defaults({{"--retry-delay", "0"}});
+    arguments.show_defaults({{"--retry-delay", "0"},
+                             {"--max-queries", std::to_string(broker::max_queries.usual) +
+                                                   ", but no limit with a retention of forever and "
+                                                   "no dead-letter queue"}});
 }
 
 void show_subscription_defaults(Arguments& arguments) {
     show_table_defaults(arguments, broker::subscription_table,
-                        client::SubscriptionDetails{}.attributes);
-    arguments.show_defaults({{"--retry", "decay"},
+                        broker::SubscriptionAttributes{.retention = broker::new_retention});
+    arguments.show_defaults({{"--max-messages", std::string(none)},
+                             {"--max-size", std::string(none)},
+                             {"--retry", "decay"},
                              {"--filter-scope", "attributes"},
                              {"--content", "json for a webhook, body for a queue"}});
 }
@@ -482,7 +501,9 @@ client::SubscriptionDetails changed(client::SubscriptionDetails details,
     set(details.scope, options.scope);
     if (options.attributes.dead_letters == "") details.attributes.max_receives = 0;
     if (options.attributes.rate == 0) details.attributes.burst = 0;
-    (void)broker::change(broker::subscription_table, details.attributes, options.attributes);
+    broker::for_each_set(
+        broker::subscription_table, options.attributes,
+        [&](const auto& row, auto value) { details.attributes.*row.value = value; });
     return details;
 }
 
@@ -500,6 +521,54 @@ Status check_transactions(const broker::Attributes& queue,
     return fail(Code::invalid,
                 "--query-interval and --max-queries are for transactions, which a FIFO queue does "
                 "not support");
+}
+
+broker::AttributeChanges with_queue_defaults(broker::AttributeChanges given) {
+    if (!given.retention) given.retention = broker::new_retention;
+    if (!given.rewind) given.rewind = new_rewind(*given.retention);
+    return with_topic_defaults(std::move(given));
+}
+
+broker::AttributeChanges with_topic_defaults(broker::AttributeChanges given) {
+    if (!given.max_message_bytes) given.max_message_bytes = broker::new_message_bytes;
+    return given;
+}
+
+Result<client::SubscribeOptions> with_subscription_defaults(client::Client& client,
+                                                            client::SubscribeOptions given) {
+    CMQ_TRY(check_format(client, given));
+    auto& attributes = given.attributes;
+    if (!attributes.retention) attributes.retention = broker::new_retention;
+    if (CMQ_TRY(client.format()) < broker::format_20) return given;
+    if (!attributes.max_messages) attributes.max_messages = broker::no_backlog_limit;
+    if (!attributes.max_bytes) attributes.max_bytes = broker::no_backlog_limit;
+    return given;
+}
+
+std::string note_on_backlog_limits(const std::string& topic, const std::string& name,
+                                   const client::SubscribeOptions& sent) {
+    Words limits;
+    std::string options;
+    if (!sent.attributes.max_messages) {
+        limits.push_back(std::to_string(broker::backlog_messages.usual) + " messages");
+        options += " --max-messages none";
+    }
+    if (!sent.attributes.max_bytes) {
+        limits.push_back(text_of(broker::backlog_bytes.usual, broker::Unit::bytes));
+        options += " --max-size none";
+    }
+    if (limits.empty()) return {};
+    return "format 19 is in force, so " + in_quotes(topic + '.' + name) +
+           " drops its oldest messages beyond " + joined(limits, " or ") +
+           "; after upgrading all nodes: cmq subscription set " + topic + ' ' + name + options;
+}
+
+Status check_format(client::Client& client, const client::SubscribeOptions& options) {
+    if (options.attributes.max_messages == broker::no_backlog_limit)
+        return client.require_format(broker::format_20, "--max-messages none");
+    if (options.attributes.max_bytes == broker::no_backlog_limit)
+        return client.require_format(broker::format_20, "--max-size none");
+    return {};
 }
 
 std::int64_t new_rewind(std::int64_t retention) {
@@ -547,7 +616,8 @@ void describe_target(Arguments& arguments, SubscribeOptions& options) {
                        "--content-type"});
     arguments.heading("Retries and dead letters",
                       {"--retry", "--max-receives", "--dead-letter", "--final-4xx"});
-    arguments.heading("Backlog", {"--retention", "--max-messages", "--max-size", "--refuse-loss"});
+    arguments.heading("Backlog",
+                      {"--retention", "--max-messages", "--max-size", "--yes", "--refuse-loss"});
     auto& to = arguments.option(
         "--to", options.to,
         "delivery target: queue:NAME, https://HOST/PATH (a webhook), function:URL (a serverless "
@@ -563,8 +633,8 @@ void describe_target(Arguments& arguments, SubscribeOptions& options) {
     };
     arguments
         .option("--retry", options.retry,
-                "retry policy for failed pushes: decay retries for a day, after 1, 2, 4 ... 512 "
-                "seconds; backoff retries three times, 10 to 20 seconds apart")
+                "retry policy for failed pushes: decay retries after 1, 2, 4 ... 512 seconds, "
+                "until the retention ends; backoff retries three times, 10 to 20 seconds apart")
         .one_of({"decay", "backoff"});
     arguments
         .option("--content", options.content,

@@ -4,7 +4,6 @@
 
 #include "api/attributes.h"
 #include "api/limits.h"
-#include "client/admin.h"
 #include "client/answer.h"
 #include "client/attributes.h"
 #include "client/calls.h"
