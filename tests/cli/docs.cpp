@@ -100,9 +100,10 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("help shows defaults where omitting an option means the default") {
-        for (const auto* value : {" 30s)", " 4d)", " 1h)", " 64KiB)", " off)"})
+        for (const auto* value : {" 30s)", " forever)", " 1h)", " 1MiB)", " off)"})
             CHECK(help_of("queue create").find(value) != std::string::npos);
-        CHECK(help_of("subscribe").find(" 10GiB)") != std::string::npos);
+        for (const auto* value : {" forever)", " none)"})
+            CHECK(help_of("subscribe").find(value) != std::string::npos);
         CHECK(help_of("queue set").find("(default:") == std::string::npos);
     }
 

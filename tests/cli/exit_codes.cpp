@@ -154,7 +154,7 @@ TEST_SUITE("cli") {
         CHECK(again.out == "unchanged twice\n");
         const auto other = broker().cmq({"queue", "create", "twice", "--retention", "1d"});
         CHECK(other.status == 7);
-        CHECK(other.err.find("with retention 4d, not 1d") != std::string::npos);
+        CHECK(other.err.find("with retention forever, not 1d") != std::string::npos);
         CHECK(broker().cmq({"queue", "create", "Twice"}).status == 7);
         REQUIRE(broker().cmq({"context", "add", "twice"}).status == 0);
         CHECK(broker().cmq({"context", "add", "twice"}).status == 7);

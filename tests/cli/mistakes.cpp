@@ -82,7 +82,7 @@ std::string wrong_advice_in(const std::string& text) {
 
 TEST_SUITE("cli") {
     TEST_CASE("a value out of range is named with its option and the range") {
-        REQUIRE(broker().cmq({"queue", "create", "ranges"}).status == 0);
+        REQUIRE(broker().cmq({"queue", "create", "ranges", "--retention", "4d"}).status == 0);
         struct Case {
             Words words;
             std::string said;
@@ -94,7 +94,7 @@ TEST_SUITE("cli") {
                   "--retention: 10s is not within 1m to 3650d, or forever"},
                  {{"queue", "create", "other", "--max-message-size", "2MiB"},
                   "--max-message-size: 2MiB is not within 1KiB to 1MiB"},
-                 {{"queue", "create", "other", "--rewind", "5d"},
+                 {{"queue", "create", "other", "--rewind", "5d", "--retention", "4d"},
                   "--rewind 5d is longer than the retention of 4d"},
                  {{"queue", "set", "ranges", "--rewind", "2h", "--retention", "1h"},
                   "--rewind 2h is longer than the retention of 1h"},

@@ -116,9 +116,9 @@ Messages:
 Settings:
   visibility timeout            30s
   polling wait                  0s
-  retention                     4d
+  retention                     forever
   rewind                        1h
-  maximum body size, bytes      65536
+  maximum body size, bytes      1048576
   maximum messages              100000000
   delay                         0s
 )");

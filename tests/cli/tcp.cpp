@@ -344,6 +344,7 @@ TEST_SUITE("cli") {
         const auto missing = tcp.cmq({"send", "nowhere", "x"});
         CHECK(missing.status == 3);
         CHECK(missing.err.find("(10100)") != std::string::npos);
+        REQUIRE(tcp.cmq({"queue", "set", "q", "--max-message-size", "64KiB"}).status == 0);
         CHECK(tcp.cmq({"send", "q", "-"}, std::string(70'000, 'x')).status == 2);
         CHECK(tcp.cmq({"send", "q", "-"}, std::string(5'000'000, 'x')).status == 2);
 

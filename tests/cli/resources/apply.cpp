@@ -224,7 +224,7 @@ TEST_SUITE("cli") {
         const auto shown = own.apply(wanted, {"--diff", "--prune"});
         CHECK(shown.status == exit_unmet);
         CHECK(shown.out ==
-              "~ queue orders\n    retention: 4d -> 1d\n+ queue fresh\n    fifo: true\n"
+              "~ queue orders\n    retention: forever -> 1d\n+ queue fresh\n    fifo: true\n"
               "+ 1 message to fresh\n- queue old with 2 messages\n");
         CHECK_MESSAGE(has(shown.err, "cmq: 4 differences; to apply: cmq apply "), shown.err);
         CHECK(own.names("queue").size() == std::string("orders\nold\n").size());

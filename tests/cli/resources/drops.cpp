@@ -52,7 +52,7 @@ TEST_SUITE("cli") {
         site.out({"send", "jobs", "--lines"}, "deleted\na\nb\n");
         site.out({"receive", "jobs"});
         site.out({"topic", "create", "news"});
-        site.out({"subscribe", "news", "idle"});
+        site.out({"subscribe", "news", "idle", "--retention", "1d"});
         site.out({"publish", "news", "unread"});
         CHECK(site.show("jobs")["dropped"] == 0);
         CHECK(has(site.metrics(), "cmq_messages_dropped_total{reason=\"retention\"} 0\n"));
@@ -83,7 +83,7 @@ TEST_SUITE("cli") {
     SCENARIO("each drop has its reason") {
         const Site site;
         RawServer server;
-        site.out({"queue", "create", "small", "--max-message-size", "1024"});
+        site.out({"queue", "create", "small", "--max-message-size", "1024", "--retention", "4d"});
         site.out({"topic", "create", "shop"});
         site.out({"subscribe", "shop", "small", "--to", "queue:small", "--sns-rules", "on"});
         site.out({"subscribe", "shop", "web", "--to", server.url(), "--final-4xx", "on"});

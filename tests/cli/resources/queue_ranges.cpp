@@ -85,7 +85,7 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("a time of delivery that cannot be kept is refused") {
-        good({"queue", "create", "timed"});
+        good({"queue", "create", "timed", "--retention", "4d"});
         good({"queue", "create", "timed.fifo"});
         const auto soon = cmq::to_rfc3339(days_ahead(1));
         check_refused({"send", "timed", "x", "--at", "10m"}, usage_status, "use --delay");

@@ -48,9 +48,9 @@ TEST_SUITE("cli") {
         good({"queue", "create", "missed", "--max-messages", "60"});
         good({"topic", "create", "shop"});
         good({"subscribe", "shop", "web", "--to", silent.url(), "--dead-letter", "missed",
-              "--max-receives", "1000"});
-        good({"subscribe", "shop", "plain"});
-        good({"subscribe", "shop", "kept", "--retention", "forever"});
+              "--max-receives", "1000", "--retention", "1d"});
+        good({"subscribe", "shop", "plain", "--retention", "1d"});
+        good({"subscribe", "shop", "kept"});
         std::string bodies;
         for (int number = 0; number < 100; ++number) bodies += std::to_string(number) + '\n';
         good({"publish", "shop", "--lines"}, bodies);
@@ -68,7 +68,7 @@ TEST_SUITE("cli") {
                   "shop.web retention\n"));
         CHECK(good({"receive", "missed", "--drain"}).out == bodies);
 
-        good({"subscription", "set", "shop.kept", "--retention", "1h"});
+        good({"subscription", "set", "shop.kept", "--retention", "1h", "--yes"});
         CHECK(shown("shop.kept", fates) == "0 0 100");
         good({"subscription", "delete", "shop.web", "--yes"});
     }
@@ -78,7 +78,7 @@ TEST_SUITE("cli") {
         const auto file = folder.write(
             "seed.yaml", "topics: {seeded: {subscriptions: {a: {retention: 77d}, b: {}}}}\n");
         good({"apply", file});
-        CHECK(has(good({"subscription", "show", "seeded.b", "-o", "json"}).out, "86400"));
+        CHECK(has(good({"subscription", "show", "seeded.b", "-o", "json"}).out, "2147483647"));
         const auto exported = good({"apply", "--export"}).out;
         CHECK(has(exported, "retention: 77d\n"));
         good({"subscription", "set", "seeded.a", "--retention", "forever"});
@@ -90,7 +90,8 @@ TEST_SUITE("cli") {
 
     SCENARIO("retention: a maximum age of the same length makes dead letters in every phase") {
         good({"queue", "create", "old"});
-        good({"queue", "create", "jobs", "--max-age", "4d", "--dead-letter", "old"});
+        good({"queue", "create", "jobs", "--retention", "4d", "--max-age", "4d", "--dead-letter",
+              "old"});
         check_refused({"queue", "set", "jobs", "--max-age", "97h"}, "greater than --retention");
         good({"queue", "set", "jobs", "--max-age", "1h"});
         good({"queue", "set", "jobs", "--retention", "1h"});
@@ -124,7 +125,7 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("entrances: a message of a FIFO queue is postponed, and holds up its group") {
-        good({"queue", "create", "strict", "--fifo", "--delay", "1h"});
+        good({"queue", "create", "strict", "--fifo", "--delay", "1h", "--retention", "4d"});
         const auto id = line_of({"send", "strict", "a1", "--group", "a"});
         const auto middle = line_of({"send", "strict", "a2", "--group", "a"});
         const auto last = line_of({"send", "strict", "a3", "--group", "a"});
@@ -182,7 +183,8 @@ TEST_SUITE("cli") {
     SCENARIO("entrances: a redrive stops at the size limit of a backlog") {
         good({"queue", "create", "stale"});
         good({"topic", "create", "films", "--max-message-size", "1MiB"});
-        good({"subscribe", "films", "all", "--dead-letter", "stale", "--max-receives", "9"});
+        good({"subscribe", "films", "all", "--dead-letter", "stale", "--max-receives", "9",
+              "--retention", "1d"});
         for (const char letter : {'a', 'b'})
             good({"publish", "films"}, std::string(600'000, letter));
         good({"clock", "advance", "25h"});
