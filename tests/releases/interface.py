@@ -98,7 +98,7 @@ def key_paths(value, path=""):
 
 
 class Tour:
-    """Runs commands and notes the keys that they print. Skips those that the release lacks."""
+    """Runs commands and notes the keys that they print."""
 
     def __init__(self, cmq, lines):
         self.cmq = cmq
@@ -107,9 +107,6 @@ class Tour:
         self.offered = {match.groups() for line in lines
                         if (match := re.fullmatch(r"option (.*): --output (json|ndjson)", line))}
         self.seen = set()
-
-    def has(self, command):
-        return command in self.commands
 
     def note(self, command, form, text):
         self.seen.add((command, form))
@@ -151,11 +148,10 @@ class Tour:
         cmq = self.cmq
         self.lines.update(f"exit {code['status']}" for code in self("help exit-codes")["exit_codes"])
         self("version")
-        if self.has("with"):
-            self.variables("with", cmq("with", "--", "env"))
-            self.variables("serve", cmq("serve", "--dev", "--data", "printed", "--port", "0", "--port-file",
-                                        "printed.json", "--print-env", "--background"))
-            cmq("stop", "--data", "printed")
+        self.variables("with", cmq("with", "--", "env"))
+        self.variables("serve", cmq("serve", "--dev", "--data", "printed", "--port", "0", "--port-file",
+                                    "printed.json", "--print-env", "--background"))
+        cmq("stop", "--data", "printed")
 
     def settings(self):
         self.lines.update(f"setting {one['setting']}" for one in self("config explain")["settings"])
@@ -176,10 +172,8 @@ class Tour:
             self("send plain three")
             handle = self("receive plain --no-ack", forms=["json"])["messages"][0]["handle"]
             self(f"{command} plain {handle}")
-        if self.has("edit"):
-            self(f"edit plain {self('send plain four')['messages'][0]['id']} five")
-        if self.has("queue consumers"):
-            self("queue consumers plain")
+        self(f"edit plain {self('send plain four')['messages'][0]['id']} five")
+        self("queue consumers plain")
         self.variables("receive", self.cmq("receive", "plain", "--", "env"))
         for line in ("rewind plain --to 10m --dry-run", "queue purge plain --yes", "queue pause plain",
                      "queue resume plain"):
@@ -238,8 +232,6 @@ class Tour:
         self("topic delete routed")
 
     def results(self):
-        if not self.has("results"):
-            return
         self("queue create convert --results on")
         worker = self.cmq.start("receive", "convert", "--follow", "--", "cat", stderr=subprocess.DEVNULL)
         self("send convert --results job")
@@ -278,8 +270,6 @@ class Tour:
         join(f"replace {joined['id']}", "third")
 
     def tenants(self):
-        if not self.has("key create"):
-            return
         for line in ("namespace create shop --max-queues 3", "namespace set shop --max-bytes 1GiB",
                      "namespace suspend shop", "namespace resume shop", "namespace defaults",
                      "namespace show shop", "namespace list", "namespace delete shop", "key create --ttl 1h",
@@ -307,13 +297,11 @@ class Tour:
         for line in ("cluster add-shard --dry-run", "cluster split --queue orders", "cluster status",
                      "namespace create elsewhere --shard 2", "top --shards --count 1 --interval 100ms"):
             self(line)
-        if self.has("cluster outboxes"):
-            for line in ("send orders full", "queue set orders --max-messages 1", "topic create news",
-                         "subscribe news all --to queue:orders", "publish news waits"):
-                self.cmq(*line.split())
-            self("cluster outboxes")
-        if self.has("cluster remove-shard"):
-            self("cluster remove-shard 2 --dry-run")
+        for line in ("send orders full", "queue set orders --max-messages 1", "topic create news",
+                     "subscribe news all --to queue:orders", "publish news waits"):
+            self.cmq(*line.split())
+        self("cluster outboxes")
+        self("cluster remove-shard 2 --dry-run")
         for broker in reversed(brokers):
             broker.stop()
 
@@ -386,8 +374,6 @@ def action_lines(api, source, listed):
     }
     for title, (module, call) in apis.items():
         unknown = call("NoSuchAction")
-        if title.endswith("3.0") and "Response" not in unknown:
-            continue  # This release takes every request for one of the CMQ API.
         names = literals(r"(?:[A-Z][a-z]+)+", source, module)
         names |= {line.split()[2] for line in listed if line.startswith(f"action {title}: ")}
         yield from (f"action {title}: {name}" for name in sorted(names) if codes(call(name)) != codes(unknown))
@@ -403,20 +389,16 @@ def interface_of(binary, source, listed):
         lines.update(route_lines(api, source, listed))  # early, as one of them resets the broker
         tour.settings()
         tour.queues()
-        if tour.has("topic create"):
-            for part in (tour.dead_letters, tour.topics, tour.results, tour.transactions_and_time):
-                part()
+        for part in (tour.dead_letters, tour.topics, tour.results, tour.transactions_and_time):
+            part()
         tour.tenants()
         lines.update(metric_lines(api))
-        if tour.has("backup"):
-            tour.copies()
+        tour.copies()
         lines.update(action_lines(api, source, listed))
         tour.joins()
-        if tour.has("cluster rotate"):
-            tour.secrets()
+        tour.secrets()
         broker.stop()
-        if tour.has("cluster split"):
-            tour.shards()
+        tour.shards()
         tour.damage()
     if missed := tour.offered - tour.seen:
         sys.exit(f"The class Tour of {__file__} must also run: {sorted(missed)}")
