@@ -25,6 +25,7 @@ import pytest
 
 import objects
 import waiting_messages
+from brokers import Client
 from needs import need, need_tools, preloading
 from stored import HERE, NODES, RECORDING, Cluster, check_that_ports_are_free, name_of, nodes_of, port_of, tar
 from waiting import wait_until
@@ -211,6 +212,12 @@ def compare_backup(cmq, expected):
     cluster.stop()
 
 
+def snapshots_sent(cluster):
+    pages = [Client(node.ports["http"], None).request("GET", "/metrics")[1] for node in cluster.nodes.values()]
+    counts = re.findall(r"(?m)^cmq_snapshots_sent_total\S* (\d+)$", "".join(pages))
+    return sum(map(int, counts)) if counts else None
+
+
 def compare_waiting(cmq, expected):
     cluster = Cluster(cmq)
     cluster.start(*NODES)
@@ -219,7 +226,8 @@ def compare_waiting(cmq, expected):
     cluster.stop()
     verify_nodes(cmq, expected["format"])
     cluster.start(*NODES)
-    lead_with_new_nodes(cluster)  # The logs are complete, so these replay them from the first entry.
+    lead_with_new_nodes(cluster)
+    yield 0, snapshots_sent(cluster), "snapshots, though new nodes can replay these logs from the first entry"
     yield expected["delivered"], waiting_messages.collect(cluster.api), "delivered"
     cluster.kill()
 
