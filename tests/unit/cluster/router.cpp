@@ -159,7 +159,7 @@ private:
         raft::Entry entry{{1}, {1}, raft::Kind::command, 0, make_blob(std::move(writer).take())};
         entry.chain = raft::chain_of(entry.kind, *entry.payload, 0);
         engine_->receive({node(2), node(1), raft::Term{1}, raft::Append{{}, {}, {entry}, {1}}},
-                         clock_.wall(), {});
+                         clock_.wall(), {broker::latest_format, format_, 0, {}, {}, 0, {}});
         return engine_->leader() == node(2) && engine_->figures().group.format == format_ &&
                links_.links().figures().at(node(2))[1].counts.connected;
     }
