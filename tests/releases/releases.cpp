@@ -54,8 +54,14 @@ TEST_SUITE("releases") {
         const auto first = ports_of_a_start(home.path());
         std::ofstream(file) << port_line(first, {"https", "http", "peer"});  // as 7916b5e4 does
         std::ofstream(home.path() / "data/tcp_ports") << port_line(first, {"tcp", "tcps"});
-        (void)ports_of_a_start(home.path());
-        CHECK(read_file(file) == port_line(first, {"https", "http", "peer", "tcp", "tcps"}));
+        CHECK(port_line(ports_of_a_start(home.path()), {"https", "http", "peer", "tcp", "tcps"}) ==
+              port_line(first, {"https", "http", "peer", "tcp", "tcps"}));
+
+        std::filesystem::remove(home.path() / "data/tcp_ports");
+        const auto second = ports_of_a_start(home.path());
+        CHECK(port_line(second, {"https", "http", "peer"}) ==
+              port_line(first, {"https", "http", "peer"}));
+        CHECK(read_file(file) == port_line(second, {"https", "http", "peer", "tcp", "tcps"}));
     }
 
     SCENARIO("after a first start that fails, the previous release still opens the directory") {
