@@ -30,28 +30,40 @@ Defaulted<Changes> table_defaults(const broker::AttributeTable<Values, Changes>&
     return all;
 }
 
-Defaulted<broker::AttributeChanges> attribute_defaults(const broker::QueueTable& table,
-                                                       const broker::AttributeChanges& given,
-                                                       const broker::Attributes& present) {
-    auto usual = broker::usual_attributes();
-    usual.rewind = new_rewind(given.retention.value_or(usual.retention));
-    usual.sqs_sizes = leaves_sizes_open(given);
-    auto all = table_defaults(table, given, present, usual);
-    // A new size alone would turn it off.
-    if (usual.sqs_sizes && all.changes.max_message_bytes) all.changes.sqs_sizes = true;
-    return all;
-}
-
 }  // namespace
 
-bool leaves_sizes_open(const broker::AttributeChanges& given) {
-    return !given.max_message_bytes && !given.sqs_sizes.has_value();
+broker::Attributes new_queue(const QueueWish& queue, std::optional<std::int64_t> retention) {
+    auto usual = broker::usual_attributes();
+    (void)broker::change(broker::queue_table, usual, with_queue_defaults({}));  // all are in range
+    if (queue.has_amazon_rules) usual.retention = broker::retention.usual;
+    usual.rewind = new_rewind(retention.value_or(usual.retention));
+    return usual;
+}
+
+client::TopicDetails new_topic() {
+    client::TopicDetails usual;
+    usual.attributes = broker::usual_attributes();
+    // All defaults are in range.
+    (void)broker::change(broker::topic_table, usual.attributes, with_topic_defaults({}));
+    return usual;
+}
+
+Result<client::SubscriptionDetails> new_subscription(client::Client& client,
+                                                     const SubscriptionWish& subscription) {
+    client::SubscriptionDetails usual;
+    usual.retry = "decay";
+    usual.content = "json";
+    if (subscription.has_amazon_rules) return usual;
+    const auto defaults = CMQ_TRY(with_subscription_defaults(client, {}));
+    return changed(std::move(usual), defaults);
 }
 
 Defaulted<broker::AttributeChanges> queue_defaults(
-    const broker::AttributeChanges& given, const broker::Attributes& present,
+    const QueueWish& queue, const broker::AttributeChanges& given,
+    const broker::Attributes& present,
     const std::optional<broker::TransactionPolicy>& transactions) {
-    auto all = attribute_defaults(broker::queue_table, given, present);
+    auto all =
+        table_defaults(broker::queue_table, given, present, new_queue(queue, given.retention));
     const auto reset = [&all](const char* key, auto& wanted, const auto& value, auto usual) {
         if (wanted || value == usual) return;
         wanted = usual;
@@ -63,23 +75,25 @@ Defaulted<broker::AttributeChanges> queue_defaults(
     if (!transactions || present.fifo) return all;
     reset("query_interval", its.query_interval, transactions->query_interval,
           broker::query_interval.usual);
-    reset("max_queries", its.max_queries, transactions->max_queries, broker::max_queries.usual);
+    if (broker::max_queries.holds(transactions->max_queries))  // Otherwise, there is no limit.
+        reset("max_queries", its.max_queries, transactions->max_queries, broker::max_queries.usual);
     return all;
 }
 
 Defaulted<broker::AttributeChanges> topic_defaults(const broker::AttributeChanges& given,
                                                    const broker::Attributes& present) {
-    return attribute_defaults(broker::topic_table, given, present);
+    return table_defaults(broker::topic_table, given, present, new_topic().attributes);
 }
 
 Defaulted<client::SubscribeOptions> subscription_defaults(
-    const client::SubscribeOptions& given, const client::SubscriptionDetails& present) {
+    const client::SubscribeOptions& given, const client::SubscriptionDetails& present,
+    const broker::SubscriptionAttributes& usual) {
     auto values = present.attributes;
     if (is_webhook_target(present.to)) {
         values.headers = present.headers_digest;
         values.basic_auth = present.basic_auth_digest;
     }
-    auto rows = table_defaults(broker::subscription_table, given.attributes, values, {});
+    auto rows = table_defaults(broker::subscription_table, given.attributes, values, usual);
     auto its = given;
     its.attributes = rows.changes;
     // The limit goes with the dead-letter queue.
@@ -88,9 +102,9 @@ Defaulted<client::SubscribeOptions> subscription_defaults(
     its.removes_target = given.to.empty() && !present.to.empty();
     if (its.removes_target) rows.keys.emplace_back("to");
     const auto reset = [&rows](const char* key, auto& wanted, const auto& value,
-                               const auto& usual) {
-        if (!wanted.empty() || value.empty() || value == usual) return;
-        wanted = usual;
+                               const auto& if_new) {
+        if (!wanted.empty() || value.empty() || value == if_new) return;
+        wanted = if_new;
         rows.keys.emplace_back(key);
     };
     reset("tag", its.tags, present.tags, Words{""});

@@ -4,10 +4,14 @@
 // setting already at its default is not sent.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 
 #include "api/attribute_values.h"
+#include "base/result.h"
+#include "cli/description.h"
 #include "cli/text.h"
+#include "client/client.h"
 #include "client/topics.h"
 
 namespace cmq::cmd {
@@ -21,18 +25,24 @@ struct Defaulted {
     Words keys{};       // the names of the omitted settings that are reset to their defaults
 };
 
-/// Returns whether `given` sets no message size limit. A new queue then allows 1 MiB SQS messages.
-bool leaves_sizes_open(const broker::AttributeChanges& given);
+// These return the settings of a new object whose entry in the file names none. The default rewind
+// time of a queue depends on the `retention` that the file names.
+broker::Attributes new_queue(const QueueWish& queue, std::optional<std::int64_t> retention);
+client::TopicDetails new_topic();
+Result<client::SubscriptionDetails> new_subscription(client::Client& client,
+                                                     const SubscriptionWish& subscription);
 
 /// Returns `given` with omitted settings set to their defaults, unless already so in `present`.
 Defaulted<broker::AttributeChanges> queue_defaults(
-    const broker::AttributeChanges& given, const broker::Attributes& present,
+    const QueueWish& queue, const broker::AttributeChanges& given,
+    const broker::Attributes& present,
     const std::optional<broker::TransactionPolicy>& transactions);
 Defaulted<broker::AttributeChanges> topic_defaults(const broker::AttributeChanges& given,
                                                    const broker::Attributes& present);
-/// Returns `given` with omitted settings set to their defaults, unless already so in `present`.
+/// Returns `given` with omitted settings set to those of `usual`, unless already so in `present`.
 /// An omitted signing secret is left as it is, because the broker cannot remove one.
 Defaulted<client::SubscribeOptions> subscription_defaults(
-    const client::SubscribeOptions& given, const client::SubscriptionDetails& present);
+    const client::SubscribeOptions& given, const client::SubscriptionDetails& present,
+    const broker::SubscriptionAttributes& usual);
 
 }  // namespace cmq::cmd

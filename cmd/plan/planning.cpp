@@ -13,12 +13,12 @@
 #include "broker/catalog/confirmation.h"
 #include "broker/catalog/policy.h"
 #include "cli/attributes.h"
+#include "cli/consent.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cli/webhook.h"
 #include "client/answer.h"
-#include "cmd/plan/seed_history.h"
 #include "config/yaml.h"
 #include "flow/inspect/observing.h"
 #include "net/addresses.h"
@@ -27,30 +27,6 @@
 
 namespace cmq::cmd {
 namespace {
-
-// The defaults of a new queue, topic or subscription.
-broker::Attributes new_queue(std::int64_t retention) {
-    auto usual = broker::usual_attributes();
-    usual.rewind = new_rewind(retention);
-    return usual;
-}
-client::TopicDetails new_topic() {
-    client::TopicDetails usual;
-    usual.attributes = broker::usual_attributes();
-    return usual;
-}
-client::SubscriptionDetails new_subscription() {
-    client::SubscriptionDetails usual;
-    usual.retry = "decay";
-    usual.content = "json";
-    return usual;
-}
-
-/// Returns `given` for a new queue or topic, with the default of `sqs_sizes`.
-broker::AttributeChanges with_default_sizes(broker::AttributeChanges given) {
-    if (leaves_sizes_open(given)) given.sqs_sizes = true;
-    return given;
-}
 
 /// Returns `given` for something that has the attributes `present`. It names `sqs_sizes` only if
 /// that is or was on.
@@ -212,6 +188,25 @@ private:
     std::set<std::string> in_file_;           // in capitals
 };
 
+/// Fails if the broker has refused a change for a `loss` that has arisen since the dry run.
+Status check_unrefused(const std::string& name, const std::string& loss) {
+    if (loss.empty()) return {};
+    return fail(Code::exists, "could not change " + in_quotes(name) + ": " + loss);
+}
+
+/// Returns which of `keys` a seed must skip. `is_safe` says whether the entry drops nothing without
+/// the given keys; it returns nothing if the entry is not valid without them.
+Result<Words> keys_to_skip(const Words& keys, const auto& is_safe) {
+    Words skipped;
+    for (const auto& key : keys) {
+        auto others = keys;
+        std::erase(others, key);
+        if (!CMQ_TRY(is_safe(others)).value_or(true)) skipped.push_back(key);
+    }
+    // Some settings are valid, or drop messages, only together.
+    return CMQ_TRY(is_safe(skipped)).value_or(false) ? skipped : keys;
+}
+
 /// Puts each queue before its dead-letter queue, which cannot be deleted while it is in use.
 void sort_sources_first(std::vector<client::QueueDetails>& queues) {
     std::map<std::string, std::string> targets;
@@ -247,7 +242,6 @@ public:
         CMQ_TRY(check_names());
         for (const auto& queue : wanted_.queues)
             CMQ_TRY(add_sparing(queue, queue_steps_[queue.name]));
-        CMQ_TRY(judge_sources_again());
         CMQ_TRY(order_queues());
         for (const auto& topic : wanted_.topics) CMQ_TRY(add(topic));
         for (const auto& subscription : wanted_.subscriptions)
@@ -263,6 +257,7 @@ public:
 
 private:
     using Action = Step::Action;
+    using Run = decltype(Step::run);
 
     /// Refuses to change what was fixed when the queue or topic was made.
     Status check_fixed(config::Place place, const std::string& what, std::optional<bool> wanted,
@@ -335,16 +330,15 @@ private:
     Status add(const QueueWish& queue) {
         const auto present = CMQ_TRY(if_there(client_.queue(queue.name)));
         const bool is_new = !present;
-        const auto usual = broker::retention.usual;
+        const auto usual = new_queue(queue, {}).retention;
         auto given = queue.given.changes(is_new || resets_ ? std::optional(usual) : std::nullopt);
         if (!given) return wanted_.wrong(queue.place, given.error());
-        auto before = is_new ? new_queue(given->retention.value_or(usual)) : present->attributes;
+        auto before = is_new ? new_queue(queue, given->retention) : present->attributes;
         before.fifo |= broker::is_fifo_name(queue.name);
         CMQ_TRY(check_order(queue, before, is_new));
         const auto policy = present ? present->transactions : std::nullopt;
-        if (resets_ && !is_new) *given = queue_defaults(*given, before, policy).changes;
+        if (resets_ && !is_new) *given = queue_defaults(queue, *given, before, policy).changes;
         *given = with_sizes_for(before, fitted(*given, before));
-        if (is_new && !given->rewind) given->rewind = before.rewind;
         const auto shown = settings_of(before, policy);
         before.fifo = queue.fifo.value_or(before.fifo);
         if (queue.priorities.value_or(false)) given->priorities = before.priorities = true;
@@ -365,107 +359,95 @@ private:
         const auto action = action_for(is_new, all);
         if (sends || (action != Action::keep && (given->delay || given->retention)))
             CMQ_TRY(check_delay(queue, *after));
-        const auto run = [&queue, is_new, changes = *given](client::Client& client) -> Status {
-            Status done;
-            if (!is_new) done = client.set_queue(queue.name, changes);
-            if (is_new)
-                if (const auto id = client.create_queue(queue.name, with_default_sizes(changes));
-                    !id)
-                    done = tl::unexpected(id.error());
-            if (done) return {};
-            return explained(client, is_new ? "create" : "change", queue.name, queue.given,
-                             done.error());
-        };
-        steps.push_back({action, "queue", queue.name, std::move(all), run});
-        steps.back().adds.queues = is_new ? 1 : 0;
-        CMQ_TRY(declare_and_judge(steps.back(), *given));
-        require(steps.back(), broker::needs_of(*given), queue.name);
-        if (action == Action::keep) steps.back().run = {};
-        if (!is_new) steps.back().omitted = queue_defaults(*given, *after, policy).keys;
+        if (is_new) given->retention = after->retention;
+        auto& step = steps.emplace_back(Step{action, "queue", queue.name, std::move(all)});
+        if (action == Action::change)
+            CMQ_TRY(note_loss(step, queue.place, loss_of(client_, queue.name, *given)));
+        if (action == Action::change) step.run = changing(queue, *given, check_for(step));
+        if (is_new) step.run = creating(queue, with_queue_defaults(*given));
+        step.adds.queues = is_new ? 1 : 0;
+        require(step, broker::needs_of(*given), queue.name);
+        if (!is_new) step.omitted = queue_defaults(queue, *given, *after, policy).keys;
         return sends ? add_messages(queue, *after, steps) : Status();
     }
 
-    /// Adds the entry to `steps`. Of a seed, omits the unedited settings that would drop something.
+    static Run creating(const QueueWish& queue, const broker::AttributeChanges& changes) {
+        return [&queue, changes](client::Client& client) -> Status {
+            const auto id = client.create_queue(queue.name, changes);
+            if (id) return {};
+            return explained(client, "create", queue.name, queue.given, id.error());
+        };
+    }
+
+    static Run changing(const QueueWish& queue, const broker::AttributeChanges& changes,
+                        broker::LossCheck check) {
+        return [&queue, changes, check](client::Client& client) -> Status {
+            const auto loss = try_change(client, queue.name, changes, check);
+            if (loss) return check_unrefused(queue.name, *loss);
+            return explained(client, "change", queue.name, queue.given, loss.error());
+        };
+    }
+
+    /// Stores the outcome of a dry run in `step`. A seed also skips a setting that the format in
+    /// force lacks, or that would cut off delayed messages.
+    Status note_loss(Step& step, config::Place place, const Result<std::string>& loss) const {
+        if (loss) {
+            step.loss = *loss;
+            return {};
+        }
+        auto error = loss.error();
+        error.message = in_words_of_options(std::move(error.message), key_of);
+        if (is_seed() && (error.code == Code::exists ||
+                          api::is(loss.error(), broker::Reason::delay_out_of_range))) {
+            step.loss = error.message;
+            return {};
+        }
+        if (error.code != Code::forbidden && error.code != Code::throttled)
+            return wanted_.wrong(place, error);
+        // An earlier step may raise the quota, and the change itself is checked anyway.
+        err_ << "cmq: warning: cannot tell in advance whether the change of "
+             << in_quotes(step.name) << " drops messages: " << printable(error.message) << '\n';
+        return {};
+    }
+
+    /// A step with a loss runs only if the user has accepted that loss, which a seed never does.
+    broker::LossCheck check_for(const Step& step) const {
+        const bool is_accepted = context_.options.may_drop || (!step.loss.empty() && !is_seed());
+        return is_accepted ? broker::LossCheck::none : broker::LossCheck::refuse;
+    }
+
+    bool is_seed() const { return context_.options.occasion == Occasion::seed; }
+
+    /// Adds the entry to `steps`. Of a seed, omits the settings that would drop something.
     template <class Wish>
     Status add_sparing(const Wish& wish, Steps& steps) {
         const auto first = steps.size();
         CMQ_TRY(add(wish));
-        const auto* history = context_.options.history;
-        const auto loss = [&] {
-            return SeedLoss{steps[first].loss.undeleted, steps[first].loss.expiring};
-        };
-        if (!history || loss() == SeedLoss{}) return {};
+        if (!is_seed() || steps[first].loss.empty()) return {};
         const auto whole = steps[first];
         std::shared_ptr<const Wish> rest;
-        const auto plan_without = [&](const Words& keys) -> Result<SeedLoss> {
+        const auto plan_without = [&](const Words& keys) -> Status {
             steps.resize(first);
             rest = std::make_shared<const Wish>(CMQ_TRY(wish.without(keys)));
-            CMQ_TRY(add(*rest));
-            return loss();
+            return add(*rest);
         };
-        const auto entry = seed_entry(wanted_, wish);
-        const auto unedited = history->unedited(client_, entry, whole.differences);
-        const auto keys = CMQ_TRY(keys_to_skip(entry, unedited, plan_without));
+        const auto is_safe = [&](const Words& keys) -> Result<std::optional<bool>> {
+            const auto planned = plan_without(keys);
+            if (planned) return std::optional(steps[first].loss.empty());
+            if (planned.error().code == Code::invalid) return std::optional<bool>();
+            return tl::unexpected(planned.error());
+        };
+        Words differing;
+        for (const auto& one : whole.differences)
+            if (std::ranges::count(wish.written, one.key, &Pairs::value_type::first) > 0)
+                differing.push_back(one.key);
+        const auto keys = CMQ_TRY(keys_to_skip(differing, is_safe));
         CMQ_TRY(plan_without(keys));
         for (auto& step : std::span(steps).subspan(first))  // They point into `rest`.
             if (step.run) step.run = [rest, run = step.run](auto& client) { return run(client); };
-        const auto& why = whole.loss.undeleted > 0 ? whole.loss.certain : whole.loss.possible;
         if (!keys.empty())
             steps.push_back(skipped_step("setting " + joined(keys, ", ") + " of " + whole.kind,
-                                         whole.name, "it " + why));
-        return {};
-    }
-
-    /// Notes what a queue's step changes, so that later steps are judged as if it had run.
-    Status declare_and_judge(Step& step, broker::AttributeChanges changes) {
-        if (step.action == Action::create && leaves_sizes_open(changes)) changes.sqs_sizes = true;
-        declarations_[step.name] = client::declaration_of(step.name, changes);
-        if (step.action != Action::change) return {};
-        const auto others = declared({queues_.at(step.name).dead_letters});
-        step.loss = CMQ_TRY(forecast_loss(client_, step.name, changes, others));
-        return {};
-    }
-
-    /// Returns the declarations of what the file creates or changes, among the queues `names` and
-    /// their dead-letter queues.
-    Words declared(const Words& names) const {
-        std::set<std::string> all(names.begin(), names.end());
-        for (const auto& name : names)
-            if (queues_.contains(name)) all.insert(queues_.at(name).dead_letters);
-        Words found;
-        for (const auto& name : all)
-            if (action_on(name) != Action::keep) found.push_back(declarations_.at(name));
-        return found;
-    }
-
-    Action action_on(const std::string& queue) const {
-        return declarations_.contains(queue) ? queue_steps_.at(queue).front().action : Action::keep;
-    }
-
-    /// The file may declare a dead-letter queue after the queue that uses it.
-    Status judge_sources_again() {
-        for (const auto& queue : wanted_.queues) {
-            if (action_on(queue.name) != Action::change ||
-                declared({queues_.at(queue.name).dead_letters}).empty())
-                continue;
-            queue_steps_.at(queue.name).clear();
-            CMQ_TRY(add_sparing(queue, queue_steps_.at(queue.name)));
-        }
-        return {};
-    }
-
-    /// Even an unchanged subscription can lose its backlog, to a queue that the file brings back.
-    Status judge(Step& step, const client::SubscribeOptions& changes,
-                 const client::SubscriptionDetails& after) const {
-        const auto to =
-            after.to.starts_with("queue:") ? after.to.substr(after.to.find(':') + 1) : "";
-        const bool is_kept = step.action == Action::keep;
-        if (step.action == Action::create || (is_kept && action_on(to) != Action::create))
-            return {};
-        const auto others =
-            declared({to, after.attributes.dead_letters, after.attributes.redrive_queue});
-        step.loss = CMQ_TRY(forecast_loss(client_, step.name,
-                                          is_kept ? client::SubscribeOptions{} : changes, others));
+                                         whole.name, whole.loss));
         return {};
     }
 
@@ -598,16 +580,6 @@ private:
         return {};
     }
 
-    Words resized_queues() const {
-        Words names;
-        for (const auto& step : first_)
-            for (const auto& difference : step.differences)
-                if (step.action == Action::change &&
-                    (difference.key == "max_message_size" || difference.key == "sqs_sizes"))
-                    names.push_back(step.name);
-        return names;
-    }
-
     Status add(const TopicWish& topic) {
         const auto present = CMQ_TRY(if_there(client_.topics().find(topic.name)));
         const bool is_new = !present;
@@ -629,13 +601,10 @@ private:
                           by_key = after.by_routing_key](client::Client& client) {
             return explain(
                 client, is_new ? "create" : "change", topic.name,
-                is_new ? client.topics().create(topic.name, by_key, with_default_sizes(given))
+                is_new ? client.topics().create(topic.name, by_key, with_topic_defaults(given))
                        : client.topics().set(topic.name, given));
         };
         then_.push_back({action, "topic", topic.name, std::move(all), run});
-        if (action == Action::change)
-            then_.back().loss =
-                forecast_topic_loss(client_, topic.name, given, declared(resized_queues()));
         then_.back().adds.topics = is_new ? 1 : 0;
         require(then_.back(), broker::Verb::manage, topic.name);
         if (!is_new) then_.back().omitted = topic_defaults(given, after.attributes).keys;
@@ -697,26 +666,48 @@ private:
         return {};
     }
 
-    static auto subscribing(const SubscriptionWish& wish, const client::SubscribeOptions& given,
-                            bool is_new, bool clears_tags) {
-        return [&wish, is_new, clears_tags, given](client::Client& client) -> Status {
-            if (is_new) return subscribe(client, wish.topic, wish.name, given);
-            if (clears_tags)
-                CMQ_TRY(explain(client, "change", wish.full_name(),
-                                client.topics().clear_tags(wish.topic, wish.name)));
-            const auto done = client.topics().set_subscription(wish.topic, wish.name, given);
-            if (done) return {};
-            return explained(client, "change", wish.full_name(), given, done.error());
+    /// Gives `step` the request that creates the subscription.
+    Status plan_creation(Step& step, const SubscriptionWish& wish,
+                         client::SubscribeOptions given) const {
+        if (const auto fits = check_format(context_.home, given); !fits)
+            return note_loss(step, wish.place, tl::unexpected(fits.error()));
+        if (!wish.has_amazon_rules) {
+            given = CMQ_TRY(with_subscription_defaults(context_.home, given));
+            step.note = note_on_backlog_limits(wish.topic, wish.name, given);
+        }
+        step.adds.subscriptions = 1;
+        step.run = [&wish, given](client::Client& client) {
+            return subscribe(client, wish.topic, wish.name, given);
         };
+        return {};
+    }
+
+    /// Gives `step` the requests that change the subscription, and their loss.
+    Status plan_change(Step& step, const SubscriptionWish& wish,
+                       const client::SubscribeOptions& given, bool clears_tags) const {
+        if (step.action == Action::change)
+            CMQ_TRY(note_loss(step, wish.place, loss_of(client_, wish.topic, wish.name, given)));
+        step.run = [&wish, clears_tags, given,
+                    check = check_for(step)](client::Client& client) -> Status {
+            const auto loss = try_change(client, wish.topic, wish.name, given, check);
+            if (!loss) return explained(client, "change", wish.full_name(), given, loss.error());
+            CMQ_TRY(check_unrefused(wish.full_name(), *loss));
+            if (!clears_tags) return {};
+            return explain(client, "change", wish.full_name(),
+                           client.topics().clear_tags(wish.topic, wish.name));
+        };
+        return {};
     }
 
     Status add(const SubscriptionWish& wish) {
         const auto present =
             CMQ_TRY(if_there(client_.topics().subscription(wish.topic, wish.name)));
         const bool is_new = !present;
-        const auto before = present.value_or(new_subscription());
+        const auto usual = CMQ_TRY(new_subscription(context_.home, wish));
+        const auto before = present.value_or(usual);
         auto options = checked(wish.given, before.to);
-        if (options && resets_) options = subscription_defaults(*options, before).changes;
+        if (options && resets_)
+            options = subscription_defaults(*options, before, usual.attributes).changes;
         const bool clears_tags = options && take_empty_tag(*options);
         if (options && (is_new || !options->tags.empty() || !options->bindings.empty()))
             options = suited(topics_.at(wish.topic), wish.topic, *std::move(options));
@@ -731,7 +722,8 @@ private:
                const std::optional<client::SubscriptionDetails>& present,
                client::SubscribeOptions options, bool clears_tags) {
         const bool is_new = !present;
-        const auto before = present.value_or(new_subscription());
+        const auto usual = CMQ_TRY(new_subscription(context_.home, wish));
+        const auto before = present.value_or(usual);
         auto after = changed(before, options);
         if (clears_tags) after.tags.clear();
         CMQ_TRY(at(wish.place, check_subscription(after, options)));
@@ -768,24 +760,23 @@ private:
             all.push_back(
                 {"secret_file", "another secret", printable(wish.given.secret_file->string())});
         std::erase_if(all, [&](const Difference& one) { return is_hidden(one.key); });
-        const auto omitted = subscription_defaults(options, after).keys;
+        const auto omitted = subscription_defaults(options, after, usual.attributes).keys;
         if (before.to == after.to && before.secret == options.secret) options.secret.clear();
         if (before.to == options.to) options.to.clear();  // or waiting messages would begin anew
         if (confirms) options.to = after.to;  // The broker confirms a webhook that a request names.
         if (confirms && !state.empty()) all.push_back({"confirmation", state, "confirmed"});
         if (before.retry == options.retry) options.retry.clear();  // or a DeliveryPolicy ends
         const auto action = action_for(is_new, all);
-        const auto run = subscribing(wish, options, is_new, clears_tags);
-        then_.push_back({action, "subscription", wish.full_name(), std::move(all), run});
-        then_.back().omitted = omitted;
-        then_.back().hidden = hidden;
-        CMQ_TRY(judge(then_.back(), options, after));
-        then_.back().adds.subscriptions = is_new ? 1 : 0;
-        if (!is_new) require_to_alter(then_.back(), wish.topic, before);
+        auto& step =
+            then_.emplace_back(Step{action, "subscription", wish.full_name(), std::move(all)});
+        step.omitted = omitted;
+        step.hidden = hidden;
+        if (!is_new) require_to_alter(step, wish.topic, before);
         if (is_new || clears_tags || changes_link(options))
-            require(then_.back(), needs_to_make(after), wish.topic);
-        if (action == Action::keep && !is_unknown && hidden.empty()) then_.back().run = {};
-        return {};
+            require(step, needs_to_make(after), wish.topic);
+        if (is_new) return plan_creation(step, wish, options);
+        if (action == Action::keep && !is_unknown && hidden.empty()) return {};
+        return plan_change(step, wish, options, clears_tags);
     }
 
     Status add_schedules() {
@@ -881,7 +872,7 @@ private:
                 "queue", queue.name, queue.undeleted(),
                 [name = queue.name](client::Client& client) { return client.delete_queue(name); });
             last_.back().undecided = queue.undecided;
-            last_.back().loss.certain = lost_results(queue.name, queue.attributes);
+            last_.back().loss = lost_results(queue.name, queue.attributes);
             require(last_.back(), broker::Verb::manage, queue.name);
         }
         return {};
@@ -889,9 +880,10 @@ private:
 
     std::string lost_results(const std::string& queue, const broker::Attributes& attributes) const {
         const auto tickets = client::Ticket::list(client_, queue);
-        if (!tickets) return attributes.results ? "may drop results of jobs" : "";
-        return tickets->empty() ? ""
-                                : "would drop the results of " + counted(tickets->size(), "ticket");
+        if (!tickets) return attributes.results ? "the deletion may drop results of jobs" : "";
+        return tickets->empty()
+                   ? ""
+                   : "the deletion would drop the results of " + counted(tickets->size(), "ticket");
     }
 
     void remove(const std::string& kind, const std::string& name, std::uint64_t messages,
@@ -915,7 +907,6 @@ private:
     std::ostream& err_;
     std::map<std::string, broker::Attributes> queues_;  // that the file names, as they will be
     std::map<std::string, bool> topics_;                // the same; whether by routing key
-    std::map<std::string, std::string> declarations_;   // the same; what the file sets
     std::map<std::string, Steps> queue_steps_;   // of each queue; the first creates or changes it
     std::map<std::string, std::uint64_t> sent_;  // messages that each queue ever had
     std::map<std::string, client::Schedule> unnamed_schedules_;

@@ -13,7 +13,6 @@
 #include "cli/attributes.h"
 #include "client/client.h"
 #include "cmd/plan/defaults.h"
-#include "cmd/plan/loss.h"
 
 namespace cmq::cmd {
 
@@ -33,7 +32,8 @@ struct Step {
     std::filesystem::path new_secret{};  // where a new key is saved, relative to --save-secrets
     std::string conflict{};              // why the object is skipped; empty if it is not
     bool has_unchecked_secret = false;
-    LossForecast loss{};
+    std::string loss{};  // what a change drops (cli/consent.h), or the results that a removal does
+    std::string note{};  // what the user is told after the step has run
     std::shared_ptr<broker::KeyChanged> revoked{};  // the broker's answer, if `run` revokes a key
 };
 using Steps = std::vector<Step>;
@@ -46,14 +46,12 @@ enum class Occasion {
     reset,  // `cmq reset` applies the seed file; deleted keys are created again.
 };
 
-class SeedHistory;
-
 struct PlanOptions {
     Others others = Others::stay;
     Omitted omitted = Omitted::keep;
     std::filesystem::path secrets{};  // the directory for the secrets of new keys
     Occasion occasion = Occasion::apply;
-    const SeedHistory* history = nullptr;  // what past start-ups applied; null in `cmq apply`
+    bool may_drop = false;  // whether the user accepts any loss in advance
 };
 
 /// What `cmq apply` needs to plan its changes: options, a connection and the user's access key.

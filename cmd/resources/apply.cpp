@@ -9,6 +9,7 @@
 #include <map>
 
 #include "base/text.h"
+#include "cli/consent.h"
 #include "cli/description.h"
 #include "cli/errors.h"
 #include "cli/print.h"
@@ -17,7 +18,6 @@
 #include "cmd/commands.h"
 #include "cmd/plan/export.h"
 #include "cmd/plan/plan.h"
-#include "cmd/plan/seed_history.h"
 #include "cmd/resources/outbox_notice.h"
 #include "config/files.h"
 
@@ -46,8 +46,8 @@ std::string described(const Step& step, Color color) {
             (fits ? change : before + '\n' + std::string(begin.size() - 3, ' ') + "-> " + after) +
             '\n';
     }
-    for (const auto& loss : {step.loss.certain, step.loss.possible})
-        if (!loss.empty()) text += "    " + tinted(Tint::red, "! " + printable(loss), color) + '\n';
+    if (!step.loss.empty())
+        text += "    " + tinted(Tint::red, "! " + printable(step.loss), color) + '\n';
     return text;
 }
 
@@ -89,26 +89,43 @@ Status run_step(client::Client& client, const Step& step, const Step& first) {
     return fail_in("namespace " + in_quotes(first.name), status.error());
 }
 
-Status check_losses(const Plan& plan, const LossCheck& check, std::ostream& err) {
-    for (const auto& part : plan)
-        for (const auto& step : part.steps) {
-            CMQ_TRY(check.report(step.name, step.loss, err));
-            if (check.refuses && !step.loses.empty())
-                return check.report(step.name, {"would delete " + step.loses}, err);
-            if (check.refuses && step.undecided > 0)
-                return check.report(
-                    step.name, {"would delete " + counted(step.undecided, "undecided transaction")},
-                    err);
-        }
-    return {};
+/// Returns a clause for each step that drops something. What a deletion drops is part of the
+/// question about deletions, so it counts only for --refuse-loss.
+Words losses_in(const Steps& steps, const Consent& consent) {
+    Words all;
+    for (const auto& step : steps) {
+        if (step.action == Step::Action::remove && !consent.refuses) continue;
+        const auto name = in_quotes(step.name) + ": ";
+        const auto deletion = name + "the deletion would drop ";
+        if (!step.loss.empty()) all.push_back(name + step.loss);
+        if (!step.loses.empty()) all.push_back(deletion + step.loses);
+        if (step.undecided > 0)
+            all.push_back(deletion + counted(step.undecided, "undecided transaction"));
+    }
+    return all;
 }
 
-Status run_steps(Context& context, const client::Options& options, const Plan& plan) {
-    for (const auto& part : plan) {
+/// Whether a seed skips `step` although it has failed: messages that the step would drop may have
+/// arrived since the dry run.
+bool is_skipped(const Step& step, const Status& status, Occasion occasion) {
+    return !status && status.error().code == Code::exists && occasion == Occasion::seed &&
+           step.action == Step::Action::change &&
+           (step.kind == "queue" || step.kind == "subscription");
+}
+
+/// Notes a conflict in each step that a seed skips.
+Status run_steps(Context& context, const client::Options& options, Plan& plan, Occasion occasion) {
+    for (auto& part : plan) {
         auto client = CMQ_TRY(connect_to(options, part.space));
-        for (const auto& step : part.steps) {
-            if (step.run) CMQ_TRY(run_step(client, step, part.steps.front()));
+        for (auto& step : part.steps) {
+            auto status = step.run ? run_step(client, step, part.steps.front()) : Status();
+            if (is_skipped(step, status, occasion)) {
+                step = skipped_step("setting of " + step.kind, step.name, status.error().message);
+            } else if (!status) {
+                return status;
+            }
             context.out << done(step) << '\n';
+            if (!step.note.empty()) context.err << "cmq: warning: " << step.note << '\n';
             if (step.undecided > 0)
                 context.err << "cmq: deleted " << counted(step.undecided, "undecided transaction")
                             << " with " << step.name << '\n';
@@ -118,9 +135,9 @@ Status run_steps(Context& context, const client::Options& options, const Plan& p
 }
 
 /// Reports the access that remains at the end, since a later step may revoke more.
-Status carry_out(Context& context, const Plan& plan) {
+Status carry_out(Context& context, Plan& plan, Occasion occasion) {
     const auto options = CMQ_TRY(context.client_options());
-    auto status = run_steps(context, options, plan);
+    auto status = run_steps(context, options, plan, occasion);
     std::map<std::string, broker::KeyChanged> newest;  // of each series of rotations
     for (const auto& part : plan)
         for (const auto& step : part.steps) {
@@ -200,9 +217,9 @@ struct Apply final : Command {
     Apply() : Command("apply", "Create or update queues, topics and schedules from a file") {}
     fs::path file, secrets;
     Pairs variables;
-    bool compares = false, prunes = false, resets = false, is_sure = false, exports = false;
+    bool compares = false, prunes = false, resets = false, exports = false;
     bool exports_all = false, is_strict = false;
-    LossCheck loss;
+    Consent consent;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -211,7 +228,8 @@ struct Apply final : Command {
             "subscribe` and `cmq schedule add`, with _ in place of -. Existing objects are updated "
             "to match; settings that the file omits keep their values, unless --defaults is given. "
             "`messages` is a list of bodies, which are sent only if the queue has never had a "
-            "message. Errors in the file are reported before anything changes.");
+            "message. Errors in the file, and changes that would drop stored messages, are "
+            "reported before anything changes.");
         arguments.about(
             "With the line `rules: amazon`, queues, topics and subscriptions get the settings that "
             "they would have if created through SQS and SNS; see cmq-sqs(7).");
@@ -241,11 +259,9 @@ struct Apply final : Command {
                        "schedules that send to those queues; if the file has a `schedules` key, "
                        "also delete every schedule that it does not list, and likewise for `keys`; "
                        "never deletes a namespace or your own key");
-        arguments
-            .flag("--yes", is_sure,
-                  "do not ask for confirmation before --prune deletes; required without a terminal")
-            .goes_with("--prune");
-        loss.describe(arguments);
+        consent.describe(arguments,
+                         "do not ask before --prune deletes, or before a change drops messages; "
+                         "required for that without a terminal");
         arguments.flag("--export", exports,
                        "print the current definitions in this format, without messages, secrets, "
                        "or SQS tags and policies");
@@ -262,14 +278,14 @@ struct Apply final : Command {
         arguments.connects_to_namespace();
         arguments.example("echo 'queues: {orders: {messages: [hello]}}' > b.yaml; cmq apply b.yaml",
                           "create a queue that contains one message");
-        arguments.example("cmq apply --export > all.yaml; cmq apply all.yaml --prune --diff",
+        arguments.example("cmq apply --export > all.yaml; cmq apply all.yaml --defaults --diff",
                           "save the definitions, then check whether they have changed");
     }
 
     Status run(Context& context) override {
         if (exports == !file.empty() ||
-            (exports && (compares || prunes || loss.refuses || resets || is_strict ||
-                         !variables.empty() || !secrets.empty())))
+            (exports && (compares || prunes || consent.refuses || consent.is_sure || resets ||
+                         is_strict || !variables.empty() || !secrets.empty())))
             return fail(Code::invalid, "give a FILE to apply, or --export alone to write one");
         if (!exports) return apply(context);
         if (exports_all && context.has_given("namespace"))
@@ -291,8 +307,9 @@ private:
                         file.string() +
                             ": names nothing, and --prune would delete everything on the broker");
         const PlanOptions options{prunes ? Others::go : Others::stay,
-                                  resets ? Omitted::reset : Omitted::keep, secrets};
-        const auto plan = CMQ_TRY(make_plan(context, wanted, options));
+                                  resets ? Omitted::reset : Omitted::keep, secrets, Occasion::apply,
+                                  consent.is_given()};
+        auto plan = CMQ_TRY(make_plan(context, wanted, options));
         Steps steps;
         for (const auto& part : plan)
             steps.insert(steps.end(), part.steps.begin(), part.steps.end());
@@ -301,10 +318,14 @@ private:
         for (const auto& conflict : conflicts) context.err << "cmq: warning: " << conflict << '\n';
         if (compares) return compare(context, plan, steps);
         CMQ_TRY(check_can_run(plan, options, context.err));
-        CMQ_TRY(check_losses(plan, loss, context.err));
-        if (!is_sure) CMQ_TRY(ask(context, steps));
+        const auto losses = losses_in(steps, consent);
+        CMQ_TRY(consent.ask(context, joined(losses, "; ")));
+        if (!consent.is_sure) CMQ_TRY(confirm_deletions(context, steps));
+        if (consent.is_sure)
+            for (const auto& loss : losses)
+                context.err << "cmq: warning: " << printable(loss) << "; accepted by --yes\n";
         hide_secrets_from_git(context, secrets, steps);
-        CMQ_TRY(carry_out(context, plan));
+        CMQ_TRY(carry_out(context, plan, Occasion::apply));
         if (!is_strict || conflicts.empty()) return {};
         context.status = exit_code::unmet;
         context.err << "cmq: applied the file except for what is skipped\n";
@@ -317,13 +338,13 @@ private:
         bool is_complete = true;
         for (const auto& step : steps) {
             if (warn_of_uncompared(context, step)) is_complete = false;
-            const bool differs = step.action != Step::Action::keep;
-            if (differs) ++count;
-            if (differs || !step.loss.certain.empty()) context.out << described(step, color);
+            if (step.action == Step::Action::keep) continue;
+            ++count;
+            context.out << described(step, color);
         }
         CMQ_TRY(context.flush());
         CMQ_TRY(check_quotas(plan, context.err));
-        if (loss.refuses) CMQ_TRY(check_losses(plan, loss, context.err));
+        if (consent.refuses) CMQ_TRY(consent.ask(context, joined(losses_in(steps, consent), "; ")));
         const bool saves =
             std::ranges::any_of(steps, [](const Step& step) { return !step.new_secret.empty(); });
         if (count > 0) {
@@ -342,7 +363,7 @@ private:
         return {};
     }
 
-    Status ask(Context& context, const Steps& steps) const {
+    Status confirm_deletions(Context& context, const Steps& steps) const {
         std::uint64_t count = 0;
         bool has_messages = false;
         for (const auto& step : steps) {
@@ -362,22 +383,14 @@ private:
 
 }  // namespace
 
-Result<Words> apply_file(Context& context, const Description& wanted, Occasion occasion,
-                         const fs::path& data) {
-    const auto omitted = occasion == Occasion::reset ? Omitted::reset : Omitted::keep;
-    std::optional<SeedHistory> history;
-    if (occasion == Occasion::seed) history.emplace(data);
-    const PlanOptions options{
-        .omitted = omitted, .occasion = occasion, .history = history ? &*history : nullptr};
-    const auto plan = CMQ_TRY(make_plan(context, wanted, options));
+Result<Words> apply_file(Context& context, const Description& wanted, Occasion occasion) {
+    const bool resets = occasion == Occasion::reset;
+    const PlanOptions options{.omitted = resets ? Omitted::reset : Omitted::keep,
+                              .occasion = occasion,
+                              .may_drop = resets};
+    auto plan = CMQ_TRY(make_plan(context, wanted, options));
     CMQ_TRY(check_can_run(plan, options, context.err));
-    CMQ_TRY(check_losses(plan, {}, context.err));
-    CMQ_TRY(carry_out(context, plan));
-    if (!history) return conflicts_in(plan);
-    auto client = CMQ_TRY(context.connect());
-    // A full disk must not keep the broker from starting.
-    if (const auto recorded = history->record(client, wanted); !recorded)
-        context.err << "cmq: warning: " << printable(recorded.error().message) << '\n';
+    CMQ_TRY(carry_out(context, plan, occasion));
     return conflicts_in(plan);
 }
 

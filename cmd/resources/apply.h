@@ -24,8 +24,6 @@ namespace cmq::cmd {
 /// Applies the file, and prints each step to context.out. errors  invalid, with file, line and
 /// column: mistakes in the file alone are found before anything is changed; those of the commands.
 /// Returns a sentence for each entry that was skipped.
-/// data  for a seed: the node's directory, which has the SeedHistory.
-Result<Words> apply_file(Context& context, const Description& wanted, Occasion occasion,
-                         const std::filesystem::path& data = {});
+Result<Words> apply_file(Context& context, const Description& wanted, Occasion occasion);
 
 }  // namespace cmq::cmd

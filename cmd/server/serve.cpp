@@ -47,7 +47,7 @@ Result<Words> apply_seed(const Context& context, const LocalBroker& local,
     const auto& access = local.served.access;
     const auto& options = local.options;
     auto client = client_of(context, access);
-    auto applied = apply_file(client, wanted, Occasion::seed, options.data);
+    auto applied = apply_file(client, wanted, Occasion::seed);
     if (applied || options.keys.empty() ||
         (applied.error().code != Code::unauthenticated && applied.error().code != Code::forbidden))
         return applied;
@@ -58,7 +58,7 @@ Result<Words> apply_seed(const Context& context, const LocalBroker& local,
                  {"namespace", std::to_string(options.keys.front().space.value)}});
     const auto first = CMQ_TRY(client.connect()).tenants().key_history(access.secret_id);
     if (!first || first->is_from_file) return applied;
-    return apply_file(client, wanted, Occasion::seed, options.data);
+    return apply_file(client, wanted, Occasion::seed);
 }
 
 /// Turns a refusal that only a command can have caused, and no plan foresees, into a conflict.
@@ -344,7 +344,7 @@ struct Serve final : Command, ServeOptions {
         if (!seed.empty()) {
             const auto wanted = CMQ_TRY(read_description(seed, seed_variables, context.err));
             auto client = client_of(context, served.access);
-            log_conflicts(CMQ_TRY(apply_file(client, wanted, Occasion::seed, served.data)));
+            log_conflicts(CMQ_TRY(apply_file(client, wanted, Occasion::seed)));
         }
         CMQ_TRY(announce(context, served));
         const auto added = seed_here(queues, seed, seed_variables);

@@ -77,11 +77,12 @@ Status assign_key(auto& wish, Arguments& arguments, const std::string& key, Word
 }
 
 template <class Wish>
-Result<Wish> assigned_except(Wish wish, const Pairs& written, const Words& omitted) {
+Result<Wish> assigned_except(Wish wish, const Wish& whole, const Words& omitted) {
+    wish.has_amazon_rules = whole.has_amazon_rules;
     Arguments arguments;
     wish.describe(arguments);
     std::map<std::string, Words> lists;
-    for (const auto& [key, value] : written)
+    for (const auto& [key, value] : whole.written)
         if (std::ranges::count(omitted, key) == 0) lists[key].push_back(value);
     for (const auto& [key, values] : lists) CMQ_TRY(assign_key(wish, arguments, key, values));
     return wish;
@@ -155,7 +156,6 @@ private:
         };
         CMQ_TRY(assign_options(space, "namespace create", map, take_other));
         space.resources = static_cast<Resources&&>(inner.all_);
-        space.resources.space = key.name;
         return {};
     }
 
@@ -234,6 +234,7 @@ private:
         };
         CMQ_TRY(each(map, assign));
         if (!has_amazon_rules_) return {};
+        if constexpr (requires { wish.has_amazon_rules; }) wish.has_amazon_rules = true;
         for (const auto& [key, value] : amazon_settings(wish))
             if (!map.find(key)) CMQ_TRY(assign_key(wish, arguments, key, {value}));
         return {};
@@ -272,11 +273,11 @@ void QueueWish::describe(Arguments& arguments) {
 }
 
 Result<QueueWish> QueueWish::without(const Words& keys) const {
-    return assigned_except(QueueWish{name, place, {}, {}, messages}, written, keys);
+    return assigned_except(QueueWish{name, place, {}, {}, messages}, *this, keys);
 }
 
 Result<SubscriptionWish> SubscriptionWish::without(const Words& keys) const {
-    return assigned_except(SubscriptionWish{topic, name, place}, written, keys);
+    return assigned_except(SubscriptionWish{topic, name, place}, *this, keys);
 }
 
 void TopicWish::describe(Arguments& arguments) {

@@ -21,9 +21,9 @@ struct QueueWish {
     Words messages{};  // sent only to a queue that never had any
     std::optional<bool> priorities{}, fair{};
     Pairs written{};  // the file's keys and values; a list has a pair for each item
+    bool has_amazon_rules = false;
 
     void describe(Arguments& arguments);
-    std::string full_name() const { return name; }
     Result<QueueWish> without(const Words& keys) const;
 };
 
@@ -42,6 +42,7 @@ struct SubscriptionWish {
     SubscribeOptions given{};
     std::optional<std::chrono::seconds> keep_old_secret{};
     Pairs written{};  // as in QueueWish
+    bool has_amazon_rules = false;
 
     void describe(Arguments& arguments);
     std::string full_name() const { return topic + '.' + name; }
@@ -80,7 +81,6 @@ struct Resources {
     bool names_schedules = false;  // the file has that key, if only with an empty map
     bool has_section = false;      // the same for any of the three
     bool lists_queues = false;     // `queues` has a map, if only {}
-    std::string space{};           // as the file calls it; empty at the top level
 
     bool is_empty() const { return queues.empty() && topics.empty() && schedules.empty(); }
     Status check_plain_name(config::Place place, const std::string& name) const;
