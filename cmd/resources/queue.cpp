@@ -84,6 +84,7 @@ struct QueueCreate final : Command {
         CMQ_TRY(check_transactions(kind, given));
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
+        CMQ_TRY(check_format(client, given));
         const auto id = client.create_queue(queue, with_queue_defaults(given));
         if (!id && id.error().code == Code::exists)
             if (const auto present = client.queue(queue))  // none: only the case differs
@@ -249,7 +250,8 @@ Record queue_record(const client::QueueDetails& queue) {
     add("query_interval", "transaction query interval",
         policy ? Value{std::chrono::seconds{policy->query_interval}} : Value{});
     add("max_queries", "maximum transaction queries",
-        policy && policy->max_queries > 0 ? Value{policy->max_queries} : Value{});
+        policy && policy->max_queries != broker::no_query_limit ? Value{policy->max_queries}
+                                                                : Value{});
     record.fields.push_back({{"created", "created"}, queue.created});
     record.fields.push_back({{"modified", "modified"}, queue.modified});
     add("dropped", "dropped", queue.drops ? Value{broker::total_of(*queue.drops)} : Value{});

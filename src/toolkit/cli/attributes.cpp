@@ -1,6 +1,7 @@
 #include "cli/attributes.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "api/limits.h"
@@ -53,6 +54,16 @@ void describe_retention(Arguments& arguments, const std::string& name,
         if (const auto duration = config::parse_duration(text); !duration)
             return fail(Code::invalid, duration.error().message + "; for no limit, write forever");
         return finite(text);
+    };
+}
+
+/// Lets an option that takes a limit also take `none`, which calls `lift`.
+void accept_none(Argument& option, std::function<void()> lift) {
+    option.help += ", or none";
+    option.assign = [lift = std::move(lift), limit = option.assign](const std::string& text) {
+        if (text != none) return limit(text);
+        lift();
+        return Status{};
     };
 }
 
@@ -191,15 +202,10 @@ void NumberOption::describe(Arguments& arguments, std::string_view name, std::st
 void NumberOption::describe(Arguments& arguments, const broker::SubscriptionNumber& row) {
     describe(arguments, row.option, row.help, row.unit, row.range);
     if (row.option != "--max-messages" && row.option != "--max-size") return;
-    auto& option = arguments.all().back();
-    option.help += ", or none";
-    option.assign = [this, limit = option.assign](const std::string& text) -> Status {
-        size_.reset();
-        count_.reset();
-        if (text != none) return limit(text);
+    accept_none(arguments.all().back(), [this] {
         count_ = broker::no_backlog_limit;
-        return {};
-    };
+        size_.reset();
+    });
 }
 
 std::optional<std::int64_t> NumberOption::number() const {
@@ -311,10 +317,13 @@ void QueueAttributes::describe(Arguments& arguments) {
     arguments.option("--query-interval", query_interval_,
                      "interval at which the producer is queried about a pending transaction",
                      seconds_within(broker::query_interval));
-    arguments.option(
+    auto& queries = arguments.option(
         "--max-queries", max_queries_,
         "number of queries after which a pending transaction is dropped or dead-lettered",
         count_within(broker::max_queries));
+    accept_none(queries, [this] { max_queries_ = broker::no_query_limit; });
+    queries.help += "; none means " + std::to_string(broker::max_queries.usual) +
+                    ", but no limit if the retention is forever and there is no dead-letter queue";
     arguments.heading("Delivery", {"--visibility-timeout", "--polling-wait", "--delay",
                                    "--max-in-flight", "--rate", "--burst"});
     arguments.heading("Storage", {"--retention", "--rewind", "--max-message-size", "--max-messages",
@@ -332,10 +341,7 @@ void show_queue_defaults(Arguments& arguments) {
     auto usual = broker::usual_attributes();
     (void)broker::change(broker::queue_table, usual, with_queue_defaults({}));  // all are in range
     show_table_defaults(arguments, broker::queue_table, usual);
-    arguments.show_defaults({{"--retry-delay", "0"},
-                             {"--max-queries", std::to_string(broker::max_queries.usual) +
-                                                   ", but no limit with a retention of forever and "
-                                                   "no dead-letter queue"}});
+    arguments.show_defaults({{"--retry-delay", "0"}, {"--max-queries", std::string(none)}});
 }
 
 void show_subscription_defaults(Arguments& arguments) {
@@ -509,8 +515,9 @@ client::SubscriptionDetails changed(client::SubscriptionDetails details,
 
 std::optional<broker::TransactionPolicy> changed(std::optional<broker::TransactionPolicy> policy,
                                                  const broker::AttributeChanges& changes) {
-    if (!changes.query_interval && !changes.max_queries) return policy;
-    if (!policy) policy = {broker::query_interval.usual, broker::max_queries.usual};
+    const auto limit = changes.max_queries.value_or(broker::no_query_limit);
+    if (!policy && !changes.query_interval && limit == broker::no_query_limit) return policy;
+    if (!policy) policy = {broker::query_interval.usual, broker::no_query_limit};
     return broker::TransactionPolicy{changes.query_interval.value_or(policy->query_interval),
                                      changes.max_queries.value_or(policy->max_queries)};
 }
@@ -569,6 +576,11 @@ Status check_format(client::Client& client, const client::SubscribeOptions& opti
     if (options.attributes.max_bytes == broker::no_backlog_limit)
         return client.require_format(broker::format_20, "--max-size none");
     return {};
+}
+
+Status check_format(client::Client& client, const broker::AttributeChanges& changes) {
+    if (changes.max_queries != broker::no_query_limit) return {};
+    return client.require_format(broker::format_20, "--max-queries none");
 }
 
 std::int64_t new_rewind(std::int64_t retention) {

@@ -222,6 +222,7 @@ std::string note_on_backlog_limits(const std::string& topic, const std::string& 
                                    const client::SubscribeOptions& sent);
 /// errors  exists: a limit is `none`, which the format in force does not have.
 Status check_format(client::Client& client, const client::SubscribeOptions& options);
+Status check_format(client::Client& client, const broker::AttributeChanges& changes);
 
 /// The default --rewind of a new queue, in seconds from the send.
 std::int64_t new_rewind(std::int64_t retention);

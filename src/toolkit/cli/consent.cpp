@@ -95,6 +95,7 @@ Result<std::string> try_checked(client::Client& client, const auto& changes, Los
 
 Result<std::string> try_change(client::Client& client, const std::string& queue,
                                const broker::AttributeChanges& changes, LossCheck check) {
+    CMQ_TRY(check_format(client, changes));
     return try_checked(
         client, changes, check, [&] { return client.queue(queue); },
         [&](LossCheck sent) { return client.set_queue(queue, changes, sent); });
