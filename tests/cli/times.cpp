@@ -2,8 +2,10 @@
 // tests/console/times.json has all forms of a time.
 #include <doctest/doctest.h>
 
+#include <chrono>
 #include <fstream>
 
+#include "base/text.h"
 #include "tests/support/broker.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
@@ -23,6 +25,11 @@ std::vector<CommandLine> commands_at(const std::string& time) {
             {"trace", "--queue", "q", "--since", time},
             {"key", "create", "k", "--role", "admin", "--expires", time},
             {"restore", "none", "--data", "new", "--to-time", time}};
+}
+
+void check_told(const Outcome& outcome, int status, const std::string& part) {
+    CHECK_MESSAGE(outcome.status == status, outcome.err);
+    CHECK_MESSAGE(has(outcome.err, part), outcome.err);
 }
 
 }  // namespace
@@ -99,5 +106,55 @@ TEST_SUITE("cli") {
             CHECK(has(apply(local).err, "is not a time"));
         good(apply("2090-01-31 12:00:00 UTC"));
         CHECK(has(good(own.cmq({"key", "list", "-o", "json"})).out, "2090-01-31T12:00:00"));
+    }
+
+    SCENARIO("a rewind reaches the oldest kept message, and says how to keep more") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q"}));
+        good(own.cmq({"send", "q", "old"}));
+        good(own.cmq({"clock", "advance", "2h"}));
+        good(own.cmq({"receive", "q"}));
+        check_told(own.cmq({"rewind", "q", "--to", "oldest"}), 0, "cmq queue set q --rewind 15d");
+        check_told(own.cmq({"rewind", "q", "--to", "yesterday"}), 2,
+                   "the earliest possible time is 2");
+        check_told(own.cmq({"rewind", "q", "--to", "tomorrow 12:00"}), 2, "is in the future");
+        good(own.cmq({"clock", "freeze"}));
+        good(own.cmq({"send", "q", "kept"}));
+        good(own.cmq({"receive", "q"}));
+        good(own.cmq({"clock", "advance", "59m"}));
+        CHECK(has(good(own.cmq({"rewind", "q", "--to", "oldest"})).out, "1 message came back"));
+        good(own.cmq({"queue", "set", "q", "--rewind", "15d"}));
+        CHECK(good(own.cmq({"receive", "q"})).out == "kept\n");
+        CHECK(has(good(own.cmq({"rewind", "q", "--to", "yesterday"})).out, "1 message came back"));
+    }
+
+    SCENARIO("options take local times, and refuse those that daylight saving makes unclear") {
+        // In 2025 the clocks skip 00:00 to 01:00 on March 30, and repeat 02:00 to 03:00 on
+        // October 26.
+        const Broker own({}, {{"TZ", "AAA-1BBB,M3.5.0/0,M10.5.0/3"}});
+        good(own.cmq({"queue", "create", "q", "--trace", "on"}));
+        const auto send_at = [&](const char* time) {
+            return own.cmq({"send", "q", "x", "--at", time});
+        };
+        check_told(send_at("2025-11-23 14:30"), 0, "is 2025-11-23T13:30:00");
+        check_told(send_at("2025-03-30 9:30:05"), 0, "is 2025-03-30T07:30:05");
+        check_told(send_at("2025-03-30"), 0, "is 2025-03-29T23:00:00");
+        check_told(send_at("2025-03-30 00:30"), 2, "does not exist");
+        check_told(send_at("2025-10-26 02:30"), 2, "occurs twice");
+        for (const auto* wrong : {"", "today ", "today 24:00", "2025-02-30", "14:30", "today 1pm"})
+            check_told(send_at(wrong), 2, "is not a time");
+        const auto told = good(send_at("yesterday 12:00")).err;
+        const auto age = std::chrono::system_clock::now() -
+                         cmq::parse_rfc3339(told.substr(told.rfind(' ') + 1, 24)).value();
+        CHECK((age >= std::chrono::hours{11} && age < std::chrono::hours{38}));
+        CHECK(has(good(own.cmq({"audit", "--since", "yesterday"})).out, "CreateQueue"));
+        CHECK_FALSE(has(good(own.cmq({"audit", "--since", "tomorrow 12:00"})).out, "CreateQueue"));
+        check_told(own.cmq({"trace", "--queue", "q", "--since", "tomorrow 12:00"}), 4,
+                   "since tomorrow");
+        check_told(
+            own.cmq({"key", "create", "k", "--role", "admin", "--expires", "tomorrow 12:00"}), 0,
+            "12:00\" is 2");
+        check_told(own.cmq({"restore", "none", "--data", "new", "--to-time", "2025-11-23 14:30"}),
+                   3, "T13:30");
     }
 }

@@ -789,7 +789,7 @@ TEST_SUITE("cli") {
     TEST_CASE("--output-to deletes a job only once its output is stored") {
         create_jobs("step", "echo one\necho two\ntrue\necho bad; false\nseq 20000\nseq 400000\n",
                     "1");
-        good({"queue", "create", "next", "--max-messages", "1"});
+        good({"queue", "create", "next", "--max-messages", "1", "--max-message-size", "64KiB"});
         const auto words =
             worker_words("step", {"--until-empty", "--output-to=next"}, "eval \"$(cat)\"");
         const auto start_until_full = [&](const std::string& name) {
