@@ -68,7 +68,7 @@ const queueCases = [
     confirm: "Save",
     fill: {
       "Visibility timeout": "1h30m",
-      Retention: "forever",
+      Retention: "90d",
       "Maximum receives": "1",
       "Dead-letter queue": "failed",
       "Trace messages": true,
@@ -254,11 +254,11 @@ const variations = [
     confirm: "Save",
     fill: {
       "Polling wait": "5s",
-      Retention: "30d",
+      Retention: "forever",
       "Rewind period": "2d",
       Delay: "3h",
       "Retry delay": "2s..1m",
-      "Maximum message size": "1MiB",
+      "Maximum message size": "512KiB",
       "Maximum messages": "10",
       "Maximum receives": "4",
       "Maximum age": "1h",
@@ -464,7 +464,13 @@ const repairCases = [
     name: "remove settings of a subscription",
     at: "/queues/mail.out",
     press: "Edit",
-    fill: { Tags: "", "Filter policy": "", "Maximum rate": "", "Dead-letter queue": "" },
+    fill: {
+      Tags: "",
+      "Filter policy": "",
+      "Maximum backlog": "none",
+      "Maximum rate": "",
+      "Dead-letter queue": "",
+    },
     confirm: "Save",
     effect: [show("subscription show mail.out", "{tags} {dead_letter}"), "- -"],
   },
@@ -590,73 +596,6 @@ export const always = {
 };
 
 export const fullRunOnly = {
-  async "Save and Pause ask before they drop messages"(test) {
-    const broker = await test.broker();
-    await broker.shell(`
-      cmq queue create orders; seq 5 | cmq send orders --lines
-      cmq topic create news; cmq subscribe news a; seq 3 | cmq publish news --lines
-      cmq queue create jobs --results on; cmq send jobs x --results --ticket friday --detach
-      cmq clock advance 3h`);
-    const tab = await test.console(broker);
-    for (const [name, press, confirm, values, loss] of [
-      ["news.a", "Pause", "Pause", { For: "3d" }, "3 of 3 messages and new messages, because"],
-      ["news.a", "Edit", "Save", { Retention: "2h" }, "3 of 3 messages"],
-      ["jobs", "Edit", "Save", { Retention: "2h" }, "1 of 1 message and the results of up to 1"],
-      ["orders", "Edit", "Save", { Retention: "2h" }, "5 of 5 messages."],
-    ]) {
-      const state = () => broker.shell(`cmq queue show ${name} -o 'template={ready} {paused}'`);
-      const before = await state();
-      await tab.go(`/queues/${name}`);
-      await tab.button(press).click();
-      if (press === "Pause") await tab.shows(tab.dialog, "if the pause outlasts");
-      await tab.fill(values);
-      await tab.button(confirm, tab.dialog).click();
-      await tab.shows(tab.dialog, `This would drop ${loss}`);
-      assert.equal(await state(), before);
-      await tab.button(`${confirm} anyway`, tab.dialog).click();
-      await tab.notice();
-      assert.notEqual(await state(), before);
-    }
-    await tab.button("Rewind").click();
-    await tab.fill({ "Rewind to": "yesterday 9:30" });
-    await tab.shows(tab.dialog, "The earliest possible time is");
-  },
-
-  async "the broker's verdict on any setting is shown before it is saved"(test) {
-    const broker = await test.broker();
-    await broker.shell(`
-      cmq queue create jobs --results on; cmq send jobs x --results --ticket friday --detach
-      cmq topic create news; cmq subscribe news a --to queue:jobs; cmq queue pause news.a
-      seq 200 | cmq publish news --lines; cmq queue create inbox; cmq subscribe news b --to queue:inbox
-      cmq subscribe news c; seq 200 | cmq publish news --lines`);
-    const tab = await test.console(broker);
-    for (const [name, values, warning] of [
-      ["jobs", { "Keep results for senders": false }, "This would drop the results of 1 ticket"],
-      ["news.c", { "Maximum rate": "1/h" }, "of 200 messages that cannot be delivered in time"],
-      ["inbox", { "Maximum message size": "1KiB" }, "This may drop messages of its subscriptions"],
-    ]) {
-      const before = await broker.cmq("apply", "--export");
-      await tab.go(`/queues/${name}`);
-      await tab.button("Edit").click();
-      await tab.fill(values);
-      await tab.button("Save", tab.dialog).click();
-      await tab.shows(tab.dialog, warning);
-      assert.equal(await broker.cmq("apply", "--export"), before);
-      await tab.button("Save anyway", tab.dialog).click();
-      await tab.notice();
-      assert.notEqual(await broker.cmq("apply", "--export"), before);
-    }
-    await tab.go("/queues/jobs");
-    await tab.button("Delete queue").click();
-    await tab.shows(tab.dialog, "This may drop up to 400 messages bound for it.");
-    await tab.button("Cancel", tab.dialog).click();
-    await tab.go("/topics/news");
-    await tab.button("Edit").first().click();
-    await tab.fill({ "Maximum message size": "1MiB" });
-    await tab.button("Save", tab.dialog).click();
-    await tab.shows(tab.dialog, "This may drop messages that are too large for the queue of 2");
-  },
-
   async "each repair does what its command does"(test) {
     const twins = await Promise.all([test.broker(), test.broker()]);
     const tab = await test.console(twins[0]);

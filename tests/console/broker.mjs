@@ -35,11 +35,13 @@ async function outputOf(program, words, settings) {
 export class Broker {
   log = "";
   #process;
+  #binary;
   #words;
   #environment;
 
   /** `words` are more options of `cmq serve`. */
-  constructor(home, words) {
+  constructor(home, words, binary) {
+    this.#binary = binary;
     this.home = home;
     this.data = join(home, "data");
     this.#words = ["serve", "--port", "0", "--port-file", "ports.json", ...words];
@@ -56,7 +58,7 @@ export class Broker {
   async start(variables = {}, mode = ["--dev", "--data", this.data]) {
     const env = { ...this.#environment, ...variables };
     const stdio = ["ignore", "ignore", "pipe", "pipe"];
-    this.#process = launch(options.binary, [...this.#words, ...mode, "--ready-fd", "3"], {
+    this.#process = launch(this.#binary, [...this.#words, ...mode, "--ready-fd", "3"], {
       cwd: this.home,
       env,
       stdio,

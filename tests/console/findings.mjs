@@ -46,8 +46,8 @@ export const always = {
   async "Retry queues the failed jobs of a ticket, and names a dead letter that remains"(test) {
     const broker = await test.broker();
     await broker.shell(`
-      cmq queue create failed --retention forever
-      cmq queue create convert --results on --max-receives 1 --dead-letter failed
+      cmq queue create failed
+      cmq queue create convert --retention 4d --results on --max-receives 1 --dead-letter failed
       cmq send convert undecided --transaction; cmq clock advance 16d
       seq 3 | cmq send convert --lines --results --ticket friday --halt 2 --detach
       cmq receive convert --count 2 -- false || true
@@ -62,7 +62,7 @@ export const always = {
     await tab.go("/queues/failed");
     await tab.button("Redrive all").click();
     await tab.dialog.locator("button.primary").click();
-    assert.match(await tab.notice(), /Moved 2 messages back, including 1 uncommitted transaction/);
+    assert.match(await tab.notice(), /Moved 1 message back. Skipped 1 uncommitted transaction/);
   },
 };
 

@@ -26,16 +26,6 @@ async function reload(tab) {
   await tab.loaded();
 }
 
-/** Signs in with a permanent key, which outlasts a step of the clock. */
-async function lastingConsole(test, broker, key = broker.key) {
-  const tab = await test.tab(`${broker.origin}/console/`);
-  await tab.field("Secret id", tab.page).fill(key.id);
-  await tab.field("Secret key", tab.page).fill(key.secret);
-  await tab.button("Sign in", tab.page).click();
-  await tab.main.getByRole("heading", { name: "Overview" }).waitFor();
-  return tab;
-}
-
 async function failOnce(tab, broker, queueName) {
   const call = (params) => tab.call(broker.key, { queueName, ...params });
   const { receiptHandle } = await call({ Action: "ReceiveMessage", pollingWaitSeconds: 10 });
@@ -178,7 +168,7 @@ export const fullRunOnly = {
     await broker.shell(`
       cmq topic create events; cmq subscribe events hook --to http://127.0.0.1:${port}/ --final-4xx on
       seq 3 | cmq publish events --lines`);
-    const tab = await lastingConsole(test, broker);
+    const tab = await test.lastingConsole(broker);
     await tab.go("/queues/events.hook");
     const counts = ["Dropped 3", "Failed attempts 3", "final_answer: 3 messages"];
     await tab.shows(tab.main, ...counts);
@@ -201,9 +191,9 @@ export const fullRunOnly = {
   async "a follower shows failures, and a dropped transaction does not reduce Out"(test) {
     const [leader, follower] = await growCluster(test, [], 3);
     await leader.shell(`
-      cmq queue create orders --retention forever; seq 2 | cmq send orders --lines
+      cmq queue create orders --max-queries 15; seq 2 | cmq send orders --lines
       cmq send orders undecided --transaction`);
-    const tab = await lastingConsole(test, follower, leader.key);
+    const tab = await test.lastingConsole(follower, leader.key);
     await failOnce(tab, leader, "orders");
     await tab.go("/queues/orders");
     await tab.showsRow("Messages", { Body: "1", "Last error": shownReason });

@@ -20,8 +20,11 @@ function numberOf(name, fallback, least) {
   return number;
 }
 
+const binary = resolve(process.env.CMQ_BINARY ?? "build/release/cmq");
+
 export const options = {
-  binary: resolve(process.env.CMQ_BINARY ?? "build/release/cmq"),
+  binary,
+  previousBinary: resolve(process.env.CMQ_PREVIOUS_BINARY ?? `${binary}_previous`),
   isShort: values.short ?? false,
   words: positionals,
   queues: numberOf("queues", 10_000, 130),

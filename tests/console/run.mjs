@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { load } from "../amazon/packages.mjs";
 import * as actions from "./actions.mjs";
+import * as consent from "./consent.mjs";
 import * as findings from "./findings.mjs";
 import * as keyboard from "./keyboard.mjs";
 import * as keys from "./keys.mjs";
@@ -81,6 +82,7 @@ async function run(browser, name, body) {
 const files = {
   screens,
   actions,
+  consent,
   repairs,
   findings,
   losses,

@@ -28,8 +28,18 @@ export class Test {
   }
 
   /** Starts a broker; `words` are more options of `cmq serve`. */
-  async broker(...words) {
-    const broker = new Broker(join(this.#directory, String(this.#brokers.length + 1)), words);
+  broker(...words) {
+    return this.#start(words, options.binary);
+  }
+
+  /** Starts a broker that knows only the previous format, as during a rolling upgrade. */
+  previousBroker() {
+    return this.#start([], options.previousBinary);
+  }
+
+  async #start(words, binary) {
+    const home = join(this.#directory, String(this.#brokers.length + 1));
+    const broker = new Broker(home, words, binary);
     this.#brokers.push(broker);
     await broker.start();
     return broker;
@@ -66,6 +76,16 @@ export class Test {
   async console(broker, key) {
     const tab = await this.tab(await broker.consoleAddress(key));
     await tab.loaded();
+    return tab;
+  }
+
+  /** Signs in with a permanent key, which outlasts a step of the clock. */
+  async lastingConsole(broker, key = broker.key) {
+    const tab = await this.tab(`${broker.origin}/console/`);
+    await tab.field("Secret id", tab.page).fill(key.id);
+    await tab.field("Secret key", tab.page).fill(key.secret);
+    await tab.button("Sign in", tab.page).click();
+    await tab.main.getByRole("heading", { name: "Overview" }).waitFor();
     return tab;
   }
 

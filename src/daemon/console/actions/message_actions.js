@@ -1,4 +1,4 @@
-// Actions on messages: send, publish, and redrive all.
+// Actions on messages: send and publish. Also the texts that all redrives share.
 
 import { command } from "./command.js";
 import { openAction } from "./dialog.js";
@@ -9,14 +9,13 @@ import { link } from "./widgets.js";
 
 /** @import { Options } from "./command.js" */
 /** @import { Field, Values } from "./dialog.js" */
-/** @import { Context, QueueDetails, TopicDetails } from "./types.js" */
+/** @import { Context, Message, QueueDetails, TopicDetails } from "./types.js" */
 
 /**
  * @typedef {{movedMsgNum: number, skippedMsgNum: number, fullQueueName?: string,
- *   uncommittedMsgNum?: number}} Moved
+ *   uncommittedMsgNum?: number, skippedTransactionNum?: number}} Moved
  */
 
-const redriveBatch = 1000;
 export const redriveEffect = "Each dead letter returns to the end of the queue that it came from.";
 
 /** @type {Field} */
@@ -225,55 +224,25 @@ export function publishMessage(context, topic, route) {
 }
 
 /**
+ * Returns whether a dead letter is a transaction that was never committed; see api/uncommitted.h.
+ * @param {Message} message
+ */
+export const isUncommitted = ({ originalQueueName, deadLetterReason: reason }) =>
+  reason === "uncommitted transaction" ||
+  (reason === "retention" && !originalQueueName?.includes("."));
+
+/**
  * Throws if the redrive stopped early.
  * @param {Moved} moved
  */
-export function redriveNotice({ movedMsgNum, skippedMsgNum, fullQueueName, uncommittedMsgNum }) {
-  const including = uncommittedMsgNum
-    ? `, including ${counted(uncommittedMsgNum, "uncommitted transaction")}`
-    : "";
-  const moved = `Moved ${counted(movedMsgNum, "message")} back${including}.`;
-  if (fullQueueName) throw new Error(`${moved} The others stay, because ${fullQueueName} is full.`);
-  if (skippedMsgNum === 0) return moved;
-  return `${moved} ${count(skippedMsgNum)} stayed, with no source that this key can send to.`;
-}
-
-/** @param {Context} context @param {QueueDetails} queue */
-export function redriveAll(context, { queueName }) {
-  openAction(context, {
-    title: `Redrive all of ${queueName}?`,
-    confirm: "Redrive",
-    text: `${redriveEffect} Other messages stay.`,
-    async preview(_, signal) {
-      const { activeMsgNum } = await context.api.read("GetQueueAttributes", { queueName }, signal);
-      return `It has ${counted(activeMsgNum, "ready message")}.`;
-    },
-    command: () => command("queue redrive", [queueName]),
-    async run(_, { signal, report }) {
-      /** @type {Moved} */
-      const sum = { movedMsgNum: 0, skippedMsgNum: 0 };
-      // The count bounds the loop, because messages that fail again come back meanwhile.
-      const { activeMsgNum } = await context.api.read("GetQueueAttributes", { queueName }, signal);
-      /** @type {number | undefined} */
-      let startSequence = 0;
-      let left = activeMsgNum;
-      while (left > 0 && startSequence !== undefined && !sum.fullQueueName && !signal.aborted) {
-        const numOfMsg = Math.min(left, redriveBatch);
-        /** @type {Moved & {nextSequence?: number}} */
-        const step = await context.api.change("MoveMessages", {
-          queueName,
-          startSequence,
-          numOfMsg,
-        });
-        sum.movedMsgNum += step.movedMsgNum;
-        sum.skippedMsgNum += step.skippedMsgNum;
-        sum.uncommittedMsgNum = (sum.uncommittedMsgNum ?? 0) + (step.uncommittedMsgNum ?? 0);
-        sum.fullQueueName = step.fullQueueName;
-        startSequence = step.nextSequence;
-        left -= step.movedMsgNum + step.skippedMsgNum;
-        report(`Moved ${count(sum.movedMsgNum)} of ${count(activeMsgNum)}.`);
-      }
-      return redriveNotice(sum);
-    },
-  });
+export function redriveNotice(moved) {
+  const { skippedMsgNum, fullQueueName, uncommittedMsgNum, skippedTransactionNum } = moved;
+  const transactions = (/** @type {number} */ number) => counted(number, "uncommitted transaction");
+  const including = uncommittedMsgNum ? `, including ${transactions(uncommittedMsgNum)}` : "";
+  let text = `Moved ${counted(moved.movedMsgNum, "message")} back${including}.`;
+  if (skippedTransactionNum)
+    text += ` Skipped ${transactions(skippedTransactionNum)}; to deliver one, select it.`;
+  if (fullQueueName) throw new Error(`${text} The others stay, because ${fullQueueName} is full.`);
+  if (skippedMsgNum === 0) return text;
+  return `${text} ${count(skippedMsgNum)} stayed, with no source that this key can send to.`;
 }

@@ -1,9 +1,9 @@
 // Actions on a whole queue: create, edit, pause, purge, rewind and delete.
 
 import { command } from "./command.js";
-import { openAction } from "./dialog.js";
+import { openAction, Warning } from "./dialog.js";
 import { h } from "./dom.js";
-import { explain } from "./errors.js";
+import { ApiError, explain } from "./errors.js";
 import { counted, span, time } from "./format.js";
 import { isSqsId, splitSubscription, subscriptionParams } from "./names.js";
 import { heldBy } from "./rates.js";
@@ -13,10 +13,8 @@ import { formatDuration, parseDuration, parseTime, parseTimeAgo } from "./values
 import { badge, button } from "./widgets.js";
 
 /** @import { Params } from "./signing.js" */
-/** @import { Action, Values } from "./dialog.js" */
+/** @import { Action, Task, Values } from "./dialog.js" */
 /** @import { Context, QueueDetails } from "./types.js" */
-
-const defaultRewindSeconds = 3600; // As with `cmq queue create`; the API's default is none.
 
 /** @param {Context} context */
 export function createQueue(context) {
@@ -56,7 +54,8 @@ export function createQueue(context) {
       await context.api.change("CreateQueue", {
         queueName: name,
         anyName: true,
-        rewindSeconds: defaultRewindSeconds,
+        anyRange: true,
+        ...settings.queueDefaults,
         trace: trace === "on",
         ...flagsOf(order),
       });
@@ -81,86 +80,73 @@ function editCommand(queue, values) {
   return `${set([target], { [target.option]: "" })} &&\n${set([...again])}`;
 }
 
-/** @param {{lossList: {certain: boolean, text: string}[]}} verdict @param {boolean} certain */
-export function lossSentence({ lossList }, certain) {
-  const texts = lossList.filter((loss) => loss.certain === certain).map((loss) => loss.text);
-  return texts.length > 0 ? ` This ${certain ? "would" : "may"} drop ${texts.join(" and ")}.` : "";
-}
-
 /**
- * Asks the broker what a change of a queue or subscription would drop; returns "" if nothing.
+ * Changes the settings of a queue or subscription. Until the user has confirmed, it throws a Warning
+ * in place of a change that would drop messages.
  * @param {Context} context
- * @param {string} queueName
+ * @param {Task} task
+ * @param {string} name
  * @param {Params} changes
- * @param {AbortSignal} signal
+ * @param {string} [dropping] The label of a changed setting that can drop messages.
  */
-export async function lossWarning({ api }, queueName, changes, signal) {
-  if (Object.keys(changes).length === 0) return "";
-  const request = splitSubscription(queueName)
-    ? { change: "SetSubscriptionAttributes", ...subscriptionParams(queueName) }
-    : { change: "SetQueueAttributes", queueName, anyRange: true };
-  const unlinks = "deadLetterQueueName" in changes && !changes.deadLetterQueueName;
-  const params = { ...request, ...changes, deadLetterQueueNameCleared: unlinks || undefined };
-  const verdict = await api.read("PeekChange", params, signal);
-  return (lossSentence(verdict, true) + lossSentence(verdict, false)).trim();
+export async function changeSettings({ api }, { isConfirmed }, name, changes, dropping) {
+  if (dropping && !isConfirmed && !api.hasFormat20())
+    throw new Warning(
+      `The change of “${dropping}” can drop messages, ` +
+        "which cannot be counted while format 19 is in force.",
+    );
+  const [action, target] = splitSubscription(name)
+    ? ["SetSubscriptionAttributes", subscriptionParams(name)]
+    : ["SetQueueAttributes", { queueName: name, anyRange: true }];
+  const refuseLoss = (!isConfirmed && api.hasFormat20()) || undefined;
+  await api.change(action, { ...target, ...changes, refuseLoss }).catch((error) => {
+    throw error instanceof ApiError && error.wouldDrop ? new Warning(error.message) : error;
+  });
 }
 
 /** @param {Context} context @param {QueueDetails} queue */
 export function editQueue(context, queue) {
   const { queueName } = queue;
-  const changesIn = (/** @type {Values} */ values) => {
-    const changed = settings.changedIn(settings.queueSettings, queue, values);
-    const link = [settings.deadLetterQueue, ...settings.deadLetterLimits];
-    const unlinks = changed.includes(link[0]) && !values[link[0].option];
-    return { unlinks, others: changed.filter((setting) => !(unlinks && link.includes(setting))) };
-  };
   openAction(context, {
     title: `Edit ${queueName}`,
     confirm: "Save",
     text: "Changes also apply to the messages that are already in the queue.",
     fields: settings.fieldsOf(settings.queueSettings, queue),
     command: (values) => editCommand(queue, values),
-    warning(values, signal) {
-      const { unlinks, others } = changesIn(values);
-      const all = unlinks ? [...others, settings.deadLetterQueue] : others;
-      return lossWarning(context, queueName, settings.paramsOf(all, values), signal);
-    },
-    async run(values) {
-      const { unlinks, others } = changesIn(values);
-      if (!unlinks && others.length === 0) return "Nothing was changed.";
-      const params = { queueName, anyRange: true, ...settings.paramsOf(others, values) };
-      if (others.length > 0) await context.api.change("SetQueueAttributes", params);
-      if (unlinks) await context.api.change("UnbindDeadLetter", { queueName });
+    async run(values, task) {
+      const changed = settings.changedIn(settings.queueSettings, queue, values);
+      if (changed.length === 0) return "Nothing was changed.";
+      const link = [settings.deadLetterQueue, ...settings.deadLetterLimits];
+      const unlinks = changed.includes(link[0]) && !values[link[0].option];
+      const others = changed.filter((setting) => !(unlinks && link.includes(setting)));
+      // Under format 19, removing the dead-letter queue takes a request of its own.
+      const unlinksLater = unlinks && !context.api.hasFormat20();
+      const changes = {
+        ...settings.paramsOf(others, values),
+        deadLetterQueueNameCleared: (unlinks && !unlinksLater) || undefined,
+      };
+      const dropping = settings.droppingIn(changed, queue, values);
+      await changeSettings(context, task, queueName, changes, dropping);
+      if (unlinksLater) await context.api.change("UnbindDeadLetter", { queueName });
       return `Saved ${queueName}.`;
     },
   });
 }
 
-/** @param {Context} context @param {string} name @param {number} pauseSeconds */
-const setPause = ({ api }, name, pauseSeconds) =>
-  splitSubscription(name)
-    ? api.change("SetSubscriptionAttributes", { ...subscriptionParams(name), pauseSeconds })
-    : api.change("SetQueueAttributes", { queueName: name, pauseSeconds });
-
 /** @param {Context} context @param {string} name */
 function pause(context, name) {
-  const secondsOf = (/** @type {string} */ length) =>
-    length ? parseDuration(length, "For") : settings.forever;
   openAction(context, {
     title: `Pause ${name}`,
     confirm: "Pause",
-    text: "Nothing is delivered meanwhile. New messages are accepted, and old ones still expire.",
+    text:
+      "Nothing is delivered meanwhile. New messages are accepted, and old ones still expire if " +
+      "the retention is limited.",
     fields: [{ name: "length", label: "For", hint: "Such as 10m; empty until it is resumed" }],
     command: ({ length }) => command("queue pause", [name], { "--for": length || undefined }),
-    // A pause without an end drops nothing if it is resumed in time, so it needs no second click.
-    preview: async ({ length }, signal) =>
-      length ? "" : lossWarning(context, name, { pauseSeconds: settings.forever }, signal),
-    warning: async ({ length }, signal) =>
-      length && lossWarning(context, name, { pauseSeconds: secondsOf(length) }, signal),
-    async run({ length }) {
-      const seconds = secondsOf(length);
-      if (seconds === 0) throw new Error("For: a pause lasts at least 1s.");
-      await setPause(context, name, seconds);
+    async run({ length }, task) {
+      const pauseSeconds = length ? parseDuration(length, "For") : settings.forever;
+      if (pauseSeconds === 0) throw new Error("For: a pause lasts at least 1s.");
+      await changeSettings(context, task, name, { pauseSeconds });
       return `Paused ${name}.`;
     },
   });
@@ -173,9 +159,8 @@ export function resume(context, name) {
     confirm: "Resume",
     text: "Its messages are delivered again.",
     command: () => command("queue resume", [name]),
-    warning: (_, signal) => lossWarning(context, name, { pauseSeconds: 0 }, signal),
-    async run() {
-      await setPause(context, name, 0);
+    async run(_, task) {
+      await changeSettings(context, task, name, { pauseSeconds: 0 });
       return `Resumed ${name}.`;
     },
   });
@@ -233,12 +218,7 @@ export function deleteQueue(context, queue) {
     text:
       `The queue is deleted with all its messages${queue.results ? ", tickets and results" : ""}. ` +
       "This cannot be undone.",
-    async preview(values, signal) {
-      const params = { change: "DeleteQueue", queueName };
-      const verdict = await context.api.read("PeekChange", params, signal);
-      const contents = await contentsOf(context, queueName)?.(values, signal);
-      return [contents, lossSentence(verdict, false)];
-    },
+    preview: contentsOf(context, queueName),
     command: () => command("queue delete", [queueName]),
     async run() {
       await context.api.change("DeleteQueue", { queueName });

@@ -1,7 +1,7 @@
 // Sends a stored message again, edited or as it is, and may then delete the original.
 
 import { command, quote } from "./command.js";
-import { openAction } from "./dialog.js";
+import { openAction, Warning } from "./dialog.js";
 import { contentParams, editedBody, editorOf } from "./edit_body.js";
 import { explain } from "./errors.js";
 import { attributePairs, attributesField } from "./message_actions.js";
@@ -89,14 +89,12 @@ function resend(context, queue, message, { title, fields, deletes }) {
         steps.push(command("delete", [queue], selectionOptions([message])));
       return steps.join(" &&\n");
     },
-    warning: ({ verb, to }) =>
-      Promise.resolve(
-        isOfSubscription && verb === "publish" && !sentId
-          ? `This message was for ${origin}. Every matching subscription of ${to} will get it, ` +
-              "even one that has processed the original."
-          : "",
-      ),
-    async run(values) {
+    async run(values, { isConfirmed }) {
+      if (isOfSubscription && values.verb === "publish" && !sentId && !isConfirmed)
+        throw new Warning(
+          `This message was for ${origin}. Every matching subscription of ${values.to} will get ` +
+            "it, even one that has processed the original.",
+        );
       const [action, to] =
         values.verb === "publish"
           ? ["PublishMessage", { topicName: values.to }]

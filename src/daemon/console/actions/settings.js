@@ -31,9 +31,16 @@ import {
  * @property {(attributes: Attributes) => string} read Returns "" for none.
  * @property {(attributes: Attributes) => string} [override] What is in force instead, if anything.
  * @property {(text: string) => Params} parse
+ * @property {(attributes: Attributes, text: string) => boolean} [canDrop] Whether a change to
+ *   `text` can drop messages. It stands in for the broker's check while format 19 is in force.
  */
 
 export const forever = 2 ** 31 - 1;
+
+// What the commands give a new object, in place of the API's defaults.
+export const topicDefaults = { maxMsgSize: 2 ** 20 };
+export const queueDefaults = { ...topicDefaults, msgRetentionSeconds: forever, rewindSeconds: 3600 };
+export const noBacklogLimits = { maxMsgHeapNum: 0, maxMsgHeapBytes: 0 }; // Needs format 20.
 
 /**
  * @typedef {object} Unit
@@ -92,6 +99,30 @@ const optional = (name, option, label, unit, hint) => ({
   none: "0",
 });
 
+/**
+ * Returns a setting beyond which messages are dropped.
+ * @type {typeof numeric}
+ */
+const dropLimit = (name, option, label, unit, hint) => ({
+  ...numeric(name, option, label, unit, hint),
+  canDrop(attributes, text) {
+    const wanted = unit.parse(text, label);
+    return wanted > 0 && wanted < attributes[name];
+  },
+});
+
+/** @type {typeof numeric} */
+function backlogLimit(name, option, label, unit, range) {
+  /** @type {Unit["parse"]} */
+  const parse = (text) => {
+    const value = unit.parse(text, label);
+    if (value === 0) throw new Error(`${label}: write ${range}, or none.`);
+    return value;
+  };
+  const hint = `Beyond it the oldest are dropped; ${range}, or none`;
+  return dropLimit(name, option, label, or({ ...unit, parse }, "none", 0), hint);
+}
+
 /** @type {Setting} */
 const retryDelay = {
   option: "--retry-delay",
@@ -120,9 +151,13 @@ export const deadLetterQueue = {
   field: { isHalf: false },
   read: (attributes) => (attributes.deadLetterPolicy ?? attributes).deadLetterQueueName ?? "",
   parse: (text) => ({ deadLetterQueueName: text || undefined }),
+  canDrop: (attributes) => deadLetterQueue.read(attributes) !== "",
 };
 
-/** A message becomes a dead letter at either of these. */
+/**
+ * A message becomes a dead letter at either of these.
+ * @type {Setting[]}
+ */
 export const deadLetterLimits = [
   numeric(
     "maxReceiveCount",
@@ -131,13 +166,16 @@ export const deadLetterLimits = [
     or(whole, "", 0),
     "Then it is a dead letter; 1 to 1000",
   ),
-  numeric(
-    "maxTimeToLive",
-    "--max-age",
-    "Maximum age",
-    or(duration, "", 0),
-    "Then it is a dead letter; 5m up to the retention",
-  ),
+  {
+    ...numeric(
+      "maxTimeToLive",
+      "--max-age",
+      "Maximum age",
+      or(duration, "", 0),
+      "Then it is a dead letter; 5m up to the retention",
+    ),
+    canDrop: (_, text) => !text || parseDuration(text, "Maximum age") === 0,
+  },
 ];
 
 const maxSize = numeric(
@@ -156,14 +194,7 @@ const dedupByContent = onOff(
 const sqsSizes = onOff("sqsSizes", "--sqs-sizes", "Accept 1 MiB (SQS, SNS)");
 const maxRate = optional("maxMsgPerHour", "--rate", "Maximum rate", rate, "Such as 20/s or 5/h");
 const maxBurst = optional("maxBurst", "--burst", "Maximum burst", whole, "Needs a rate");
-const maxMessages = numeric(
-  "maxMsgHeapNum",
-  "--max-messages",
-  "Maximum messages",
-  whole,
-  "1 to 1000000000",
-);
-const retention = numeric(
+const retention = dropLimit(
   "msgRetentionSeconds",
   "--retention",
   "Retention",
@@ -188,7 +219,7 @@ const pushSettings = [
   {
     option: "--retry",
     label: "Retry policy",
-    field: { choices: { decay: "decay: for a day", backoff: "backoff: three times" } },
+    field: { choices: { decay: "decay: until the retention ends", backoff: "backoff: three times" } },
     read: ({ notifyStrategy }) => (notifyStrategy === "BACKOFF_RETRY" ? "backoff" : "decay"),
     override: ({ snsRetryDelays }) => (snsRetryDelays ? "delivery policy of SNS" : ""),
     parse: (text) => ({
@@ -200,8 +231,8 @@ const pushSettings = [
 
 /** @param {string} protocol */
 export const subscriptionSettings = (protocol) => [
-  { ...maxMessages, hint: "Beyond it the oldest are dropped" },
-  numeric("maxMsgHeapBytes", "--max-size", "Maximum backlog", size, "Likewise; 1MiB to 1024TiB"),
+  backlogLimit("maxMsgHeapNum", "--max-messages", "Maximum messages", whole, "1 to 1000000000"),
+  backlogLimit("maxMsgHeapBytes", "--max-size", "Maximum backlog", size, "1MiB to 1024TiB"),
   retention,
   maxRate,
   maxBurst,
@@ -211,6 +242,7 @@ export const subscriptionSettings = (protocol) => [
 
 export const topicSettings = [maxSize, tracing, dedupByContent, sqsSizes];
 
+/** @type {Setting[]} */
 export const queueSettings = [
   numeric("visibilityTimeout", "--visibility-timeout", "Visibility timeout", duration, "1s to 12h"),
   numeric("pollingWaitSeconds", "--polling-wait", "Polling wait", duration, "0s to 30s"),
@@ -225,7 +257,7 @@ export const queueSettings = [
   numeric("delaySeconds", "--delay", "Delay", duration, "0s to 365d, below the retention"),
   retryDelay,
   maxSize,
-  maxMessages,
+  numeric("maxMsgHeapNum", "--max-messages", "Maximum messages", whole, "1 to 1000000000"),
   optional("maxInFlight", "--max-in-flight", "Maximum in flight", whole, "1 to 1000000"),
   maxRate,
   maxBurst,
@@ -236,7 +268,10 @@ export const queueSettings = [
   onOff("dedupByGroup", "--dedup-by-group", "Deduplicate within groups"),
   sqsSizes,
   onOff("sqsRedrive", "--sqs-redrive", "Dead-letter at the next receive (SQS)"),
-  onOff("results", "--results", "Keep results for senders"),
+  {
+    ...onOff("results", "--results", "Keep results for senders"),
+    canDrop: (_, text) => text === "off",
+  },
 ];
 
 /**
@@ -279,6 +314,15 @@ export function changedIn(settings, attributes, values) {
   const keepsSqsSizes = changed.includes(maxSize) && values[sqsSizes.option] === "on";
   return keepsSqsSizes ? [...new Set([...changed, sqsSizes])] : changed;
 }
+
+/**
+ * Returns the label of the first of the `changed` settings that can drop messages, if any.
+ * @param {Setting[]} changed
+ * @param {Attributes} attributes
+ * @param {Values} values
+ */
+export const droppingIn = (changed, attributes, values) =>
+  changed.find(({ canDrop, option }) => canDrop?.(attributes, values[option]))?.label;
 
 /** @param {Setting[]} settings @param {Values} values @returns {Params} */
 export const paramsOf = (settings, values) =>

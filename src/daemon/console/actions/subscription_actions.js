@@ -1,20 +1,19 @@
-// Actions that repair a subscription: test, edit, retry and redrive.
+// Actions that repair a subscription: test, edit and retry.
 
 import { command } from "./command.js";
 import { openAction } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, counted } from "./format.js";
-import { redriveNotice } from "./message_actions.js";
 import { subscriptionParams } from "./names.js";
-import { lossWarning } from "./queue_actions.js";
-import { peekMax } from "./scan.js";
+import { changeSettings } from "./queue_actions.js";
+import { pagesOf } from "./redrive.js";
 import { selectionParams } from "./selection_actions.js";
 import * as settings from "./settings.js";
 import { targetParams } from "./topic_actions.js";
 import { parseList } from "./values.js";
 
-/** @import { Task, Values } from "./dialog.js" */
-/** @import { Context, MessagePage, Subscription } from "./types.js" */
+/** @import { Values } from "./dialog.js" */
+/** @import { Context, Subscription } from "./types.js" */
 
 /** @param {string} label @param {string} text */
 const excerpt = (label, text) =>
@@ -60,6 +59,7 @@ function editableSettings({ protocol, endpoint, filterTag = [], bindingKey = [] 
       field: { isHalf: false, required: protocol !== "pull" },
       read: () => prefixes[protocol] + endpoint,
       parse: targetParams,
+      canDrop: (_, text) => text.startsWith("queue:"), // for messages beyond its size limit
     },
     {
       option,
@@ -97,47 +97,22 @@ export function editSubscription(context, subscription) {
     fields: settings.fieldsOf(all, subscription),
     command: (values) =>
       command("subscription set", [name], settings.optionsOf(changes(values), values)),
-    warning: (values, signal) =>
-      lossWarning(context, name, settings.paramsOf(changes(values), values), signal),
-    async run(values) {
+    async run(values, task) {
       const changed = changes(values);
       if (changed.length === 0) return "Nothing was changed.";
       const clears = (/** @type {string} */ option) =>
         changed.some((each) => each.option === option) && parseList(values[option]).length === 0;
-      await context.api.change("SetSubscriptionAttributes", {
-        ...subscriptionParams(name),
+      const params = {
         ...settings.paramsOf(changed, values),
         deadLetterQueueNameCleared: clears("--dead-letter") || undefined,
-      });
+      };
+      const dropping = settings.droppingIn(changed, subscription, values);
+      await changeSettings(context, task, name, params, dropping);
       if (clears("--tag"))
         await context.api.change("ClearSubscriptionFilterTags", subscriptionParams(name));
       return `Saved ${name}.`;
     },
   });
-}
-
-/**
- * Yields pages of the messages in a phase, without bodies. Their number at the start bounds the
- * loop, because messages that fail again come back meanwhile.
- * @param {Context} context
- * @param {string} queueName
- * @param {"ready" | "delayed"} phase
- * @param {Task} task
- */
-async function* pagesOf({ api }, queueName, phase, { signal, report }) {
-  const queue = await api.read("GetQueueAttributes", { queueName }, signal);
-  let left = phase === "ready" ? queue.activeMsgNum : queue.delayMsgNum;
-  /** @type {number | undefined} */
-  let startSequence = 0;
-  while (left > 0 && startSequence !== undefined && !signal.aborted) {
-    report(`${counted(left, "message")} to go.`);
-    const params = { queueName, phase, numOfMsg: Math.min(left, peekMax), withBodies: false };
-    /** @type {MessagePage} */
-    const page = await api.read("PeekMessage", { ...params, startSequence }, signal);
-    if (page.msgInfoList.length > 0) yield page.msgInfoList;
-    left -= page.msgInfoList.length;
-    startSequence = page.nextSequence;
-  }
 }
 
 /** @param {Context} context @param {Subscription} subscription */
@@ -154,30 +129,6 @@ export function retryNow(context, { subscriptionName: name }) {
         released += (await context.api.change("ReleaseMessagesById", params)).releasedMsgNum;
       }
       return released ? `Retrying ${counted(released, "message")}.` : "No message awaits a retry.";
-    },
-  });
-}
-
-/** @param {Context} context @param {string} name @param {string} dead Its dead-letter queue. */
-export function redriveSubscription(context, name, dead) {
-  openAction(context, {
-    title: `Redrive the dead letters of ${name}?`,
-    confirm: "Redrive",
-    text: `They return from ${dead} to this subscription. Other messages stay there.`,
-    command: () => command("queue redrive", [name]),
-    async run(_, task) {
-      const sum = { movedMsgNum: 0, skippedMsgNum: 0 };
-      for await (const messages of pagesOf(context, dead, "ready", task)) {
-        const own = messages.filter(
-          (message) => message.originalQueueName?.toLowerCase() === name.toLowerCase(),
-        );
-        if (own.length === 0) continue;
-        const step = await context.api.change("RedriveMessagesById", selectionParams(dead, own));
-        sum.movedMsgNum += step.movedMsgNum;
-        sum.skippedMsgNum += step.skippedMsgNum;
-        if (step.fullQueueName) return redriveNotice({ ...step, ...sum });
-      }
-      return redriveNotice(sum);
     },
   });
 }

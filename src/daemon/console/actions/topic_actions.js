@@ -4,9 +4,18 @@ import { command } from "./command.js";
 import { openAction } from "./dialog.js";
 import { hasRoutingKeys } from "./message_actions.js";
 import { subscriptionParams, topicOf } from "./names.js";
-import { contentsOf, lossSentence } from "./queue_actions.js";
+import { contentsOf } from "./queue_actions.js";
 import { href, topicHref } from "./router.js";
-import { changedIn, fieldsOf, optionsOf, paramsOf, topicSettings } from "./settings.js";
+import {
+  changedIn,
+  fieldsOf,
+  forever,
+  noBacklogLimits,
+  optionsOf,
+  paramsOf,
+  topicDefaults,
+  topicSettings,
+} from "./settings.js";
 import { parseList } from "./values.js";
 
 /** @import { Context, Subscription, TopicDetails } from "./types.js" */
@@ -40,7 +49,7 @@ export function createTopic(context) {
       }),
     async run({ name, filterType, trace }) {
       const params = { topicName: name, anyName: true, filterType, trace: trace === "on" };
-      await context.api.change("CreateTopic", params);
+      await context.api.change("CreateTopic", { ...params, ...topicDefaults });
       location.hash = topicHref(name);
       return `Created ${name}.`;
     },
@@ -56,12 +65,6 @@ export function editTopic(context, topic) {
     fields: fieldsOf(topicSettings, topic),
     command: (values) =>
       command("topic set", [topicName], optionsOf(changedIn(topicSettings, topic, values), values)),
-    async warning(values, signal) {
-      const changes = paramsOf(changedIn(topicSettings, topic, values), values);
-      const params = { change: "SetTopicAttributes", topicName, ...changes };
-      const verdict = await context.api.read("PeekChange", params, signal);
-      return lossSentence(verdict, false).trim();
-    },
     async run(values) {
       const changed = changedIn(topicSettings, topic, values);
       if (changed.length === 0) return "Nothing was changed.";
@@ -103,8 +106,13 @@ export function targetParams(to) {
   throw new Error("Deliver to: write queue:NAME, https://HOST/PATH or function:URL.");
 }
 
+const backlogOfFormat19 =
+  "Format 19 is in force, so the subscription drops its oldest messages beyond 1,000,000 messages " +
+  "or 10 GiB. After upgrading all nodes, edit it, and set both limits to none.";
+
 /** @param {Context} context @param {TopicDetails} topic */
 export function subscribe(context, topic) {
+  const { api } = context;
   const { topicName } = topic;
   const filter = hasRoutingKeys(topic)
     ? {
@@ -119,6 +127,7 @@ export function subscribe(context, topic) {
   openAction(context, {
     title: `Subscribe to ${topicName}`,
     confirm: "Subscribe",
+    text: !api.hasFormat20() && backlogOfFormat19,
     fields: [
       {
         name: "name",
@@ -145,8 +154,10 @@ export function subscribe(context, topic) {
         throw new Error("Another cluster needs its key: run the command with --secret-file.");
       // Without a secret, the broker would not sign the function's events.
       const secret = target.protocol === "function" ? newSecret() : undefined;
-      await context.api.change("Subscribe", { ...params, ...target, secret });
-      return `Subscribed ${topicName}.${name}.`;
+      const isUnlimited = api.hasFormat20();
+      const backlog = { msgRetentionSeconds: forever, ...(isUnlimited && noBacklogLimits) };
+      await api.change("Subscribe", { ...params, ...target, ...backlog, secret });
+      return [`Subscribed ${topicName}.${name}.`, !isUnlimited && ` ${backlogOfFormat19}`];
     },
   });
 }

@@ -24,14 +24,15 @@ export class ApiError extends Error {
     const [, digits, rest = text] = /^\((\d+)\)(.*)$/s.exec(text) ?? [];
     const number = Number(digits ?? 0);
     const sentence = sentenceFor(number, rest);
-    super(
-      `${sentence.charAt(0).toUpperCase()}${sentence.slice(1)}${number ? ` (${number})` : ""}.`,
-    );
+    const wouldDrop = number === 11180; // It is shown as a question, without its number.
+    const suffix = number && !wouldDrop ? ` (${number})` : "";
+    super(`${sentence.charAt(0).toUpperCase()}${sentence.slice(1)}${suffix}.`);
     this.code = code;
     this.number = number;
     this.isUnanswered = code === 0;
     this.isThrottled = code === 4420 || code === 4480;
     this.lacksLeader = number === 10092 || number === 10093;
+    this.wouldDrop = wouldDrop;
     this.isKeyRefused = code === 4100 || number === 10450;
     this.isTemporary = this.isUnanswered || this.isThrottled || code === 6000 || number === 11153;
   }

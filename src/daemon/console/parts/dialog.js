@@ -35,12 +35,18 @@ import { button, commandLine } from "./widgets.js";
  * @property {(Field | false)[]} [fields]
  * @property {(values: Values) => string} command May throw if the values are invalid.
  * @property {(values: Values, signal: AbortSignal) => Promise<Child>} [preview] Is kept current.
- * @property {(values: Values, signal: AbortSignal) => Promise<string>} [warning] Is called before
- *   `run`. The user must confirm any text that it returns.
  * @property {(values: Values, task: Task) => Promise<Child>} run Returns the notice to show.
  */
 
-/** @typedef {{signal: AbortSignal, report: (progress: string) => void}} Task */
+/**
+ * @typedef {object} Task
+ * @property {AbortSignal} signal
+ * @property {(progress: string) => void} report
+ * @property {boolean} isConfirmed Whether the user has accepted a `Warning` about these values.
+ */
+
+/** An action throws this before it changes anything. It runs again if the user confirms. */
+export class Warning extends Error {}
 
 const previewDelayMs = 200;
 const noticeMs = 8000;
@@ -140,18 +146,16 @@ class ActionDialog {
     if (this.#isRunning) return;
     this.#isRunning = true;
     this.#error = "";
+    const [values, isConfirmed] = [this.#values(), Boolean(this.#warning)];
+    this.#warning = "";
     this.#draw();
     const report = (/** @type {string} */ progress) => {
       this.#status = progress;
       this.#draw();
     };
     try {
-      const [action, values] = [this.#action, this.#values()];
       const { signal } = this.#closed;
-      const warning = !this.#warning && (await action.warning?.(values, signal));
-      if (warning) return this.#ask(warning, values);
-      this.#warning = "";
-      const notice = await action.run(values, { signal, report });
+      const notice = await this.#action.run(values, { signal, report, isConfirmed });
       if (this.#action.staysOpen) {
         this.#status = notice;
       } else {
@@ -159,6 +163,7 @@ class ActionDialog {
         notify(notice);
       }
     } catch (error) {
+      if (error instanceof Warning) return this.#ask(error.message, values);
       if (this.#action.staysOpen) this.#status = "";
       this.#error = explain(error).replace(/\w+/g, (word) => {
         const field = this.#fields.find(({ parameter }) => parameter === word);
@@ -173,6 +178,7 @@ class ActionDialog {
 
   /** @param {string} warning @param {Values} values Those that it is about. */
   #ask(warning, values) {
+    if (this.#closed.signal.aborted) return notify(`${warning} Nothing was changed.`);
     if (JSON.stringify(values) === JSON.stringify(this.#values())) this.#warning = warning;
     this.#isRunning = false;
     this.#draw();
@@ -239,7 +245,7 @@ class ActionDialog {
     const { title, text, confirm, isDestructive, staysOpen } = this.#action;
     const { namespace, rights } = this.#context;
     const command = this.#command();
-    const problem = this.#error || (!this.#isRunning && this.#warning);
+    const problem = this.#error || this.#warning;
     const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
       void this.#run();

@@ -6,7 +6,7 @@ import { consumerCard, loadConsumers } from "./consumers.js";
 import { h } from "./dom.js";
 import { dropBadge, failureCard, failureStats } from "./failures.js";
 import { count, counted, span } from "./format.js";
-import { redriveAll, sendMessage } from "./message_actions.js";
+import { sendMessage } from "./message_actions.js";
 import { MessageList, messageParams } from "./message_list.js";
 import {
   deleteQueue,
@@ -18,6 +18,7 @@ import {
   rewindQueue,
 } from "./queue_actions.js";
 import { heldBy } from "./rates.js";
+import { redriveAll } from "./redrive.js";
 import { href, queueHref } from "./router.js";
 import { deadLetterQueue, describe, queueSettings } from "./settings.js";
 import { ticketParams, Tickets } from "./tickets.js";

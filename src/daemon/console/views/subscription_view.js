@@ -9,14 +9,10 @@ import { count, relative, span } from "./format.js";
 import { MessageList, messageParams } from "./message_list.js";
 import { pauseBadge, pauseButton, purgeQueue, resume } from "./queue_actions.js";
 import { heldBy } from "./rates.js";
+import { redriveSubscription } from "./redrive.js";
 import { queueHref, topicHref } from "./router.js";
 import { describe, subscriptionSettings } from "./settings.js";
-import {
-  editSubscription,
-  redriveSubscription,
-  retryNow,
-  testSubscription,
-} from "./subscription_actions.js";
+import { editSubscription, retryNow, testSubscription } from "./subscription_actions.js";
 import { filter, isPushed, lastError, target } from "./subscriptions.js";
 import { unsubscribe } from "./topic_actions.js";
 import { button, card, facts, heading, link, loading, none, stats } from "./widgets.js";
