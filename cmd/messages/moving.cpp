@@ -29,11 +29,10 @@ Record moving_record(const std::string& queue, const client::Moved& moved) {
              {{"left", "LEFT"}, moved.left_alone}}};
 }
 
-void warn_of_uncommitted(const Context& context, const client::Moved& moved,
-                         std::string_view verb = "delivered") {
-    if (moved.uncommitted == 0) return;
-    context.err << "cmq: warning: " << verb << ' ' << counted(moved.uncommitted, "transaction")
-                << (moved.uncommitted == 1 ? " that was" : " that were") << " never committed\n";
+Record redrive_record(const std::string& queue, const client::Moved& moved) {
+    auto record = moving_record(queue, moved);
+    record.fields.push_back({{"uncommitted", "UNCOMMITTED"}, moved.skipped_transactions});
+    return record;
 }
 
 struct QueueRedrive final : Command {
@@ -51,8 +50,8 @@ struct QueueRedrive final : Command {
             "messages; make room and run it again.");
         arguments.about(
             "A pending transaction also becomes a dead letter if no producer commits it or rolls "
-            "it back when the broker asks. Redriving it delivers the message, although it was "
-            "never committed; the command warns of that, also with --dry-run.");
+            "it back when the broker asks. It was never committed, so it stays "
+            "unless --id names it.");
         arguments.about(
             "With --id or --match, only the selected dead letters move, even if they are in flight "
             "or wait behind others of their group. If an id is not found, the exit status is 3, or "
@@ -64,7 +63,7 @@ struct QueueRedrive final : Command {
         arguments.flag("--dry-run", is_dry,
                        "show how many messages would go to each queue, without moving any");
         arguments.output({Format::plain, Format::json},
-                         keys_of(moving_record({}, client::Moved{})));
+                         keys_of(redrive_record({}, client::Moved{})));
         arguments.connects_to_namespace();
         arguments.example("cmq queue redrive failed --dry-run", "preview the redrive");
         arguments.example("cmq queue redrive failed --rate 100",
@@ -82,12 +81,15 @@ struct QueueRedrive final : Command {
         const auto details = CMQ_TRY(explain(client, "redrive", queue, client.queue(queue)));
         const Interrupt interrupt([&client] { client.cancel(); });
         const bool is_subscription = broker::subscription_in(queue).has_value();
-        const bool selects = is_dry || is_subscription || selection.is_given();
+        // In format 19, the broker does not skip the transactions that were never committed.
+        const bool selects = is_dry || is_subscription || selection.is_given() ||
+                             CMQ_TRY(client.format()) < broker::format_20;
         Progress progress(context.err, context.progress(), selects ? "checked" : "moved");
         if (selects) {
             SelectionPass pass{
                 client, {system_scheduler(), interrupt, progress}, selection, queue, "redrive"};
             pass.batch_size = rate.at_once(broker::selected_max);
+            pass.skips_uncommitted = selection.ids.empty();
             if (is_subscription) {
                 pass.origin = std::exchange(pass.queue, details.attributes.dead_letters);
                 if (pass.queue.empty())
@@ -106,7 +108,6 @@ struct QueueRedrive final : Command {
         const auto ended = moving.run(all);
         progress.clear();
         if (interrupt.happened()) context.status = exit_code::interrupted;
-        warn_of_uncommitted(context, all);
         if (!ended && all.count == 0) return ended;
         const auto& below = details.attributes.dead_letters;
         print(context.out,
@@ -115,14 +116,18 @@ struct QueueRedrive final : Command {
                        ? ""
                        : "; its own dead letters are in \"" + below + "\": cmq queue redrive " +
                              below + context.namespace_option()),
-              moving_record(queue, all), form);
+              redrive_record(queue, all), form);
         return ended;
     }
 
 private:
     std::string stayed(const Context& context, const client::Moved& moved) const {
-        if (moved.left_alone == 0) return {};
-        return "; " + counted(moved.left_alone, "message") +
+        std::string text;
+        if (moved.skipped_transactions > 0)
+            text = "; skipped " + counted(moved.skipped_transactions, "uncommitted transaction") +
+                   " (to deliver one, give its --id)";
+        if (moved.left_alone == 0) return text;
+        return text + "; " + counted(moved.left_alone, "message") +
                " left: sent here directly, or their queue no longer exists, or this key may not "
                "send to it. To move them: cmq queue drain " +
                queue + " QUEUE" + context.namespace_option();
@@ -139,7 +144,6 @@ private:
             if (!moved) return pass.failed(std::move(moved).error());
             all.count += moved->count;
             all.left_alone += moved->left_alone;
-            all.uncommitted += moved->uncommitted;
             if (!moved->full.empty())
                 return fail(all.count > 0 ? Code::partial : Code::exists,
                             in_quotes(moved->full) + " is full; make room, and run this again");
@@ -148,10 +152,10 @@ private:
         });
         environment.progress.clear();
         if (environment.interrupt.happened()) context.status = exit_code::interrupted;
-        warn_of_uncommitted(context, all);
         if (!result && all.count == 0) return tl::unexpected(result.error());
+        if (result) all.skipped_transactions = result->skipped_transactions;
         print(context.out, "moved " + counted(all.count, "message") + stayed(context, all),
-              moving_record(queue, all), form);
+              redrive_record(queue, all), form);
         if (!result) return tl::unexpected(result.error());
         return pass.verdict(*result, all.count, context.err);
     }
@@ -160,7 +164,6 @@ private:
         std::map<std::string, std::uint64_t> origins;
         client::Moved all;
         const auto note = [&](const SelectedBatch& batch) -> Status {
-            all.uncommitted += batch.uncommitted;
             for (const auto& origin : batch.origins) ++origins[origin];
             return {};
         };
@@ -170,7 +173,7 @@ private:
             context.status = exit_code::interrupted;
             return {};
         }
-        warn_of_uncommitted(context, all, "would deliver");
+        all.skipped_transactions = result.skipped_transactions;
         std::string where;
         for (const auto& [name, count] : origins) {
             const auto target = name.empty()
@@ -184,7 +187,7 @@ private:
         }
         print(context.out,
               "would move " + counted(all.count, "message") + where + stayed(context, all),
-              moving_record(queue, all), form);
+              redrive_record(queue, all), form);
         return pass.verdict(result, all.count, context.err);
     }
 };
@@ -326,7 +329,9 @@ struct QueueDrain final : Command {
             is_local ? move(ends, environment, all) : transfer(context, ends, environment, all);
         progress.clear();
         if (interrupt.happened()) context.status = exit_code::interrupted;
-        warn_of_uncommitted(context, all);
+        if (all.uncommitted > 0)
+            context.err << "cmq: warning: moved "
+                        << counted(all.uncommitted, "uncommitted transaction") << '\n';
         if (!ended && all.count == 0 && !interrupt.happened()) return ended;
         const bool is_whole = ended && !interrupt.happened();
         const auto after = is_whole ? ends.source.queue(queue) : ends.from;

@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "api/errors.h"
+#include "api/limits.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/interrupt.h"
@@ -28,11 +30,24 @@ std::vector<Column> ticket_columns() {
             {.key = "owner", .title = "OWNER", .is_detail = true}};
 }
 
+bool is_old(const broker::TicketCounts& ticket, std::int64_t age) {
+    return ticket.finished >= ticket.jobs && ticket.unchanged_for >= age;
+}
+
+/// Returns whether it deleted `ticket`. It reads the ticket again, since a sender may have used it
+/// after it was listed with so many `jobs`.
+Result<bool> delete_if_old(client::Ticket ticket, std::uint64_t jobs, std::int64_t age) {
+    if (!is_old(CMQ_TRY(ticket.results_after(jobs)).counts, age)) return false;
+    CMQ_TRY(ticket.remove());
+    return true;
+}
+
 struct Results final : Command {
     Results() : Command("results", "List batches of jobs, or print, retry, cancel or delete one") {}
     std::string queue;
     std::optional<std::string> ticket;
     ResultOptions options;
+    std::optional<std::int64_t> older_than;  // seconds
     bool retries = false, cancels = false, deletes = false;
 
     void describe(Arguments& arguments) override {
@@ -57,10 +72,17 @@ struct Results final : Command {
         arguments.flag("--cancel", cancels,
                        "cancel the waiting jobs; running jobs get no further attempt");
         arguments.flag("--delete", deletes, "delete the ticket with its jobs and results");
+        arguments
+            .option("--older-than", older_than,
+                    "instead of TICKET: all tickets whose jobs have ended, and that have not "
+                    "changed for this long",
+                    seconds_within({0, broker::finite_retention_max, 0}))
+            .goes_with("--delete");
         options.describe(arguments);
         auto keys = result_keys();
         for (const auto& column : ticket_columns()) keys.push_back(column.key);
         keys.emplace_back("cancelled");
+        keys.emplace_back("deleted");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
                          std::move(keys));
         arguments.retries("3m");
@@ -68,12 +90,15 @@ struct Results final : Command {
         arguments.example("cmq results convert", "list the tickets");
         arguments.example(R"sh(cmq results convert "$(cat ticket)" >> report.txt)sh",
                           "complete the output of an interrupted sender");
+        arguments.example("cmq results convert --delete --older-than 30d",
+                          "make room for new tickets");
     }
 
     Status check() const {
         const bool prints =
             retries || options.halt || options.is_unordered || options.awaits_reader;
-        if (!ticket && (prints || cancels || deletes))
+        if (ticket && older_than) return fail(Code::invalid, "give either TICKET or --older-than");
+        if (!ticket && !older_than && (prints || cancels || deletes))
             return fail(Code::invalid,
                         "TICKET is missing; to list them: cmq results " + shell_word(queue));
         if (int{prints} + int{cancels} + int{deletes} > 1)
@@ -94,6 +119,7 @@ struct Results final : Command {
     Status run(Context& context) override {
         CMQ_TRY(check());
         auto form = CMQ_TRY(context.form());
+        if (older_than) return delete_old(context, form, *older_than);
         if (!ticket) return list(context, form);
         if (cancels || deletes) return cancel(context, form, *ticket);
         if (form.format == Format::table) form.format = Format::plain;
@@ -129,6 +155,23 @@ struct Results final : Command {
                                   broker::is_ticket(one.name) ? Value{} : Value{one.is_complete},
                                   one.bytes, std::chrono::seconds{one.age}, or_none(one.owner)});
         print(context.out, table, form);
+        return {};
+    }
+
+    Status delete_old(Context& context, const Form& form, std::int64_t age) const {
+        CMQ_TRY(check_template_keys(form.pattern, {"deleted"}, "cannot be used with --older-than"));
+        auto client = CMQ_TRY(context.connect());
+        const auto tickets = CMQ_TRY(
+            explain(client, "list the tickets of", queue, client::Ticket::list(client, queue)));
+        std::uint64_t count = 0;
+        for (const auto& one : tickets) {
+            if (!is_old(one, age)) continue;
+            const auto deleted = delete_if_old({client, queue, one.name}, one.jobs, age);
+            if (!deleted && api::is(deleted.error(), broker::Reason::ticket_missing)) continue;
+            if (CMQ_TRY(explain(client, "delete a ticket of", queue, deleted))) ++count;
+        }
+        print(context.out, "deleted " + counted(count, "ticket"),
+              Record{{{{"deleted", ""}, count}}}, form);
         return {};
     }
 

@@ -101,6 +101,11 @@ groups:
         for: 15m
         annotations:
           summary: A message has been in flight, retried or undecided for too long. See cmq doctor.
+      - alert: CmqRoomEnds
+        expr: sum by (namespace, job, finding) (cmq_findings{finding=~"backlog-fills|many-tickets"}) > 0
+        for: 15m
+        annotations:
+          summary: Half of the room for a backlog or for tickets is used ({{ $labels.finding }}). See cmq doctor.
       - alert: CmqRequestsRefused
         expr: sum by (namespace, job) (cmq_findings{finding="requests-refused"}) > 0
         annotations:

@@ -322,6 +322,7 @@ void fields(auto& visit, Extends<Moved> auto& moved) {
     visit(5, "uncommittedMsgNum", moved.uncommitted, Shown::if_set);
     visit(6, "removedDeadLetterNum", moved.removed_dead_letters, Shown::if_set);
     visit(7, "remainingDeadLetterList", moved.remaining, Shown::if_set);
+    visit({8, Since{19}}, "skippedTransactionNum", moved.skipped_transactions, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<RewindPeeked> auto& peeked) {

@@ -176,8 +176,11 @@ struct OldSecret {
 /// The interval and maximum number of status checks that ask a producer about an open transaction.
 struct TransactionPolicy {
     std::int64_t query_interval = 0;  // seconds
-    std::int64_t max_queries = 0;
+    std::int64_t max_queries = 0;     // as the user named it, or no_query_limit
 };
+/// Returns after how many status checks `queue` gives a transaction up; 0: never. Without a `named`
+/// limit, a queue that keeps messages forever does so only if it has a dead-letter queue.
+std::int64_t query_limit(std::int64_t named, const Attributes& queue);
 
 /// How many messages the broker has dropped, by reason. Reasons without any drops are left out.
 using DropCounts = std::vector<std::pair<std::string, std::uint64_t>>;

@@ -147,7 +147,8 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
         return tl::unexpected(Refusal{Reason::out_of_range, "msgRetentionSeconds"});
     if (!query_interval.holds(changes.query_interval.value_or(query_interval.usual)))
         return tl::unexpected(Refusal{Reason::out_of_range, "firstQueryInterval"});
-    if (!max_queries.holds(changes.max_queries.value_or(max_queries.usual)))
+    if (const auto limit = changes.max_queries.value_or(no_query_limit);
+        limit != no_query_limit && !max_queries.holds(limit))
         return tl::unexpected(Refusal{Reason::out_of_range, "maxQueryCount"});
     if (attributes.rewind > attributes.retention) {
         return tl::unexpected(Refusal{Reason::rewind_beyond_retention, "rewindSeconds"});
@@ -199,7 +200,12 @@ bool exceeds_cmq_ranges(const AttributeChanges& changes) {
             !cmq_queue_numbers[at].range.takes(*wanted))
             return true;
     }
-    return false;
+    return changes.max_queries == no_query_limit;
+}
+
+std::int64_t query_limit(std::int64_t named, const Attributes& queue) {
+    if (named != no_query_limit) return named;
+    return queue.retention == forever && queue.dead_letters.empty() ? 0 : max_queries.usual;
 }
 
 Attributes within_cmq_ranges(Attributes attributes) {
@@ -251,6 +257,7 @@ FormatVersion version_of(const Attributes& attributes) {
 }
 
 FormatVersion version_of(const AttributeChanges& changes) {
+    if (changes.max_queries == no_query_limit) return format_20;
     const bool has_queries = changes.query_interval || changes.max_queries;
     const bool is_for_sqs = !changes.labels.empty() || changes.sqs_ranges;
     return std::max(

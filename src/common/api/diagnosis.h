@@ -109,6 +109,7 @@ struct QueueFacts {
     std::uint64_t bytes = 0, rewind_bytes = 0;
     std::chrono::seconds waited{0};  // the longest that a message has been ready
     bool is_paused = false, has_rate = false;
+    /// For a subscription, `messages_max` and `bytes_max` may be no_backlog_limit.
     std::uint64_t messages_max = 0, message_bytes_max = 0, bytes_max = 0;
     /// How many messages may be in flight, and how often each may be received; 0: no limit.
     std::uint64_t in_flight_max = 0, receives_max = 0;
@@ -134,6 +135,7 @@ struct QueueFacts {
     /// For a dead-letter queue: one of its next 64 messages came here because its visibility
     /// timeout expired in the source queue. Since format version 19.
     bool has_timed_out_letter = false;
+    std::uint64_t tickets = 0;  // batches of jobs whose results it stores. Since format version 20
 };
 
 struct ShardFacts {

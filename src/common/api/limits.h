@@ -56,12 +56,15 @@ inline constexpr std::size_t cmq_dead_letter_sources_max = 6;                   
 /// Seconds, and below the retention. It holds for all commands before format 16.
 inline constexpr Range cmq_max_age{max_age.least, 43'200, 0};
 
-inline constexpr std::int64_t transaction_retention = 1'296'000;  // s; of undecided messages
+/// Seconds for which undecided transactions are kept if their queue's retention is shorter.
+inline constexpr std::int64_t transaction_retention = 1'296'000;
+/// In place of `max_queries`, since format 20: the user has named none. See query_limit.
+inline constexpr std::int64_t no_query_limit = 0;
 
 inline constexpr Range job_attempts{1, max_receives.most, 3};  // without a dead-letter queue
 inline constexpr Range job_redeliveries{0, 100, 0};
 inline constexpr Range halt_failures{0, 1'000'000'000, 0};  // 0: the ticket never halts
-inline constexpr std::int64_t result_retention = 86'400;    // s, from the last change of a ticket
+inline constexpr std::int64_t result_retention = 86'400;  // s at least, from a ticket's last change
 inline constexpr std::uint64_t result_page_max = 256;
 inline constexpr std::size_t body_start_bytes = 48;  // of a job, kept with its result
 /// Per namespace. Each queue that has transactions takes the place of one.

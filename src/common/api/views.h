@@ -138,6 +138,8 @@ struct Moved {
     /// For a command that retries failed jobs: how many of their old dead letters it deleted.
     std::uint64_t removed_dead_letters = 0;
     std::vector<RemainingDeadLetter> remaining{};
+    /// Dead letters that a redrive left because they were never committed. Since format version 20.
+    std::uint64_t skipped_transactions = 0;
 };
 
 /// The preview of a rewind, which restores a queue's deleted messages for replay.

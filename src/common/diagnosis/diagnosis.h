@@ -75,6 +75,8 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"messages-expire", "suggestion", true},
     {"requests-refused", "suggestion", true},
     {"no-progress", "suggestion", true},
+    {"backlog-fills", "suggestion", true},
+    {"many-tickets", "suggestion", true},
     {"settings-differ", "suggestion", true},
     {"seed-not-in-force", "suggestion", true},
     {"namespace-suspended", "suggestion"},

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "api/attributes.h"
+#include "api/limits.h"
 #include "api/refusal.h"
 #include "base/text.h"
 #include "diagnosis/report.h"
@@ -103,6 +104,32 @@ struct RefusalAdvice {
     bool persists = false;  // The facts show that the same request would be refused again.
 };
 
+/// Returns the subscription whose full backlog caused `refusal`, if there is one.
+const QueueFacts* refusing_backlog(const Report& report, const RecentRefusal& refusal) {
+    const auto at = refusal.detail.find(broker::backlog_field);
+    if (refusal.reason != Reason::queue_full || at == std::string::npos) return nullptr;
+    return report.find({refusal.space}, Type::subscription,
+                       refusal.detail.substr(at + broker::backlog_field.size()));
+}
+
+/// Names the queue with the most tickets in each namespace that uses half of its room for them.
+void check_tickets(Report& report, const broker::ShardFacts& shard) {
+    std::map<broker::Namespace, std::pair<std::uint64_t, const QueueFacts*>> by_namespace;
+    for (const auto& queue : shard.queues) {
+        auto& [total, largest] = by_namespace[queue.space];
+        total += queue.type == Type::transactions ? 1 : queue.tickets;
+        if (queue.tickets > (largest ? largest->tickets : 0)) largest = &queue;
+    }
+    for (const auto& [space, found] : by_namespace)
+        if (const auto& [total, largest] = found; largest && total >= broker::tickets_max / 2)
+            report.add(*largest, {"many-tickets",
+                                  title_of(*largest) + " has " + std::to_string(largest->tickets) +
+                                      " of the " + counted(total, "ticket") + " in its namespace",
+                                  "at " + std::to_string(broker::tickets_max) +
+                                      ", new batches of jobs are refused",
+                                  report.delete_tickets(*largest)});
+}
+
 /// Returns the advice for a limit of `queue`, or none.
 RefusalAdvice advice_on_limit(const Report& report, const RecentRefusal& refusal,
                               const QueueFacts& queue) {
@@ -113,6 +140,9 @@ RefusalAdvice advice_on_limit(const Report& report, const RecentRefusal& refusal
     const auto is_missing = [](const broker::NodeView& node) {
         return node.duty == broker::Duty::replica && !node.in_sync && !broker::is_backup_node(node);
     };
+    if (const auto* backlog = refusing_backlog(report, refusal))
+        return {title_of(*backlog) + " had no room", report.enlarge(*backlog), is_full(*backlog)};
+    if (reason == Reason::queue_full && queue.type == Type::topic) return {};
     if (reason == Reason::queue_full && queue.messages < queue.messages_max &&
         wanted > queue.messages_max && !is_consumed(queue))
         return {"it has no room for a batch or a transaction", report.enlarge(queue), true};
@@ -133,8 +163,7 @@ RefusalAdvice advice_on_limit(const Report& report, const RecentRefusal& refusal
         return {"too many other clusters push to it",
                 "cmq subscription set SUBSCRIPTION --to URL   # there, to another queue", true};
     if (reason == Reason::too_many_tickets)
-        return {"too many senders have uncollected results",
-                report.command("results", queue) + " TICKET", true};
+        return {"its namespace has too many tickets", report.delete_tickets(queue), true};
     if (reason == Reason::throttled)
         return {
             "they exceed the broker's limits",
@@ -320,6 +349,7 @@ void check_limits(Report& report) {
     const auto refusals = summed_refusals(report.facts.cluster, &Health::refusals);
     for (const auto& [id, shard] : report.facts.shards)
         for (const auto& view : shard.namespaces) check_quotas(report, id, view, refusals);
+    for (const auto& [id, shard] : report.facts.shards) check_tickets(report, shard);
     for (const auto& refusal : refusals)
         if (!is_dismissed(report.facts, refusal)) check_refusal(report, refusal);
     for (const auto list : {&Health::refused_keys, &Health::wrong_signatures})

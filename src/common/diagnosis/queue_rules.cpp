@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/errors.h"
+#include "api/format_version.h"
 #include "api/limits.h"
 #include "base/text.h"
 #include "diagnosis/report.h"
@@ -25,8 +26,6 @@ constexpr std::chrono::minutes passing_failure{1};  // of an endpoint with a rec
 struct Advice {
     std::string why{}, remedy{};
 };
-
-bool is_full(const QueueFacts& queue) { return queue.messages >= queue.messages_max; }
 
 /// Returns what `count` in the span of the queue's throughput amounts to in `time`. A span of less
 /// than a minute counts as a minute, so that a single receive does not pass for a fast consumer.
@@ -95,7 +94,8 @@ bool would_run_now(const Report& report, const QueueFacts& schedule, const Queue
     if (!schedule.body_bytes) return false;
     if (cause == Error::Cause::delay) return target && target->delay_fits;
     if (cause == Error::Cause::message_size)
-        return target && *schedule.body_bytes <= target->message_bytes_max;
+        return target && (report.facts.cluster.format >= broker::format_20 ||
+                          *schedule.body_bytes <= target->message_bytes_max);
     const auto has_room = [&](const broker::NamespaceView& view) {
         const auto& [quotas, used] = std::tie(view.quotas, view.usage);
         if (cause == Error::Cause::rate_quota) return !quotas.messages_per_second;
@@ -162,8 +162,12 @@ Advice failure_of(const Report& report, const QueueFacts& link) {
                     report.command("subscription delete", link)};
     if (has_succeeded_lately(link) && link.failing_for && *link.failing_for < passing_failure)
         return {};
-    return {link.failure, report.set(link, "--to URL") + "   # or repair the endpoint; see: " +
-                              report.command("subscription test", link)};
+    auto remedy = report.set(link, "--to URL") +
+                  "   # or repair the endpoint; see: " + report.command("subscription test", link);
+    if (link.dead_letters.empty() && link.messages > 0)
+        remedy += "; if it rejects only some messages, set them aside: " +
+                  add_dead_letter_queue(report, link);
+    return {link.failure, remedy};
 }
 
 /// Returns whether deliveries fail.
@@ -174,7 +178,7 @@ bool check_link(Report& report, const QueueFacts& link) {
     if (link.type == Type::schedule) {
         report.add(link, {"schedule-fails", what, "its messages are not sent", remedy});
     } else if (link.type == Type::subscription) {
-        std::string why = "its messages are held, and dropped once the limit is reached";
+        std::string why = "its messages pile up, within its retention and its limits";
         if (report.lacks_queue(link.space, link.target))
             why += "; with SNS they are dropped at once";
         report.add(link, {"subscription-fails", what, why, remedy});
@@ -194,13 +198,9 @@ Advice advice_on_drop(const Report& report, const QueueFacts& queue, const std::
     const auto& holder = queue.type == Type::outbox ? target : queue;
     if (reason == "retention")
         return {"they were older than the retention", report.set(holder, "--retention forever")};
-    if (reason == "backlog_limit") {
-        constexpr std::uint64_t most = broker::backlog_bytes.most;
-        const auto size = std::to_string(std::min(2 * holder.bytes_max, most) >> 20) + "MiB";
-        const bool is_by_size = holder.bytes_max > 0 && holder.bytes > holder.bytes_max / 2;
+    if (reason == "backlog_limit")
         return {"the backlog was at its limit",
-                is_by_size ? report.set(holder, "--max-size " + size) : report.enlarge(holder)};
-    }
+                report.set(holder, "--max-messages none --max-size none")};
     if (reason == "final_answer" && queue.type == Type::queue)
         return {"their last attempt failed; a job counts even if cmq results --retry has rerun it",
                 add_dead_letter_queue(report, queue)};
@@ -219,7 +219,7 @@ Advice advice_on_drop(const Report& report, const QueueFacts& queue, const std::
                 report.command("subscribe", queue) + " NAME   # a named subscription stays"};
     if (reason == "uncollected_result")
         return {"they were results that their sender did not collect",
-                report.command("results", queue) + " TICKET   # within a day of the next send"};
+                report.set(queue, "--retention forever")};
     return {"the reason was " + reason,
             report.command("send", target.name.empty() ? queue : target) +
                 " BODY   # they are lost, so send them again"};
@@ -254,7 +254,7 @@ void check_failing_message(Report& report, const QueueFacts& queue) {
                        "message " + id + " of " + title_of(queue) + " was received " +
                            counted(queue.receives, "time"),
                        queue.blocks_group ? "it blocks the later messages of its group"
-                                          : "consumers keep getting it until it expires",
+                                          : "consumers keep getting it",
                        add_dead_letter_queue(report, queue) + "; or give the message up: " +
                            report.command("delete", queue, "--id " + id)});
 }
@@ -415,6 +415,18 @@ void check_room(Report& report, const QueueFacts& queue) {
     }
 }
 
+void check_backlog(Report& report, const QueueFacts& backlog) {
+    if (!reaches_without_limit(backlog, broker::backlog_messages_capacity / 2,
+                               broker::backlog_bytes_capacity / 2))
+        return;
+    const bool refuses = is_full(backlog);
+    report.add(backlog,
+               {refuses ? "queue-full" : "backlog-fills",
+                title_of(backlog) + (refuses ? " is full" : " is over half full") + ", with " +
+                    counted(backlog.messages, "message") + " of " + rounded_size(backlog.bytes),
+                "while it is full, its topic refuses what it would get", report.enlarge(backlog)});
+}
+
 }  // namespace
 
 void check_queues(Report& report) {
@@ -430,6 +442,7 @@ void check_queues(Report& report) {
         if (!fails) check_progress(report, *queue);
         if (queue->type != Type::queue && queue->type != Type::subscription) continue;
         check_room(report, *queue);
+        if (queue->type == Type::subscription) check_backlog(report, *queue);
         if (!fails || queue->is_paused) check_consumers(report, *queue);
     }
 }

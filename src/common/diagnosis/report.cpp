@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "api/attributes.h"
+#include "api/limits.h"
 #include "base/result.h"
 #include "base/text.h"
 
@@ -89,9 +90,16 @@ std::string Report::consume(const QueueFacts& queue) const {
 
 std::string Report::enlarge(const QueueFacts& queue) const {
     constexpr std::uint64_t least = 100, most = broker::max_messages.most;
+    if (queue.type == Type::subscription)  // A limit would drop messages.
+        return command("queue drain", queue) + " QUEUE   # or let its subscriber catch up";
     if (queue.messages_max >= most) return consume(queue);
     const auto limit = std::clamp(2 * std::max(queue.messages, queue.messages_max), least, most);
     return set(queue, "--max-messages " + (may_see(queue) ? std::to_string(limit) : "N"));
+}
+
+std::string Report::delete_tickets(const QueueFacts& queue) const {
+    return command("results", queue) + "   # collect what you need, then make room: " +
+           command("results", queue, "--delete --older-than 7d");
 }
 
 std::string Report::set_quota(broker::Namespace space, const std::string& options) const {
@@ -123,6 +131,17 @@ void Report::add(broker::Namespace space, Finding finding) {
 }
 
 bool is_consumed(const QueueFacts& queue) { return !queue.is_paused && queue.throughput.taken > 0; }
+
+bool is_full(const QueueFacts& queue) {
+    if (queue.type != Type::subscription) return queue.messages >= queue.messages_max;
+    constexpr std::uint64_t bytes_most = broker::backlog_bytes_capacity - broker::batch_bytes_max;
+    return reaches_without_limit(queue, broker::backlog_messages_capacity, bytes_most);
+}
+
+bool reaches_without_limit(const QueueFacts& backlog, std::uint64_t messages, std::uint64_t bytes) {
+    return (backlog.messages_max == broker::no_backlog_limit && backlog.messages >= messages) ||
+           (backlog.bytes_max == broker::no_backlog_limit && backlog.bytes >= bytes);
+}
 
 std::string title_of(const QueueFacts& queue) {
     return (queue.type == Type::outbox ? "the outbox of" : type_name(queue)) + " \"" + queue.name +

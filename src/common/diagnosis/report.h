@@ -41,6 +41,7 @@ public:
     std::string create(broker::Namespace space, const std::string& name) const;
     std::string consume(const QueueFacts& queue) const;
     std::string enlarge(const QueueFacts& queue) const;
+    std::string delete_tickets(const QueueFacts& queue) const;
     std::string set_quota(broker::Namespace space, const std::string& options) const;
 
     // Each overload records a problem, unless it is a duplicate or the client may not see it.
@@ -60,6 +61,11 @@ private:
 
 /// Returns whether consumers are draining `queue`, in which case a blocked sender will get room.
 bool is_consumed(const QueueFacts& queue);
+/// Returns whether `queue` refuses messages for lack of room. A subscription with named limits
+/// never does, as it drops its oldest messages instead.
+bool is_full(const QueueFacts& queue);
+/// Returns whether a subscription holds so many `messages` or `bytes`, and has no limit on them.
+bool reaches_without_limit(const QueueFacts& backlog, std::uint64_t messages, std::uint64_t bytes);
 
 std::string title_of(const QueueFacts& queue);        // e.g. queue "orders"
 std::string rounded_time(std::chrono::seconds time);  // e.g. "5 minutes"

@@ -63,6 +63,7 @@ public:
                   {"StartedTimestamp", milliseconds_of(talk.now)},
                   {"ApproximateNumberOfMessagesToMove", total_}};
         if (!to.empty()) shown_["DestinationArn"] = talk.arn_of("sqs", to);
+        move_.is_redrive = true;
         if (rate) shown_["MaxNumberOfMessagesPerSecond"] = *rate;
         const auto earlier = labels_of(source.attributes, task_label);
         auto number = static_cast<std::uint64_t>(milliseconds_of(talk.now));
@@ -124,15 +125,23 @@ private:
     Step on_moved(const broker::Outcome& outcome) {
         if (is_refused(outcome, broker::Reason::unknown_outcome) && may_try_again(outcome.error()))
             return count_again();
+        if (is_refused(outcome, broker::Reason::format_too_old) && move_.is_redrive) {
+            move_.is_redrive = false;  // Format 19 cannot skip transactions.
+            return move_some();
+        }
         if (!outcome) return may_try_again(outcome.error()) ? report(1s) : give_up(outcome.error());
         const auto& moved = std::get<broker::Moved>(*outcome);
         failures_ = 0;
         moved_ += moved.count;
         has_strays_ |= moved.left_alone > 0;
+        skipped_ += moved.skipped_transactions;
         move_.from = moved.next.value_or(0);
         if (!moved.full.empty()) return end("FAILED", "The queue " + moved.full + " is full.");
         if (moved.next && moved_ < total_) return report(rate_ ? 1s : 0s);
         if (has_strays_) return end("FAILED", "CouldNotDetermineMessageSource");
+        if (skipped_ > 0)
+            return end("FAILED",
+                       "The task skipped " + counted(skipped_, "uncommitted transaction") + '.');
         if (moved_ < total_ && broker::is_fifo_name(move_.queue))
             return end("FAILED",
                        "Some messages are in flight, or wait for one of their group that is.");
@@ -177,7 +186,7 @@ private:
     broker::MoveMessages move_;
     const std::optional<std::int64_t> rate_;  // messages a second
     const std::uint64_t total_, in_flight_;   // at the start
-    std::uint64_t moved_ = 0;
+    std::uint64_t moved_ = 0, skipped_ = 0;
     bool has_strays_ = false;  // messages that did not come from a queue that still exists
     int failures_ = 0;
     Json shown_;

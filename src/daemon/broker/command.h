@@ -343,12 +343,15 @@ struct MoveMessages {
     /// messages came back, and `left_alone` are still on their way.
     bool concludes = false;
     bool allows_oversize = false;  // the size limit of `to` does not apply; since version 17
+    /// Transactions that were never committed stay, as they do without `to`. Since version 20.
+    bool is_redrive = false;
 
     Traits traits() const {
-        const auto format = targets || concludes ? ledger_format : topic_format;
-        return Traits(allows_oversize ? successor_format : format, Repetition::harmful,
-                      Issuer::client, concludes ? Cost::free : Cost::control, Effect::uses_ids,
-                      queue, no_payload, Needs(Verb::receive).linking_to(to).lasting());
+        auto format = targets || concludes ? ledger_format : topic_format;
+        if (allows_oversize) format = successor_format;
+        return Traits(is_redrive ? format_20 : format, Repetition::harmful, Issuer::client,
+                      concludes ? Cost::free : Cost::control, Effect::uses_ids, queue, no_payload,
+                      Needs(Verb::receive).linking_to(to).lasting());
     }
 };
 /// A message as a Peek or FindMessages showed it. It counts as gone unless both numbers match.

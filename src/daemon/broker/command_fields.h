@@ -165,6 +165,7 @@ void command_fields(auto& visit, MaybeConst<MoveMessages> auto& v) {
     visit.saturated(v.count);
     visit.since(ledger_format, v.concludes, v.targets);
     visit.since(successor_format, v.allows_oversize);
+    visit.since(format_20, v.is_redrive);
 }
 
 void command_fields(auto& visit, MaybeConst<DeleteSelected> auto& v) {

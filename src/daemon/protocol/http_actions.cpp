@@ -149,6 +149,9 @@ std::string encode_deleted(const Requested& asked, const broker::Deleted& delete
 /// has none, or the request asks for them as they are.
 std::optional<broker::Reply> narrowed(const Requested& asked, const broker::Reply& reply) {
     const auto narrow = [](auto& queue) {
+        if constexpr (requires { queue.transactions; })
+            if (auto& policy = queue.transactions)
+                policy->max_queries = broker::query_limit(policy->max_queries, queue.attributes);
         queue.attributes = broker::within_cmq_ranges(std::move(queue.attributes));
     };
     std::optional<broker::Reply> seen;

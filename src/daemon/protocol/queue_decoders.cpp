@@ -22,12 +22,13 @@ Decoded<broker::AttributeChanges> attributes_of(const Fields& fields) {
         (*policy == 0 ? changes.max_age : changes.max_receives) = 0;
     changes = CMQ_TRY(with_texts_and_booleans(broker::queue_table, fields, std::move(changes)));
     CMQ_TRY(truth(fields, "transaction"));  // only checked here: see create_queue
-    // SDKs send 0 for what is not set.
+    // SDKs send 0 for what is not set. Our own clients mean no_query_limit by it.
     for (const auto& [name, change] :
          {std::pair{"firstQueryInterval", &broker::AttributeChanges::query_interval},
           std::pair{"maxQueryCount", &broker::AttributeChanges::max_queries}})
         if (const auto number = CMQ_TRY(fields.number(name)); number.value_or(0) != 0)
             changes.*change = number;
+    if (changes.any_range) changes.max_queries = CMQ_TRY(fields.number("maxQueryCount"));
     return changes;
 }
 

@@ -1,7 +1,9 @@
 // What takes a message out of its queue without a consumer: dead letters, moves, cancelling.
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "api/limits.h"
@@ -53,6 +55,12 @@ bool is_over(Store& store, Queue& queue, std::uint64_t sequence) {
 void free_dedup_id(Core& core, Queue& waiting, std::uint64_t message) {
     if (core.format >= resend_format && waiting.dedup.sends)
         waiting.dedup.sends->withdraw(core.store.flush, message);
+}
+
+/// Returns the labels of a queue of undecided transactions whose limit on check-backs nobody has
+/// named. Its `max_receives` then follows the settings of the user's queue.
+std::shared_ptr<const Labels> unnamed_limit_mark() {
+    return std::make_shared<const Labels>(Labels{{"limit", "unnamed"}});
 }
 
 /// A subscription that delivers to a queue can have one only through a redrive policy of SNS.
@@ -242,6 +250,22 @@ std::optional<Refusal> check_may_cancel_ready(const Core& core, const Context& c
                                 {Needs(Verb::receive).or_else(Verb::manage), queue.name});
     if (refusal) refusal->field += ", so it may cancel only delayed messages";
     return refusal;
+}
+
+/// Returns the way to the queue that `command` names; null: it names none.
+tl::expected<Queue*, Refusal> named_target(Core& core, Queue& queue, const MoveMessages& command) {
+    if (command.to.empty()) return nullptr;
+    auto* way =
+        way_of_move(core, queue, space_of(queue.space, Kind::queue), command.to, command.targets);
+    if (way == nullptr) return refuse(Reason::queue_missing, "targetQueueName");
+    if (way == &queue) return refuse(Reason::out_of_range, "targetQueueName");
+    return way;
+}
+
+/// Returns whether a move leaves a dead letter alone, because it was never committed.
+bool skips_transaction(const Core& core, const MoveMessages& command, const Origin* origin) {
+    return core.format >= format_20 && (command.to.empty() || command.is_redrive) &&
+           is_uncommitted(origin);
 }
 
 bool is_selection(const std::vector<Selected>& messages) {
@@ -535,28 +559,62 @@ Queue* Core::undecided(const Queue& queue) {
     return find(space_of(queue.space, Kind::transaction), queue.name);
 }
 
+std::int64_t named_query_limit(const Queue& waiting) {
+    return waiting.attributes.labels ? no_query_limit : waiting.attributes.max_receives;
+}
+
+/// The node that asks the producer holds a lease on the message until the next question.
+Attributes undecided_attributes(const Core& core, const Queue& waiting, const Attributes& queue,
+                                const AttributeChanges& changes) {
+    const auto& before = waiting.attributes;
+    auto its = usual_attributes();
+    its.visibility_timeout = changes.query_interval.value_or(before.visibility_timeout);
+    its.max_receives = changes.max_queries.value_or(before.max_receives);
+    if (changes.max_queries ? *changes.max_queries == no_query_limit : before.labels != nullptr) {
+        its.labels = before.labels ? before.labels : unnamed_limit_mark();
+        its.max_receives = query_limit(no_query_limit, queue);
+    }
+    its.retention = core.format >= format_20 ? std::max(queue.retention, transaction_retention)
+                                             : transaction_retention;
+    its.max_messages = queue.max_messages;
+    its.max_message_bytes = queue.max_message_bytes;
+    its.dead_letters = queue.dead_letters;
+    its.trace = queue.trace;
+    return its;
+}
+
 void Core::adapt_undecided(const Queue& queue, const AttributeChanges& changes) {
     auto* waiting = undecided(queue);
-    if (!waiting && (changes.query_interval || changes.max_queries)) {
+    const bool names_limit = changes.max_queries.value_or(no_query_limit) != no_query_limit;
+    if (!waiting && (changes.query_interval || names_limit)) {
         waiting = &create(space_of(queue.space, Kind::transaction), queue.name);
         waiting->created = waiting->modified = clock;
         waiting->attributes.visibility_timeout = query_interval.usual;
         waiting->attributes.max_receives = max_queries.usual;
+        if (format >= format_20) waiting->attributes.labels = unnamed_limit_mark();
     }
     if (!waiting) return;
-    // The node that asks the producer holds a lease on the message until the next question.
-    auto its = usual_attributes();
-    its.visibility_timeout =
-        changes.query_interval.value_or(waiting->attributes.visibility_timeout);
-    its.max_receives = changes.max_queries.value_or(waiting->attributes.max_receives);
-    its.retention = transaction_retention;
-    its.max_messages = queue.attributes.max_messages;
-    its.max_message_bytes = queue.attributes.max_message_bytes;
-    its.dead_letters = queue.attributes.dead_letters;
-    its.trace = queue.attributes.trace;
+    const auto its = undecided_attributes(*this, *waiting, queue.attributes, changes);
+    const bool keeps_less = its.retention < waiting->attributes.retention;
     if (its != waiting->attributes) set_attributes(*waiting, its);
+    if (keeps_less && format >= format_20) recheck_floors(store, *waiting, clock);
     if (changes.max_queries) repair_limit(*this, *waiting, *changes.max_queries);
     if (format >= digest_format) reschedule(*waiting);  // as a restart would
+}
+
+/// Queues that a split has made foreign may come back, and Core::find does not see them.
+void extend_undecided(Core& core) {
+    std::map<std::tuple<Namespace, std::string_view, bool>, std::int64_t> retentions;
+    for (const auto& [id, queue] : core.queues)
+        if (queue.role == QueueRole::queue && !queue.ended)
+            retentions[{space_of(queue.space, Kind::transaction), queue.name, queue.is_foreign}] =
+                queue.attributes.retention;
+    for (auto& [id, waiting] : core.queues) {
+        if (waiting.role != QueueRole::transactions || waiting.ended) continue;
+        core.store.flush.touch(waiting);
+        waiting.attributes.retention = std::max(
+            retentions[{waiting.space, waiting.name, waiting.is_foreign}], transaction_retention);
+    }
 }
 
 /// A committed message can be received at once, however full the queue is.
@@ -609,12 +667,7 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
     if (!redrive.holds(command.count)) return refuse(Reason::out_of_range, "numOfMsg");
     if (kind_of(context.space) == Kind::subscription && core.format < jobs_format)
         return refuse(Reason::format_too_old);
-    const auto queues = space_of(context.space, Kind::queue);
-    auto* chosen = command.to.empty()
-                       ? nullptr
-                       : way_of_move(core, queue, queues, command.to, command.targets);
-    if (!command.to.empty() && !chosen) return refuse(Reason::queue_missing, "targetQueueName");
-    if (chosen == &queue) return refuse(Reason::out_of_range, "targetQueueName");
+    auto* chosen = CMQ_TRY(named_target(core, queue, command));
     const bool was_full = !has_room(queue, 1);
     const auto rights = rights_of(core, context);
     auto sequence = std::max(command.from, queue.floors.retention);
@@ -635,6 +688,10 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         if (sequence >= queue.next) break;
         if (is_over(core.store, queue, sequence)) continue;
         const auto origin = core.store.blocks.get(queue.id(), *number).origin(sequence);
+        if (skips_transaction(core, command, origin.get())) {
+            ++moved.skipped_transactions;
+            continue;
+        }
         auto* to =
             chosen || !origin ? chosen : way_back(core, queue, *origin, rights, command.targets);
         if (to && !takes_moved(core, queue, sequence, *to)) {

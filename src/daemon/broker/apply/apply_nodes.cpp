@@ -111,6 +111,7 @@ void raise_format(Core& core, FormatVersion to) {
     if (core.format < tenant_format && to >= tenant_format) begin_tenants(core);
     if (core.format < ledger_format && to >= successor_format) mark_legacy_messages(core);
     const bool begins_failures = core.format < outcome_format && to >= outcome_format;
+    if (core.format < format_20 && to >= format_20) extend_undecided(core);
     const bool applies_scopes = core.format < format_20 && to >= format_20;
     core.format = std::max(core.format, to);
     for (auto& [id, queue] : core.queues) {

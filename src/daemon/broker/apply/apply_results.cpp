@@ -43,9 +43,11 @@ std::string parent_series_of(const Core& core, std::string_view id) {
     return parent != nullptr ? parent->key.series() : row->key.parent;
 }
 
-std::chrono::seconds ticket_retention(const Queue* queue, const Queue& ticket) {
-    return std::chrono::seconds(
-        queue != nullptr && keeps_inputs(ticket) ? queue->attributes.retention : result_retention);
+/// Returns for how many seconds `ticket` is kept, if its queue has this `retention`.
+std::int64_t ticket_retention(const Core& core, const Queue& ticket, std::int64_t retention) {
+    if (keeps_inputs(ticket)) return retention;
+    const bool keeps_results = core.format >= format_20 && ticket.tally.undeleted > 0;
+    return keeps_results ? std::max(retention, result_retention) : result_retention;
 }
 
 TicketEntry entry_at(Core& core, Queue& ticket, std::uint64_t place) {
@@ -161,9 +163,16 @@ Queue& make_ticket(Core& core, const Context& context, const Queue& queue, std::
     ticket.created = core.clock;
     ticket.jobs.owner = ticket_owner_for(core, context);
     ticket.jobs.control.parent = parent_series_of(core, context.key);
-    ticket.due.age = core.clock + ticket_retention(&queue, ticket);
+    ticket.due.age = core.clock + std::chrono::seconds(
+                                      ticket_retention(core, ticket, queue.attributes.retention));
     core.reschedule(ticket);
     return ticket;
+}
+
+Stamp ticket_expiry(const Core& core, const Queue& ticket, std::int64_t retention) {
+    const auto kept_for = ticket_retention(core, ticket, retention);
+    if (kept_for == forever && core.format >= format_20) return never;
+    return core.store.time.aged(ticket.modified, std::chrono::seconds(kept_for));
 }
 
 void renew_ticket(Core& core, Queue& ticket) {
@@ -530,7 +539,7 @@ std::vector<Queue*> tickets_of(Core& core, const Queue& queue) {
 
 void recheck_tickets(Core& core, const Queue& queue) {
     for (auto* ticket : tickets_of(core, queue)) {
-        if (!keeps_inputs(*ticket)) continue;
+        if (core.format < format_20 && !keeps_inputs(*ticket)) continue;
         core.store.flush.touch(*ticket);
         ticket->due.age = core.clock;
         core.reschedule(*ticket);
@@ -539,9 +548,8 @@ void recheck_tickets(Core& core, const Queue& queue) {
 
 void expire_ticket(Core& core, Queue& ticket, Stamp now) {
     auto* queue = queue_of_ticket(core, ticket);
-    const auto expiry = [&] {
-        return core.store.time.aged(ticket.modified, ticket_retention(queue, ticket));
-    };
+    const auto retention = queue != nullptr ? queue->attributes.retention : result_retention;
+    const auto expiry = [&] { return ticket_expiry(core, ticket, retention); };
     if (expiry() <= now && keeps_inputs(ticket)) {
         if (ticket.jobs.finished >= count_jobs(ticket) || !may_have_jobs(core, queue, ticket))
             return end_ticket(core, ticket, Ending::deleted);

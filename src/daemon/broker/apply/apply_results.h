@@ -78,7 +78,7 @@ std::optional<std::vector<std::uint64_t>> deliverable_beyond_quota(Core& core, Q
 
 std::vector<Queue*> tickets_of(Core& core, const Queue& queue);  // its queues of job results
 /// Schedules an expiry check of the results stored for jobs that were sent to `queue`. Call it when
-/// the queue's retention period shrinks. Skips a batch of jobs unless the client named the batch.
+/// the queue's retention period shrinks.
 void recheck_tickets(Core& core, const Queue& queue);
 /// Deletes `ticket`, the stored results of a batch of jobs, if all the jobs have ended and nothing
 /// has changed for a retention period. Otherwise sets the time at which to try again.

@@ -245,6 +245,8 @@ Outcome on(Core& core, const Context& context, const DeleteResults& command) {
     raise_floor(core.store, *ticket, std::min(command.through, ticket->next), context.now,
                 Ending::deleted);
     sweep(core.store, *ticket, context.now, core.due_at_once());  // frees their bytes at once
+    if (core.format >= format_20)                                 // Without results it ends sooner.
+        ticket->due.age = ticket_expiry(core, *ticket, (*queue)->attributes.retention);
     if (command.closes && ticket->tally.undeleted == 0) end_ticket(core, *ticket, Ending::deleted);
     core.reschedule(*ticket);
     return Done{};

@@ -316,6 +316,14 @@ void note_failure(Core& core, Queue& queue, Held& held, std::string_view reason)
 bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now);
 /// Returns the outcome for a message that has just become a dead letter of `queue`.
 LeaseOutcome dead_letter_outcome(Core& core, const Queue& queue);
+/// Returns the attributes that follow for `waiting`, a queue of undecided transactions, from those
+/// of its `queue` and from `changes`.
+Attributes undecided_attributes(const Core& core, const Queue& waiting, const Attributes& queue,
+                                const AttributeChanges& changes);
+/// Returns the limit on check-backs that the user has named for `waiting`, or no_query_limit.
+std::int64_t named_query_limit(const Queue& waiting);
+/// Gives the stored undecided transactions the retention of their queues, as format 20 begins.
+void extend_undecided(Core& core);
 bool is_uncommitted(const Origin* origin);  // `origin` may be null
 /// Adds to Core::ended_leases. `ended_by` is one of `lease_ends`.
 void record_lease_end(Core& core, const Queue& queue, std::uint64_t lease, const char* ended_by,

@@ -9,6 +9,7 @@
 
 #include "api/diagnosis.h"
 #include "broker/apply/apply_outboxes.h"
+#include "broker/apply/apply_results.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
@@ -116,6 +117,7 @@ private:
         facts.receives_max = static_cast<std::uint64_t>(attributes.max_receives);
         facts.delay_fits = attributes.delay < attributes.retention;
         facts.throughput = throughput_of(queue);
+        facts.tickets = tickets_of(core_, queue).size();
         add_details(queue, facts);
         add_messages(queue, facts);
         if (!queue.ledger) return;

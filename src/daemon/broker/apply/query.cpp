@@ -223,8 +223,7 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     for (const auto id : core.dead_letter_sources.of(queue))
         answer.sources.emplace_back(id, core.queues.at(id.value).name);
     if (auto* waiting = core.undecided(queue)) {  // see Core::adapt_undecided
-        answer.transactions = {waiting->attributes.visibility_timeout,
-                               waiting->attributes.max_receives};
+        answer.transactions = {waiting->attributes.visibility_timeout, named_query_limit(*waiting)};
         answer.undecided =
             view_at(core.store, *waiting, now).tally.undeleted + count_under_way(core, *waiting);
     }

@@ -280,6 +280,10 @@ public:
         put_members(item);
         if (item.counts) put_each(std::tie(item.counts->drops, item.counts->is_paused));
     }
+    void put(const broker::QueueFacts& facts) {
+        put_members(facts);
+        if (version_ >= AnswerVersion{19}) put(facts.tickets);
+    }
     template <class T>
     requires std::is_class_v<T>
     void put(const T& all) { put_members(all); }
@@ -407,6 +411,10 @@ public:
     void get(broker::SubscriptionList::Item& item) {
         get_members(item);
         if (item.counts) get_each(std::tie(item.counts->drops, item.counts->is_paused));
+    }
+    void get(broker::QueueFacts& facts) {
+        get_members(facts);
+        if (version_ >= AnswerVersion{19}) get(facts.tickets);
     }
     template <class T>
     requires std::is_class_v<T>

@@ -14,6 +14,7 @@
 // such a member with `Since` (api/fields.h), or test `version_` in call_codec.cpp.
 //
 //     18  that of 0.6.0
+//     19  the transactions that a redrive skipped; the tickets of a queue, for `cmq doctor`
 //
 // A call has no such version: an older leader must be able to read it. So a new member ends the
 // call, and is left out unless it is set.
@@ -33,7 +34,7 @@ namespace cmq::cluster {
 
 using AnswerVersion = Id<struct AnswerVersionTag>;
 inline constexpr AnswerVersion oldest_answers{18};  // of the nodes that know `oldest_served_format`
-inline constexpr AnswerVersion newest_answers{18};
+inline constexpr AnswerVersion newest_answers{19};
 
 struct WaitingCall {
     Call call;

@@ -125,12 +125,14 @@ Result<SelectionResult> SelectionPass::run(
         if (!expect::fulfils(message.body, conditions, message.attributes, origin_fields(message)))
             return true;
         if (!ids.take(message)) return true;
+        if (skips_uncommitted && message.origin &&
+            broker::was_never_committed(message.origin->queue, message.origin->reason)) {
+            ++result.skipped_transactions;
+            return true;
+        }
         ++result.count;
         batch.messages.push_back({message.sequence, message.id});
         batch.origins.push_back(std::move(from));
-        if (message.origin &&
-            broker::was_never_committed(message.origin->queue, message.origin->reason))
-            ++batch.uncommitted;
         if (batch.messages.size() >= batch_size) CMQ_TRY(take(std::exchange(batch, {})));
         return true;
     };

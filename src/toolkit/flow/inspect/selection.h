@@ -57,13 +57,12 @@ struct Selection {
 struct SelectedBatch {
     std::vector<client::Selected> messages{};
     std::vector<std::string> origins{};  // each message's source queue; empty: not a dead letter
-    /// How many messages were dead-lettered because their producer never committed its transaction.
-    std::uint64_t uncommitted = 0;
 };
 
 struct SelectionResult {
-    std::uint64_t count = 0;             // how many messages were selected
-    std::vector<std::string> missing{};  // ids that selected no message
+    std::uint64_t count = 0;                 // how many messages were selected
+    std::vector<std::string> missing{};      // ids that selected no message
+    std::uint64_t skipped_transactions = 0;  // see SelectionPass::skips_uncommitted
 };
 
 /// Scans a queue once for the messages that --id and --match select; by default, all ready ones.
@@ -75,6 +74,7 @@ struct SelectionPass {
     std::string attempt{};  // the verb in errors: "could not <attempt> <queue>"
     std::string origin{};   // selects only dead letters from this queue; empty: any message
     std::size_t batch_size = broker::selected_max;
+    bool skips_uncommitted = false;  // leaves out dead letters that were never committed
     /// The explanation shown to the user if an operation succeeds for only some selected messages.
     std::string why_unhandled = "the rest stayed, or left the queue meanwhile";
 

@@ -238,6 +238,7 @@ Status Moving::run(client::Moved& all) const {
         all.count += moved.count;
         all.left_alone += moved.left_alone;
         all.uncommitted += moved.uncommitted;
+        all.skipped_transactions += moved.skipped_transactions;
         if (options.notices) options.notices->resumed();
         if (moved.count > 0) advanced_at = environment.scheduler.steady();
         if (!moved.full.empty() && moved.pending == 0 &&
