@@ -60,8 +60,8 @@ Result<client::SubscriptionDetails> new_subscription(client::Client& client,
 
 Defaulted<broker::AttributeChanges> queue_defaults(
     const QueueWish& queue, const broker::AttributeChanges& given,
-    const broker::Attributes& present,
-    const std::optional<broker::TransactionPolicy>& transactions) {
+    const broker::Attributes& present, const std::optional<broker::TransactionPolicy>& transactions,
+    broker::FormatVersion in_force) {
     auto all =
         table_defaults(broker::queue_table, given, present, new_queue(queue, given.retention));
     const auto reset = [&all](const char* key, auto& wanted, const auto& value, auto usual) {
@@ -75,8 +75,8 @@ Defaulted<broker::AttributeChanges> queue_defaults(
     if (!transactions || present.fifo) return all;
     reset("query_interval", its.query_interval, transactions->query_interval,
           broker::query_interval.usual);
-    if (broker::max_queries.holds(transactions->max_queries))  // Otherwise, there is no limit.
-        reset("max_queries", its.max_queries, transactions->max_queries, broker::max_queries.usual);
+    reset("max_queries", its.max_queries, transactions->max_queries,
+          in_force >= broker::format_20 ? broker::no_query_limit : broker::max_queries.usual);
     return all;
 }
 

@@ -35,8 +35,8 @@ Result<client::SubscriptionDetails> new_subscription(client::Client& client,
 /// Returns `given` with omitted settings set to their defaults, unless already so in `present`.
 Defaulted<broker::AttributeChanges> queue_defaults(
     const QueueWish& queue, const broker::AttributeChanges& given,
-    const broker::Attributes& present,
-    const std::optional<broker::TransactionPolicy>& transactions);
+    const broker::Attributes& present, const std::optional<broker::TransactionPolicy>& transactions,
+    broker::FormatVersion in_force);
 Defaulted<broker::AttributeChanges> topic_defaults(const broker::AttributeChanges& given,
                                                    const broker::Attributes& present);
 /// Returns `given` with omitted settings set to those of `usual`, unless already so in `present`.

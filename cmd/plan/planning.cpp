@@ -229,12 +229,14 @@ void sort_sources_first(std::vector<client::QueueDetails>& queues) {
 /// before something changes.
 class Planning {
 public:
-    Planning(const PlanContext& context, client::Client& client, const Resources& wanted)
+    Planning(const PlanContext& context, client::Client& client, const Resources& wanted,
+             broker::FormatVersion in_force)
         : context_(context),
           client_(client),
           wanted_(wanted),
           others_(context.options.others),
           resets_(context.options.omitted == Omitted::reset),
+          format_(in_force),
           err_(context.err) {}
 
     /// A queue is made before, and deleted after, whatever sends messages to it.
@@ -257,7 +259,6 @@ public:
 
 private:
     using Action = Step::Action;
-    using Run = decltype(Step::run);
 
     /// Refuses to change what was fixed when the queue or topic was made.
     Status check_fixed(config::Place place, const std::string& what, std::optional<bool> wanted,
@@ -337,7 +338,8 @@ private:
         before.fifo |= broker::is_fifo_name(queue.name);
         CMQ_TRY(check_order(queue, before, is_new));
         const auto policy = present ? present->transactions : std::nullopt;
-        if (resets_ && !is_new) *given = queue_defaults(queue, *given, before, policy).changes;
+        if (resets_ && !is_new)
+            *given = queue_defaults(queue, *given, before, policy, format_).changes;
         *given = with_sizes_for(before, fitted(*given, before));
         const auto shown = settings_of(before, policy);
         before.fifo = queue.fifo.value_or(before.fifo);
@@ -361,31 +363,37 @@ private:
             CMQ_TRY(check_delay(queue, *after));
         if (is_new) given->retention = after->retention;
         auto& step = steps.emplace_back(Step{action, "queue", queue.name, std::move(all)});
-        if (action == Action::change)
-            CMQ_TRY(note_loss(step, queue.place, loss_of(client_, queue.name, *given)));
-        if (action == Action::change) step.run = changing(queue, *given, check_for(step));
-        if (is_new) step.run = creating(queue, with_queue_defaults(*given));
-        step.adds.queues = is_new ? 1 : 0;
+        if (is_new) CMQ_TRY(plan_creation(step, queue, with_queue_defaults(*given)));
+        if (action == Action::change) CMQ_TRY(plan_change(step, queue, *given));
         require(step, broker::needs_of(*given), queue.name);
-        if (!is_new) step.omitted = queue_defaults(queue, *given, *after, policy).keys;
+        if (!is_new) step.omitted = queue_defaults(queue, *given, *after, policy, format_).keys;
         return sends ? add_messages(queue, *after, steps) : Status();
     }
 
-    static Run creating(const QueueWish& queue, const broker::AttributeChanges& changes) {
-        return [&queue, changes](client::Client& client) -> Status {
-            const auto id = client.create_queue(queue.name, changes);
+    /// Gives `step` the request that creates the queue.
+    Status plan_creation(Step& step, const QueueWish& queue,
+                         const broker::AttributeChanges& given) const {
+        if (const auto fits = check_format(context_.home, given); !fits)
+            return note_loss(step, queue.place, tl::unexpected(fits.error()));
+        step.adds.queues = 1;
+        step.run = [&queue, given](client::Client& client) -> Status {
+            const auto id = client.create_queue(queue.name, given);
             if (id) return {};
             return explained(client, "create", queue.name, queue.given, id.error());
         };
+        return {};
     }
 
-    static Run changing(const QueueWish& queue, const broker::AttributeChanges& changes,
-                        broker::LossCheck check) {
-        return [&queue, changes, check](client::Client& client) -> Status {
-            const auto loss = try_change(client, queue.name, changes, check);
+    /// Gives `step` the request that changes the queue, and its loss.
+    Status plan_change(Step& step, const QueueWish& queue,
+                       const broker::AttributeChanges& given) const {
+        CMQ_TRY(note_loss(step, queue.place, loss_of(client_, queue.name, given)));
+        step.run = [&queue, given, check = check_for(step)](client::Client& client) -> Status {
+            const auto loss = try_change(client, queue.name, given, check);
             if (loss) return check_unrefused(queue.name, *loss);
             return explained(client, "change", queue.name, queue.given, loss.error());
         };
+        return {};
     }
 
     /// Stores the outcome of a dry run in `step`. A seed also skips a setting that the format in
@@ -437,11 +445,12 @@ private:
             if (planned.error().code == Code::invalid) return std::optional<bool>();
             return tl::unexpected(planned.error());
         };
-        Words differing;
-        for (const auto& one : whole.differences)
-            if (std::ranges::count(wish.written, one.key, &Pairs::value_type::first) > 0)
-                differing.push_back(one.key);
-        const auto keys = CMQ_TRY(keys_to_skip(differing, is_safe));
+        // The format in force may lack `none` even where that makes no difference.
+        std::set<std::string> suspects;
+        for (const auto& [key, value] : wish.written)
+            if (value == "none" || std::ranges::count(whole.differences, key, &Difference::key) > 0)
+                suspects.insert(key);
+        const auto keys = CMQ_TRY(keys_to_skip(Words(suspects.begin(), suspects.end()), is_safe));
         CMQ_TRY(plan_without(keys));
         for (auto& step : std::span(steps).subspan(first))  // They point into `rest`.
             if (step.run) step.run = [rest, run = step.run](auto& client) { return run(client); };
@@ -903,7 +912,8 @@ private:
     client::Client& client_;
     const Resources& wanted_;
     const Others others_;
-    const bool resets_;  // omitted settings
+    const bool resets_;                   // omitted settings
+    const broker::FormatVersion format_;  // in force
     std::ostream& err_;
     std::map<std::string, broker::Attributes> queues_;  // that the file names, as they will be
     std::map<std::string, bool> topics_;                // the same; whether by routing key
@@ -917,7 +927,8 @@ private:
 
 Result<Steps> plan_resources(const PlanContext& context, client::Client& client,
                              const Resources& wanted) {
-    return Planning(context, client, wanted).steps();
+    const auto in_force = CMQ_TRY(context.home.format());
+    return Planning(context, client, wanted, in_force).steps();
 }
 
 Pairs schedule_settings(const client::Schedule& schedule) {
