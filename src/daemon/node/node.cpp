@@ -98,11 +98,15 @@ std::vector<std::filesystem::path> identity_files(const Options& options, bool h
     return names;
 }
 
-/// Requests of --queue and --seed may need the newest format, which a new log rises to. If a
-/// failing disk keeps the format from rising, the requests that follow report that.
-void await_newest_format(const engine::Engine& engine, const Clock& clock) {
+/// Waits until this node has learnt that `wanted` is in force, as --queue and --seed depend on the
+/// format. If a failing disk or a missing leader prevents that, their requests report it.
+void await_format(const engine::Engine& engine, const Clock& clock, broker::FormatVersion wanted) {
+    const auto is_known = [&] {
+        const auto figures = engine.figures();
+        return std::max(figures.group.format, figures.assumed_format) >= wanted;
+    };
     const auto end = clock.steady() + std::chrono::seconds{10};
-    while (engine.format() < broker::newest_format() && clock.steady() < end) ::poll(nullptr, 0, 1);
+    while (!is_known() && clock.steady() < end) ::poll(nullptr, 0, 1);
 }
 
 }  // namespace
@@ -122,11 +126,13 @@ Result<std::unique_ptr<Node>> Node::open(Options options) {
     const auto& data = parts->options.data;
     if (parts->identity.is_new && parts->identity.node == cluster::founder) {
         log::info("cluster_founded", {{"cluster", cluster_id}, {"data", data.string()}});
-        await_newest_format(*parts->engine, parts->clock);
+        await_format(*parts->engine, parts->clock, broker::newest_format());
     }
     if (const auto& record = parts->options.cluster_record)
         record->compare(*parts->files, data, cluster_id);
     CMQ_TRY(parts->start_listeners());
+    if (parts->options.awaits_seed)  // A node that has just joined knows no format yet.
+        await_format(*parts->engine, parts->clock, broker::oldest_served_format);
     return std::unique_ptr<Node>(new Node(std::move(parts)));
 }
 
