@@ -1,12 +1,12 @@
 // Actions on chosen messages: redrive, release, deliver now, delete, commit and roll back.
 
-import {command} from './command.js';
-import {openAction} from './dialog.js';
-import {explain} from './errors.js';
-import {count, counted} from './format.js';
-import {isUncommitted, redriveEffect, redriveNotice} from './message_actions.js';
-import {copyId} from './names.js';
-import {button} from './widgets.js';
+import { command } from "./command.js";
+import { openAction } from "./dialog.js";
+import { explain } from "./errors.js";
+import { count, counted } from "./format.js";
+import { isUncommitted, redriveEffect, redriveNotice } from "./message_actions.js";
+import { copyId } from "./names.js";
+import { button } from "./widgets.js";
 
 /** @import { Api } from "./api.js" */
 /** @import { Rights } from "./rights.js" */
@@ -25,119 +25,115 @@ import {button} from './widgets.js';
 
 /** @param {string} queueName @param {Message[]} messages */
 export const selectionParams = (queueName, messages) => ({
-    queueName,
-    msgId: messages.map((message) => message.msgId),
-    sequence: messages.map((message) => message.sequence),
+  queueName,
+  msgId: messages.map((message) => message.msgId),
+  sequence: messages.map((message) => message.sequence),
 });
 
 /** @param {Message[]} messages */
-export const selectionOptions = (messages) => ({'--id': messages.map(copyId)});
+export const selectionOptions = (messages) => ({ "--id": messages.map(copyId) });
 
 /** @type {Operation["applies"]} */
-export const mayDelete = (rights, queue, {phase}) =>
-    rights.may('receive', queue) && phase !== 'deleted' && phase !== 'undecided';
+export const mayDelete = (rights, queue, { phase }) =>
+  rights.may("receive", queue) && phase !== "deleted" && phase !== "undecided";
 
 /** @param {number} missed @param {string} [what] */
-const goneRemark = (missed, what = 'the queue') =>
-    missed > 0 ? ` ${count(missed)} had already left ${what}.` : '';
+const goneRemark = (missed, what = "the queue") =>
+  missed > 0 ? ` ${count(missed)} had already left ${what}.` : "";
 
 /** @param {"inflight" | "delayed"} phase @returns {Omit<Operation, "label" | "text">} */
 function releasing(phase) {
-    const delayed = phase === 'delayed' || undefined;
-    return {
-        applies: (rights, queue, message) =>
-            message.phase === phase && rights.may('receive', queue),
-        command: (queue, messages) =>
-            command('release', [queue], {'--delayed': delayed, ...selectionOptions(messages)}),
-        async run(api, queue, messages) {
-            const dequeueCount = messages.map((message) => message.dequeueCount);
-            const params = {...selectionParams(queue, messages), delayed, dequeueCount};
-            const {releasedMsgNum: released} = await api.change('ReleaseMessagesById', params);
-            const remark =
-                goneRemark(messages.length - released, delayed ? 'that state' : 'that attempt');
-            return `Released ${counted(released, 'message')}.${remark}`;
-        },
-    };
+  const delayed = phase === "delayed" || undefined;
+  return {
+    applies: (rights, queue, message) => message.phase === phase && rights.may("receive", queue),
+    command: (queue, messages) =>
+      command("release", [queue], { "--delayed": delayed, ...selectionOptions(messages) }),
+    async run(api, queue, messages) {
+      const dequeueCount = messages.map((message) => message.dequeueCount);
+      const params = { ...selectionParams(queue, messages), delayed, dequeueCount };
+      const { releasedMsgNum: released } = await api.change("ReleaseMessagesById", params);
+      const remark = goneRemark(messages.length - released, delayed ? "that state" : "that attempt");
+      return `Released ${counted(released, "message")}.${remark}`;
+    },
+  };
 }
 
 /** @param {"commit" | "rollback"} verb @returns {Omit<Operation, "label" | "text">} */
 function deciding(verb) {
-    const [state, done] = verb === 'commit' ? [1, 'Committed'] : [2, 'Rolled back'];
-    return {
-        applies: (rights, queue, {phase}) => phase === 'undecided' && rights.may('send', queue),
-        command: (queue, messages) =>
-            command(`transaction ${verb}`, [queue, ...messages.map((message) => message.msgId)]),
-        async run(api, queueName, messages) {
-            // One at a time, so that an error says exactly how far it got.
-            for (const [at, {msgId}] of messages.entries())
-                await api.change('ConfirmTransaction', {queueName, state, msgId}).catch((error) => {
-                    throw new Error(
-                        `${done} ${at} of ${messages.length}. ${msgId}: ${explain(error)}`);
-                });
-            return `${done} ${counted(messages.length, 'message')}.`;
-        },
-    };
+  const [state, done] = verb === "commit" ? [1, "Committed"] : [2, "Rolled back"];
+  return {
+    applies: (rights, queue, { phase }) => phase === "undecided" && rights.may("send", queue),
+    command: (queue, messages) =>
+      command(`transaction ${verb}`, [queue, ...messages.map((message) => message.msgId)]),
+    async run(api, queueName, messages) {
+      // One at a time, so that an error says exactly how far it got.
+      for (const [at, { msgId }] of messages.entries())
+        await api.change("ConfirmTransaction", { queueName, state, msgId }).catch((error) => {
+          throw new Error(`${done} ${at} of ${messages.length}. ${msgId}: ${explain(error)}`);
+        });
+      return `${done} ${counted(messages.length, "message")}.`;
+    },
+  };
 }
 
 /** @type {Operation[]} */
 const operations = [
-    {
-        label: 'Redrive',
-        scope(messages) {
-            const {length} = messages.filter(isUncommitted);
-            return length > 0 ? `This delivers ${counted(length, 'uncommitted transaction')}. ` :
-                                '';
-        },
-        text: redriveEffect,
-        applies: (rights, queue, {originalQueueName, phase}) =>
-            Boolean(originalQueueName) && phase !== 'deleted' && rights.mayRedrive(queue),
-        command: (queue, messages) => command('queue redrive', [queue], selectionOptions(messages)),
-        async run(api, queue, messages) {
-            const moved = await api.change('RedriveMessagesById', selectionParams(queue, messages));
-            const gone = messages.length - moved.movedMsgNum - moved.skippedMsgNum;
-            return redriveNotice(moved) + goneRemark(gone);
-        },
+  {
+    label: "Redrive",
+    scope(messages) {
+      const { length } = messages.filter(isUncommitted);
+      return length > 0 ? `This delivers ${counted(length, "uncommitted transaction")}. ` : "";
     },
-    {
-        label: 'Release',
-        scope: ([first, ...others]) => others.length > 0 ?
-            'Only the listed attempts end, not later ones. ' :
-            `Only attempt ${first.dequeueCount} ends, not a later one. `,
-        text:
-            'The consumer is not interrupted, but can no longer acknowledge. The attempt counts, so ' +
-            'the retry delay follows, or after the last attempt the dead-letter queue.',
-        ...releasing('inflight'),
+    text: redriveEffect,
+    applies: (rights, queue, { originalQueueName, phase }) =>
+      Boolean(originalQueueName) && phase !== "deleted" && rights.mayRedrive(queue),
+    command: (queue, messages) => command("queue redrive", [queue], selectionOptions(messages)),
+    async run(api, queue, messages) {
+      const moved = await api.change("RedriveMessagesById", selectionParams(queue, messages));
+      const gone = messages.length - moved.movedMsgNum - moved.skippedMsgNum;
+      return redriveNotice(moved) + goneRemark(gone);
     },
-    {label: 'Deliver now', text: 'The delay ends at once.', ...releasing('delayed')},
-    {
-        label: 'Commit',
-        text: 'Consumers get what is committed, whatever its producer decides later.',
-        ...deciding('commit'),
+  },
+  {
+    label: "Release",
+    scope: ([first, ...others]) =>
+      others.length > 0
+        ? "Only the listed attempts end, not later ones. "
+        : `Only attempt ${first.dequeueCount} ends, not a later one. `,
+    text:
+      "The consumer is not interrupted, but can no longer acknowledge. The attempt counts, so " +
+      "the retry delay follows, or after the last attempt the dead-letter queue.",
+    ...releasing("inflight"),
+  },
+  { label: "Deliver now", text: "The delay ends at once.", ...releasing("delayed") },
+  {
+    label: "Commit",
+    text: "Consumers get what is committed, whatever its producer decides later.",
+    ...deciding("commit"),
+  },
+  {
+    label: "Roll back",
+    text: "What is rolled back is deleted for good, whatever its producer decides later.",
+    isDestructive: true,
+    ...deciding("rollback"),
+  },
+  {
+    label: "Delete",
+    text: "This cannot be undone, not even by a rewind.",
+    isDestructive: true,
+    applies: mayDelete,
+    command: (queue, messages) => command("delete", [queue], selectionOptions(messages)),
+    async run(api, queue, messages) {
+      const params = selectionParams(queue, messages);
+      const { deletedMsgNum: deleted } = await api.change("DeleteMessagesById", params);
+      return `Deleted ${counted(deleted, "message")}.${goneRemark(messages.length - deleted)}`;
     },
-    {
-        label: 'Roll back',
-        text: 'What is rolled back is deleted for good, whatever its producer decides later.',
-        isDestructive: true,
-        ...deciding('rollback'),
-    },
-    {
-        label: 'Delete',
-        text: 'This cannot be undone, not even by a rewind.',
-        isDestructive: true,
-        applies: mayDelete,
-        command: (queue, messages) => command('delete', [queue], selectionOptions(messages)),
-        async run(api, queue, messages) {
-            const params = selectionParams(queue, messages);
-            const {deletedMsgNum: deleted} = await api.change('DeleteMessagesById', params);
-            return `Deleted ${counted(deleted, 'message')}.${
-                goneRemark(messages.length - deleted)}`;
-        },
-    },
+  },
 ];
 
 /** @type {Operation["applies"]} */
 export const isSelectable = (rights, queue, message) =>
-    operations.some((operation) => operation.applies(rights, queue, message));
+  operations.some((operation) => operation.applies(rights, queue, message));
 
 /**
  * Returns a button for each operation that applies to some of the messages; it acts only on those.
@@ -147,29 +143,28 @@ export const isSelectable = (rights, queue, message) =>
  * @param {() => void} [deselect] Is given if the messages are the selection of a list.
  */
 export function selectionButtons(context, queue, messages, deselect) {
-    const buttonOf = (/** @type {Operation} */ operation) => {
-        const {label, text, isDestructive} = operation;
-        const some =
-            messages.filter((message) => operation.applies(context.rights, queue, message));
-        const withObject = (/** @type {string} */ object) =>
-            label.replace(/ now$|$/, ` ${object}$&`);
-        const open = () => openAction(context, {
-            title: `${withObject(`${counted(some.length, 'message')} of ${queue}`)}?`,
-            confirm: label,
-            text: (operation.scope?.(some) ?? '') + text,
-            isDestructive,
-            command: () => operation.command(queue, some),
-            async run() {
-                const notice = await operation.run(context.api, queue, some);
-                deselect?.();
-                return notice;
-            },
-        });
-        const look = isDestructive ? 'danger' : undefined;
-        return some.length > 0 && button(deselect ? withObject('selected') : label, open, look);
-    };
-    return {
-        usual: operations.filter((each) => !each.isDestructive).map(buttonOf),
-        destructive: operations.filter((each) => each.isDestructive).map(buttonOf),
-    };
+  const buttonOf = (/** @type {Operation} */ operation) => {
+    const { label, text, isDestructive } = operation;
+    const some = messages.filter((message) => operation.applies(context.rights, queue, message));
+    const withObject = (/** @type {string} */ object) => label.replace(/ now$|$/, ` ${object}$&`);
+    const open = () =>
+      openAction(context, {
+        title: `${withObject(`${counted(some.length, "message")} of ${queue}`)}?`,
+        confirm: label,
+        text: (operation.scope?.(some) ?? "") + text,
+        isDestructive,
+        command: () => operation.command(queue, some),
+        async run() {
+          const notice = await operation.run(context.api, queue, some);
+          deselect?.();
+          return notice;
+        },
+      });
+    const look = isDestructive ? "danger" : undefined;
+    return some.length > 0 && button(deselect ? withObject("selected") : label, open, look);
+  };
+  return {
+    usual: operations.filter((each) => !each.isDestructive).map(buttonOf),
+    destructive: operations.filter((each) => each.isDestructive).map(buttonOf),
+  };
 }
