@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <optional>
 
 #include "api/format_version.h"
+#include "api/limits.h"
 #include "tests/chaos/load.h"
 #include "tests/chaos/nodes.h"
 #include "tests/support/await.h"
@@ -156,20 +158,94 @@ void check_refused(const Outcome& outcome) {
     CHECK(outcome.err.find("corrupt") == std::string::npos);
 }
 
+/// Restarts `node` as `program`, with a queue of its own and these subscriptions of "news".
+void restart_seeded(chaos::Nodes& nodes, chaos::Number node, const std::string& program,
+                    const std::string& subscriptions) {
+    const auto seed =
+        nodes.home().write("seed.yaml", "topics: {news: {subscriptions: {" + subscriptions + "}}}");
+    nodes.place(node).options = {"--seed", seed.string(), "--queue", "of-" + std::to_string(node)};
+    replace_program(nodes, node, program);
+}
+
+client::SubscriptionDetails subscription_of(const chaos::Nodes& nodes, const std::string& name) {
+    std::optional<client::SubscriptionDetails> found;
+    await("the subscription is shown", [&] {
+        auto client = client::Client::open(nodes.broker());
+        if (!client) return false;
+        if (auto shown = client->topics().subscription("news", name)) found = *std::move(shown);
+        return found.has_value();
+    });
+    return found.value_or(client::SubscriptionDetails{});
+}
+
+void check_backlog_limits(const chaos::Nodes& nodes, const std::string& name, bool has_limits) {
+    CAPTURE(name);
+    const auto its = subscription_of(nodes, name).attributes;
+    const auto none = broker::no_backlog_limit;
+    CHECK(its.max_messages == (has_limits ? broker::backlog_messages.usual : none));
+    CHECK(its.max_bytes == (has_limits ? broker::backlog_bytes.usual : none));
+}
+
+void check_seeded_upgrade(const std::string& old_program) {
+    chaos::Nodes nodes(std::vector(3, place_of(old_program)));
+    await("the old format is in force", [&] { return in_force(nodes) == older; });
+    restart_seeded(nodes, 0, old_program, "old: {}");
+    good(nodes.shell("seq 3 | cmq publish news --lines"));
+
+    // The limit would drop messages, so each start skips it.
+    const std::string seeded = "old: {max_messages: 1}, seeded: {}";
+    const Command::Words shorten{"queue", "set", "of-1", "--retention", "1h"},
+        lift{"subscription",   "set",  "news",       "typed",
+             "--max-messages", "none", "--max-size", "none"};
+    for (chaos::Number node = 0; node < 2; ++node)
+        restart_seeded(nodes, node, cmq_binary(), seeded);
+    const auto note = good(nodes.cmq({"subscribe", "news", "typed"})).err;
+    CHECK_MESSAGE(note.find("--max-messages none") != std::string::npos, note);
+    CHECK(nodes.cmq(lift).status == 7);
+    CHECK(nodes.cmq(shorten).status == 7);  // The broker cannot tell yet that it drops nothing.
+    REQUIRE(in_force(nodes) == older);
+
+    restart_seeded(nodes, 2, cmq_binary(), seeded);
+    await("the newest format is in force", [&] { return in_force(nodes) == newest; });
+    restart_seeded(nodes, 0, cmq_binary(), seeded + ", late: {}");
+    for (const auto* name : {"old", "seeded", "typed"}) check_backlog_limits(nodes, name, true);
+    check_backlog_limits(nodes, "late", false);
+    CHECK(subscription_of(nodes, "seeded").attributes.retention == broker::forever);
+    CHECK(subscription_of(nodes, "old").waiting == 3);
+
+    auto client = client::Client::open(nodes.broker());
+    REQUIRE(client);
+    for (const auto* name : {"of-1", "of-2"})
+        CHECK(client->queue(name).value().attributes.retention == broker::forever);
+    good(nodes.cmq(shorten));
+    good(nodes.cmq(lift));
+    check_backlog_limits(nodes, "typed", false);
+}
+
 }  // namespace
 
 TEST_SUITE("cluster") {
-    SCENARIO("a file is judged through a follower, by the sizes that it declares") {
+    SCENARIO("a file that would drop messages is refused through a follower, and changes nothing") {
         chaos::Nodes nodes(std::vector(3, chaos::steady_place()));
         const auto follower =
             nodes.with({{"CMQ_ENDPOINT", nodes.url(nodes.other(nodes.await_leader()), "https")}});
-        good(
-            follower.shell("cmq topic create t && cmq subscribe t s && printf '%2000s\\n' x y | "
-                           "cmq publish t --lines"));
-        const auto diff = follower.shell(
-            "echo '{queues: {q: {max_message_size: 1KiB}}, topics: {t: {subscriptions: "
-            "{s: {to: \"queue:q\", max_messages: 1}}}}}' | cmq apply - --diff");
-        CHECK_MESSAGE(diff.out.find("2 of 2 messages, too large") != std::string::npos, diff.out);
+        good(follower.shell(
+            "cmq topic create t && cmq subscribe t s && seq 2 | cmq publish t --lines"));
+        const auto refused =
+            follower.cmq({"apply", "-"},
+                         "{queues: {q: {}}, topics: {t: {subscriptions: {s: {max_messages: 1}}}}}");
+        CHECK(refused.status == 7);
+        CHECK_MESSAGE(refused.err.find("2 messages") != std::string::npos, refused.err);
+        CHECK(follower.cmq({"queue", "show", "q"}).status == 3);
+    }
+
+    SCENARIO(
+        "nodes with --seed and --queue are upgraded, and the new rules begin with the format") {
+        check_seeded_upgrade(cmq_previous_binary());
+    }
+
+    SCENARIO("the last release is replaced on nodes with --seed and --queue") {
+        check_seeded_upgrade(last_release());
     }
 
     SCENARIO("three nodes are upgraded one after the other under load; the old program is out") {
