@@ -61,10 +61,10 @@ def without_a_size_in_the_file_the_sizes_of_amazon_hold(aws):
     assert [len(body) for body in bodies(queue.drain(2))] == [100 * KiB, MiB]
     assert aws.queue(queue.name, MaximumMessageSize=MiB).url == queue.url
     shown = json.loads(cmq("queue", "show", queue.name, "-o", "json"))
-    assert (shown["max_message_size"], shown["sqs_sizes"]) == (64 * KiB, True)
+    assert (shown["max_message_size"], shown["sqs_sizes"]) == (MiB, False)
 
 
-def a_size_that_is_given_holds_even_if_it_is_the_default(aws):
+def a_size_that_is_given_holds(aws):
     _, given = _seeded(aws, {"max_message_size": "64KiB"})
     _, applied = _seeded(aws)
     _apply({"queues": {applied.name: {"max_message_size": "64KiB"}}})

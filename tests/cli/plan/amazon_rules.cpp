@@ -100,7 +100,9 @@ rules: amazon
             return command.out({"with", "--seed", home.path() / "seed.yaml", "--", cmq_binary(),
                                 "apply", "--export"});
         };
-        const auto open = exported("queues: {a: {}}\ntopics: {t: {}}\n");
+        const auto open = exported(
+            "queues: {a: {max_message_size: 64KiB, sqs_sizes: on}}\n"
+            "topics: {t: {max_message_size: 64KiB, sqs_sizes: on}}\n");
         CHECK(open.find("sqs_sizes: off") == std::string::npos);
         CHECK(exported(open) == open);
         const auto given = exported("topics: {t: {max_message_size: 64KiB}}\n");

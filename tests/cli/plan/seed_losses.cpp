@@ -1,8 +1,9 @@
-// A seed at start-up undoes what commands have changed, but drops nothing unless it was edited.
+// A seed at start-up undoes what commands have changed, but never drops messages.
 #include <doctest/doctest.h>
 
 #include <string>
 
+#include "tests/support/process.h"
 #include "tests/support/remedy.h"
 #include "tests/support/temporary.h"
 #include "tests/support/text.h"
@@ -45,7 +46,7 @@ struct RestartedBroker {
 };
 
 const std::string saved_backlog =
-    R"(setting retention of queue "q" is skipped: it would drop 50 of 50 messages)";
+    R"(setting retention of queue "q" is skipped: the change would drop 50 messages)";
 
 }  // namespace
 
@@ -54,62 +55,64 @@ TEST_SUITE("cli") {
         const RestartedBroker own("queues: {q: {retention: 1d, visibility_timeout: 1m}}");
         own.save_backlog();
         own.out("cmq queue set q --visibility-timeout 5m");
-        // Another spelling is no edit, and neither is an edit of another setting.
-        for (const auto* text :
-             {"queues: {q: {retention: 1d, visibility_timeout: 1m}}",
-              "queues: {q: {retention: 24h, visibility_timeout: 1m, delay: 1s}}"}) {
+        for (const auto* text : {"queues: {q: {retention: 1d, visibility_timeout: 1m}}",
+                                 "queues: {q: {retention: 12h, visibility_timeout: 1m}}"}) {
             own.seed(text);
             CHECK(has(own.restart(), "seed_entry_skipped"));
             CHECK(own.shown("q", "{ready} {visibility_timeout}") == "50 1m\n");
             CHECK(own.skipped() == saved_backlog);
         }
-        CHECK(has(own.out(own.person.finding("seed-not-in-force")), "retention: forever"));
+        CHECK_FALSE(has(own.out(own.person.finding("seed-not-in-force")), "retention"));
 
         own.out("cmq queue purge q --yes");
         own.restart();
-        CHECK(own.shown("q", "{retention}") == "1d\n");
+        CHECK(own.shown("q", "{retention}") == "12h\n");
         CHECK(own.skipped() == "");
     }
 
-    SCENARIO("a restart spares a paused backlog that was saved shortly before it would expire") {
-        const RestartedBroker own("queues: {q: {retention: 1d}}");
-        own.out(R"(
-            seq 50 | cmq send q --lines; cmq queue pause q; cmq clock advance 23h
-            cmq queue set q --retention forever)");
-        own.restart();
-        CHECK(has(own.skipped(), "is skipped: it may drop up to 50 messages that could expire"));
-        own.out("cmq clock advance 2h");
-        CHECK(own.shown("q", "{ready}") == "50\n");
-    }
-
-    SCENARIO("an edited seed, apply and reset do what the file says") {
-        const RestartedBroker own("queues: {q: {retention: 1d}}");
-        own.save_backlog();
-        own.seed("queues: {q: {retention: 12h}}");
-        own.restart();
-        CHECK(own.shown("q", "{ready} {retention}") == "0 12h\n");
-        CHECK(own.skipped() == "");
-        for (const auto* command : {"cmq apply seed.yaml", "cmq reset"}) {
+    SCENARIO("apply with --yes, and reset, do what the seed says") {
+        const RestartedBroker own("queues: {q: {retention: 12h}}");
+        for (const auto* command : {"cmq apply seed.yaml --yes", "cmq reset"}) {
             own.save_backlog();
             own.out(command);
             CHECK(own.shown("q", "{ready} {retention}") == "0 12h\n");
         }
     }
 
-    SCENARIO("a seed is not taken for edited if the edit was applied, or the record is lost") {
-        const RestartedBroker own("queues: {q: {retention: 1d}}");
-        own.seed("queues: {q: {retention: 12h}}");
-        own.out("cmq apply seed.yaml");
-        own.save_backlog();
+    SCENARIO("the seed of a new broker, and a reset, set no limits") {
+        const RestartedBroker own("topics: {t: {subscriptions: {s: {}}}}");
+        const auto* show = "cmq subscription show t.s -o 'template={retention} {max_messages}'";
+        CHECK(own.out(show) == "forever -\n");
+        own.out("cmq subscription set t.s --retention 1d --max-messages 5; cmq reset");
+        CHECK(own.out(show) == "forever -\n");
+    }
+
+    SCENARIO("a seed skips a retention that would cut off delayed messages") {
+        const RestartedBroker own("queues: {q: {retention: 1h}}");
+        own.out("cmq queue set q --retention forever; cmq send q x --delay 2d");
         own.restart();
-        CHECK(own.skipped() == saved_backlog);
-        // A node of an earlier release, or a new one, has no record.
-        for (const auto* mishap : {"rm data/seed.applied", "sed -i '2s/$/0/' data/seed.applied"}) {
-            own.out(mishap);
-            own.restart();
-            CHECK(own.skipped() == saved_backlog);
-        }
-        CHECK(own.shown("q", "{ready}") == "50\n");
+        CHECK(has(own.skipped(), "setting retention of queue"));
+        CHECK(own.shown("q", "{delayed} {retention}") == "1 forever\n");
+    }
+
+    SCENARIO("under format 19, a seed skips what can drop, and what that format lacks") {
+        const RestartedBroker own("queues: {}");
+        own.stop();
+        own.out("'" + cmq_previous_binary() + "' serve --dev --background --port 0 --data old");
+        own.out("cmq queue create q");
+        own.seed(R"(
+            queues: {q: {retention: 1h, delay: 1s}, fresh: {max_queries: none}}
+            topics: {t: {subscriptions: {s: {max_messages: none, rate: 9/s}}}})");
+        const auto log = own.out(R"(
+            trap 'cmq stop --data old' EXIT
+            cmq serve --dev --background --if-not-running --data old --seed seed.yaml 2>&1
+            cmq queue show q -o 'template=q: {retention} {delay}'
+            cmq queue show fresh -o 'template=fresh: {retention}'
+            cmq subscription show t.s -o 'template=s: {max_messages} {rate}')");
+        for (const auto* part : {"setting retention of queue", "setting max_queries of queue",
+                                 "setting max_messages of subscription", "--max-size none",
+                                 "q: forever 1s\nfresh: forever\ns: 1000000 9/s\n"})
+            CHECK_MESSAGE(has(log, part), log);
     }
 
     SCENARIO("a seed spares tickets, and backlogs that two of its settings would drop") {

@@ -113,7 +113,7 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
         CHECK_MESSAGE(has(kept.err, "(likewise 8 others)"), kept.err);
         const auto shown = own.apply(bare, {url, "--defaults", "--diff"});
         CHECK(shown.status == 11);
-        CHECK_MESSAGE(has(shown.out, "retention: 1m -> 4d"), shown.out);
+        CHECK_MESSAGE(has(shown.out, "retention: 1m -> forever"), shown.out);
 
         CHECK(own.apply(bare, {url, "--defaults"}).err == "");
         CHECK(fresh.apply(bare, {url}).err == "");

@@ -313,7 +313,6 @@ TEST_SUITE("cli") {
                  {"queue", "set", "q.fifo", "--dedup-by-group", "on"},
                  {"topic", "set", "t.fifo", "--dedup-by-content", "on"},
                  {"subscription", "set", "t.fifo", "pulled", "--tag", "a"},
-                 {"subscription", "set", "t.fifo", "pulled", "--max-messages", "5000"},
                  {"subscription", "set", "t.fifo", "pulled", "--filter-policy", R"({"a":["b"]})"},
                  {"subscription", "set", "t.fifo", "queued", "--filter-scope", "body"},
                  {"subscription", "set", "t.fifo", "queued", "--content", "envelope"},
@@ -325,6 +324,11 @@ TEST_SUITE("cli") {
             CHECK(own.apply(exported).status == 0);
             CHECK(own.broker.cmq({"apply", "--export"}).out == exported);
         }
+        // An export omits the limits that nobody has named.
+        good(own.broker.cmq({"subscription", "set", "t.fifo", "pulled", "--max-messages", "5000"}));
+        CHECK(own.apply(exported, {"--defaults", "--diff"}).status == 11);
+        good(own.apply(exported, {"--defaults"}));
+        CHECK(own.broker.cmq({"apply", "--export"}).out == exported);
     }
 
     SCENARIO("names that differ in case only are found before anything changes") {
@@ -413,13 +417,15 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("a file is wanted, or --export alone") {
-        for (const auto& words : std::vector<std::vector<std::string>>{
-                 {"apply"}, {"apply", "b.yaml", "--export"}, {"apply", "--export", "--prune"}}) {
+        for (const auto& words :
+             std::vector<std::vector<std::string>>{{"apply"},
+                                                   {"apply", "b.yaml", "--export"},
+                                                   {"apply", "--export", "--prune"},
+                                                   {"apply", "--export", "--yes"}}) {
             const auto wrong = broker().cmq(words);
             CHECK(wrong.status == exit_usage);
             CHECK(has(wrong.err, "give a FILE to apply"));
         }
-        CHECK(has(broker().cmq({"apply", "b.yaml", "--yes"}).err, "--yes goes with --prune"));
         for (const auto* option : {"-f", "--file"})
             CHECK(has(broker().cmq({"apply", option, "none.yaml"}).err, "none.yaml"));
     }
