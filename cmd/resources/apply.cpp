@@ -278,7 +278,7 @@ struct Apply final : Command {
         arguments.connects_to_namespace();
         arguments.example("echo 'queues: {orders: {messages: [hello]}}' > b.yaml; cmq apply b.yaml",
                           "create a queue that contains one message");
-        arguments.example("cmq apply --export > all.yaml; cmq apply all.yaml --defaults --diff",
+        arguments.example("cmq apply --export > b.yaml; cmq apply b.yaml --prune --defaults --diff",
                           "save the definitions, then check whether they have changed");
     }
 
