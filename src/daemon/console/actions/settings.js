@@ -219,7 +219,9 @@ const pushSettings = [
   {
     option: "--retry",
     label: "Retry policy",
-    field: { choices: { decay: "decay: until the retention ends", backoff: "backoff: three times" } },
+    field: {
+      choices: { decay: "decay: until the retention ends", backoff: "backoff: three times" },
+    },
     read: ({ notifyStrategy }) => (notifyStrategy === "BACKOFF_RETRY" ? "backoff" : "decay"),
     override: ({ snsRetryDelays }) => (snsRetryDelays ? "delivery policy of SNS" : ""),
     parse: (text) => ({
