@@ -281,6 +281,16 @@ async def with_silent_producers(http):
         check("each producer is asked in turn", (await asyncio.wait_for(each.questions.get(), 30))[2] == begun)
 
 
+async def with_endless_check_backs(http):
+    await http.ask("CreateQueue", queueName="patient", firstQueryInterval=1, msgRetentionSeconds=2**31 - 1,
+                   anyRange="true")
+    producer = await Connection().open(port_of["tcp"])
+    begun = (await producer.begin("patient", "x"))[29]
+    asked = [(await asyncio.wait_for(producer.questions.get(), 30))[2] for _ in range(16)]
+    check("a queue that keeps messages forever goes on asking", asked == [begun] * 16)
+    await producer.close()
+
+
 async def with_delay(tcp, http):
     await http.ask("CreateQueue", queueName="delay", delaySeconds=900)
     await tcp.send("delay", "later")
@@ -385,6 +395,7 @@ async def main():
     await with_transactions(tcp, http)
     await with_two_producers(http)
     await with_silent_producers(http)
+    await with_endless_check_backs(http)
     await with_delay(tcp, http)
     await with_order(tcp, http)
     await with_slow_producer(http)

@@ -242,6 +242,7 @@ void use_results(Session& cmq) {
     cmq.all_forms("results jobs");
     cmq.all_forms("results jobs named --cancel");
     cmq("results jobs named --delete");
+    cmq("results jobs --delete --older-than 0s");
 }
 
 void use_schedules(Session& cmq) {

@@ -491,6 +491,8 @@ AT_THE_LEADER = [
     ("CmqMessagesExpire", {'cmq_findings finding="messages-expire",severity="suggestion"': 1}),
     ("CmqMessagesDropped", {'cmq_findings finding="messages-dropped"': 1}),
     ("CmqNoProgress", {'cmq_findings finding="no-progress",severity="suggestion"': 1}),
+    ("CmqRoomEnds", {'cmq_findings finding="backlog-fills",severity="suggestion"': 1}),
+    ("CmqRoomEnds", {'cmq_findings finding="many-tickets",severity="suggestion"': 1}),
     ("CmqRequestsRefused", {'cmq_findings finding="requests-refused",severity="suggestion"': 1}),
     ("CmqCertificateEnds", {'cmq_findings finding="certificate-ends"': 1}),
     ("CmqCaEnds", {'cmq_certificate_expires_seconds certificate="ca"': 89 * 86400}),

@@ -275,9 +275,12 @@ void HaltedBatch::plan_transaction() {
     steps_.push_back({"a check-back", [=, this] {
                           return undecided(broker::ChangeVisibility{payments_, handle_});
                       }});
-    command(
-        "the redrive of a transaction", broker::MoveMessages{dead_, {}, 0, 10},
-        [](const broker::Reply& reply) { return std::get<broker::Moved>(reply).uncommitted == 1; });
+    command("the redrive of a transaction", broker::MoveMessages{dead_, {}, 0, 10},
+            [](const broker::Reply& reply) {
+                const auto& moved = std::get<broker::Moved>(reply);  // Format 19 delivers it.
+                return moved.uncommitted + moved.skipped_transactions == 1;
+            });
+    command("a purge", broker::ClearQueue{dead_});
     command("a purge", broker::ClearQueue{payments_});
 }
 

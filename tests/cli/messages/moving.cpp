@@ -165,21 +165,35 @@ TEST_SUITE("cli") {
               std::string::npos);
     }
 
-    TEST_CASE("a redrive or drain says that it delivers transactions that were never committed") {
-        const Broker broker;
-        good(broker, {"queue", "create", "d", "--retention=forever"});
-        good(broker, {"queue", "create", "q", "--dead-letter=d", "--max-receives=1"});
-        for (const auto& words : {Words{"queue", "redrive", "d"}, Words{"queue", "drain", "d", "q"},
-                                  Words{"queue", "redrive", "d", "--match=/a == 1"}}) {
-            good(broker, {"send", "q", R"({"a":1})", "--transaction"});
-            good(broker, {"clock", "advance", "16d"});
-            await("the dead letter", [&] {
-                return has(good(broker, {"queue", "redrive", "d", "--dry-run"}).err,
-                           "would deliver 1 transaction");
-            });
-            CHECK(has(good(broker, words).err, "delivered 1 transaction that was never committed"));
-            good(broker, {"receive", "q"});
+    TEST_CASE("a redrive skips transactions that were never committed, unless --id names them") {
+        std::string binary;
+        SUBCASE("in the latest format") { binary = cmq_binary(); }
+        SUBCASE("in format 19") { binary = cmq_previous_binary(); }
+        const Broker broker({}, {}, binary);
+        good(broker, {"queue", "create", "d"});
+        good(broker,
+             {"queue", "create", "q", "--dead-letter=d", "--max-receives=1", "--retention=1d"});
+        const auto ids = good(broker, {"send", "q", "--lines", "--transaction"}, "1\n2\n").out;
+        good(broker, {"clock", "advance", "16d"});
+        await("the dead letters", [&] {
+            return good(broker, {"queue", "show", "d", "-o", "template={ready}"}).out == "2\n";
+        });
+        const auto redrive = [&](Words words) {
+            words.insert(words.begin(),
+                         {"queue", "redrive", "d", "-o", "template={moved} {uncommitted}"});
+            return good(broker, words).out;
+        };
+        for (const auto& words : {Words{}, Words{"--match", "~ ."}}) {
+            good(broker, {"send", "q", "failed"});
+            broker.cmq({"receive", "q", "--", "false"});
+            CHECK(redrive({"--dry-run"}) == "1 2\n");
+            CHECK(redrive(words) == "1 2\n");
+            CHECK(good(broker, {"receive", "q", "--drain"}).out == "failed\n");
         }
+        CHECK(has(good(broker, {"queue", "redrive", "d"}).out, "2 uncommitted"));
+        CHECK(redrive({"--id", ids.substr(0, ids.find('\n'))}) == "1 0\n");
+        CHECK(has(good(broker, {"queue", "drain", "d", "q"}).err, "1 uncommitted"));
+        CHECK(good(broker, {"receive", "q", "--drain"}).out == "1\n2\n");
     }
 
     TEST_CASE("messages are copied and moved to another broker, in order") {

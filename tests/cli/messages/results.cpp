@@ -155,9 +155,9 @@ TEST_SUITE("cli") {
         CHECK(broker().cmq({"send", "plain", "x", "--results", "--dedup-id=once"}).status == 7);
     }
 
-    TEST_CASE("results outlast a restart and a quota, and expire a day after the last job") {
+    TEST_CASE("results outlast a restart and a quota, and expire a retention after the last job") {
         Broker own;
-        good(own.cmq({"queue", "create", "slow", "--results", "on"}));
+        good(own.cmq({"queue", "create", "slow", "--results", "on", "--retention", "4d"}));
         const auto sender =
             start_sender("slow", "echo 1; exit 1\nseq 999\n", {"--attempts=1"}, own);
         own.cmq({"receive", "slow", "--", "sh"});
@@ -169,18 +169,65 @@ TEST_SUITE("cli") {
         CHECK(own.cmq({"send", "slow", "x"}).status == 8);
         own.kill();
         own.restart();
-        good(own.cmq({"clock", "advance", "23h"}));
+        good(own.cmq({"clock", "advance", "95h"}));
         const auto resumed = own.cmq({"results", "slow", ticket});
         CHECK(resumed.status == 10);  // for the job that the sender has printed
         CHECK(resumed.out == numbered_lines(999));
 
         const auto forgotten = interrupt(*start_sender("slow", "true\n", {}, own));
         good(work("slow", own));
-        good(own.cmq({"clock", "advance", "25h"}));
+        good(own.cmq({"clock", "advance", "97h"}));
         await("the expiry", [&] {
             return has(own.cmq({"queue", "show", "slow", "-o", "json"}).out, "uncollected_result");
         });
         CHECK(own.cmq({"results", "slow", forgotten}).status == 3);
+    }
+
+    TEST_CASE("uncollected results follow the retention, but last at least a day") {
+        Broker own;
+        good(own.cmq({"queue", "create", "kept", "--results", "on"}));
+        const auto abandon = [&] {
+            const auto ticket = interrupt(*start_sender("kept", "echo 1\n", {}, own));
+            good(work("kept", own));
+            return ticket;
+        };
+        const auto first = abandon(), second = abandon();
+        good(own.cmq({"clock", "advance", "300d"}));
+        own.kill();
+        own.restart();
+        CHECK(good(own.cmq({"results", "kept", first})).out == "1\n");
+        const auto young = abandon();
+        good(own.cmq({"clock", "advance", "23h"}));
+        CHECK(own.cmq({"queue", "set", "kept", "--retention", "2h"}).status == 7);
+        good(own.cmq({"queue", "set", "kept", "--retention", "2h", "--yes"}));
+        await("the expiry", [&] { return !has(own.cmq({"results", "kept"}).out, second); });
+        CHECK(good(own.cmq({"results", "kept", young})).out == "1\n");
+    }
+
+    TEST_CASE("--older-than deletes the tickets that are finished and old") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q", "--results", "on"}));
+        const auto send = [&](const std::string& ticket) {
+            good(own.cmq({"send", "q", "true", "--results", "--detach", "--ticket", ticket}));
+        };
+        interrupt(*start_sender("q", "true\n", {}, own));
+        send("old");
+        good(work("q", own));
+        good(own.cmq({"clock", "advance", "8d"}));
+        send("young");
+        good(work("q", own));
+        send("waiting");
+        good(own.cmq({"clock", "advance", "2d"}));
+        const auto delete_old = [&](const std::string& age) {
+            return good(own.cmq({"results", "q", "--delete", "--older-than", age, "-o",
+                                 "template={deleted}"}))
+                .out;
+        };
+        CHECK(delete_old("7d") == "2\n");
+        CHECK(delete_old("0s") == "1\n");
+        CHECK(own.cmq({"results", "q", "-o", "template={ticket} {waiting}"}).out == "waiting 1\n");
+        CHECK(own.cmq({"results", "q", "--older-than", "1d"}).status == 2);
+        CHECK(own.cmq({"results", "q", "waiting", "--delete", "--older-than", "1d"}).status == 2);
     }
 
     TEST_CASE("repeating a named batch sends what is missing, and other input is refused") {

@@ -219,7 +219,7 @@ const std::vector<Loss> losses{
      "cmq topic create t; cmq queue create q --max-message-size 1KiB; "
      "cmq subscribe t s --to queue:q --sns-rules on",
      "cmq publish t \"$(printf %2000d 1)\"; "},
-    {"undecided_transaction", "cmq queue create q",
+    {"undecided_transaction", "cmq queue create q --retention 4d",
      "cmq send q 1 --transaction; cmq clock advance 16d; "},
 };
 
@@ -436,12 +436,27 @@ TEST_SUITE("cli") {
         }
     }
 
+    SCENARIO("a remedy sets aside the message that holds up a webhook") {
+        const Site site;
+        site.must("cmq topic create t; cmq subscribe t s --to $HOOK/missing; cmq publish t 1");
+        const auto remedy = site.person.await_finding("subscription-fails");
+        CHECK(site.person.finding("subscription-fails", "subject") == "t.s");
+        site.must(remedy.substr(remedy.find("cmq queue create")));
+        await("the dead letter", [&] {
+            site.must("cmq clock advance 1d");
+            return site.own.cmq({"receive", "t-s-dead"}).out == "1\n";
+        });
+        site.check_month();
+    }
+
     SCENARIO("a remedy does not deliver a transaction that was never committed") {
         const Site site;
         site.must(
             "cmq queue create d --retention forever; "
-            "cmq queue create q --dead-letter d --max-receives 1 --retention forever; "
+            "cmq queue create q --dead-letter d --max-receives 1 --retention 4d; "
             "cmq send q undecided --transaction; cmq clock advance 16d");
+        site.person.await_finding("dead-letters");
+        site.keep_everything();
         const auto id = site.own.cmq({"send", "q", "failed"}).out;
         site.must("! cmq receive q -- false");
         CHECK(has(site.person.await_finding("dead-letters"), "never committed"));
@@ -460,7 +475,7 @@ TEST_SUITE("cli") {
             site.person.await_finding("messages-dropped");
             const auto dropped = site.drops();
             CHECK_FALSE(dropped.empty());
-            if (std::string_view(loss.reason) != "retention") site.keep_everything();
+            if (!has(loss.setup, "--retention")) site.keep_everything();
             site.person.follow("messages-dropped");
             site.must("cmq clock advance 50m");
             CHECK(has(site.person.finding("messages-dropped", "what"), loss.reason));

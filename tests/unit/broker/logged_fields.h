@@ -112,7 +112,8 @@ inline auto logged(Settle& v) {
 }
 inline auto logged(CancelMessage& v) { return std::tie(v.queue, v.id, v.delay); }
 inline auto logged(MoveMessages& v) {
-    return std::tie(v.queue, v.to, v.from, v.count, v.targets, v.concludes, v.allows_oversize);
+    return std::tie(v.queue, v.to, v.from, v.count, v.targets, v.concludes, v.allows_oversize,
+                    v.is_redrive);
 }
 inline auto logged(AddSchedule& v) {
     return std::tie(v.name, v.queue, v.body, v.every, v.cron, v.time_zone);

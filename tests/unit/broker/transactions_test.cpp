@@ -10,8 +10,8 @@ namespace cmq::broker::test {
 namespace {
 
 struct Transactions : Broker {
-    explicit Transactions(AttributeChanges attributes = {}) {
-        REQUIRE(apply(RaiseFormat{latest_format, {}}));
+    explicit Transactions(AttributeChanges attributes = {}, FormatVersion format = latest_format) {
+        REQUIRE(apply(RaiseFormat{format, {}}));
         REQUIRE(create(attributes));
     }
     /// Of the queue in which they wait.
@@ -36,6 +36,20 @@ struct Transactions : Broker {
         const auto outcome = apply_open(Receive{"q", 16});
         if (!outcome) return {};
         return std::get<Received>(*outcome).deliveries;
+    }
+    /// Returns how many of `most` possible check-backs take place.
+    int count_check_backs(int most) {
+        int count = 0;
+        for (; most > 0; --most) {
+            now += std::chrono::seconds{query_interval.usual};
+            settle();
+            count += static_cast<int>(due().size());
+        }
+        return count;
+    }
+    void wait(std::chrono::days time) {
+        now += time;
+        settle();
     }
     std::size_t open() {
         const Query all{space_of(space, Kind::transaction), Peek{"q", {}, 0, 100, false}};
@@ -126,6 +140,69 @@ TEST_SUITE("unit/broker") {
         CHECK(std::get<Received>(*dead).deliveries.at(0).origin->reason == "retention");
         const auto moved = broker.apply(RedriveSelected{"dead", {{{0}, {id}}}});
         CHECK(std::get<Moved>(moved.value()).uncommitted == 1);
+    }
+
+    SCENARIO("without a named limit, check-backs go on where giving up would drop") {
+        Transactions broker({.retention = forever, .any_range = true});
+        broker.begin("a");
+        CHECK(broker.count_check_backs(20) == 20);
+        broker.flush();
+        REQUIRE(broker.reload());
+        CHECK(broker.view().transactions->max_queries == no_query_limit);
+        REQUIRE(broker.apply(CreateQueue{"dead", {}}));
+        WHEN("a limit is named, and taken back") {
+            REQUIRE(broker.set({.max_queries = 22}));
+            CHECK(broker.count_check_backs(5) == 2);
+            REQUIRE(broker.set({.max_queries = no_query_limit}));
+            broker.begin("b");
+            CHECK(broker.count_check_backs(30) == 30);
+        }
+        WHEN("the queue has a dead-letter queue for a while") {
+            REQUIRE(broker.set({.max_receives = 3, .dead_letters = "dead"}));
+            CHECK(broker.count_check_backs(5) == 0);
+            CHECK(broker.apply(Receive{"dead", 16}));
+            REQUIRE(broker.set({.dead_letters = ""}));
+            broker.begin("b");
+            CHECK(broker.count_check_backs(30) == 30);
+        }
+        WHEN("the retention is finite") {
+            REQUIRE(broker.apply(ClearQueue{"q"}));
+            REQUIRE(broker.set({.retention = retention.usual}));
+            broker.begin("b");
+            CHECK(broker.count_check_backs(30) == max_queries.usual);
+        }
+    }
+
+    SCENARIO("a transaction of format 19 gains its queue's retention, and keeps its limit") {
+        Transactions broker({.retention = forever, .any_range = true}, format_19);
+        broker.begin("a");
+        broker.wait(std::chrono::days{14});
+        broker.begin("b");
+        broker.wait(std::chrono::days{2});
+        REQUIRE(broker.open() == 1);
+        REQUIRE(broker.apply(RaiseFormat{format_20, {}}));
+        broker.wait(std::chrono::days{300});
+        broker.begin("c");
+        broker.wait(std::chrono::days{14});
+        CHECK(broker.open() == 2);
+        CHECK(broker.view().transactions->max_queries == max_queries.usual);
+        REQUIRE(broker.set({.retention = retention.least}));
+        CHECK(broker.open() == 1);
+        broker.wait(std::chrono::days{2});
+        CHECK(broker.open() == 0);
+    }
+
+    SCENARIO("from format 20 on, a redrive skips a transaction that was never committed") {
+        for (const auto format : {format_19, format_20}) {
+            Transactions broker({}, format);
+            REQUIRE(broker.apply(CreateQueue{"dead", {}}));
+            REQUIRE(broker.set({.max_receives = 3, .dead_letters = "dead"}));
+            broker.begin("undecided");
+            broker.wait(std::chrono::days{16});
+            const auto moved = std::get<Moved>(broker.apply(MoveMessages{"dead"}).value());
+            CHECK(moved.skipped_transactions == (format == format_20 ? 1 : 0));
+            CHECK(broker.take().size() == 1 - moved.skipped_transactions);
+        }
     }
 
     SCENARIO("transactions have their limits") {

@@ -546,10 +546,49 @@ inline std::vector<Case> about_backups() {
     };
 }
 
+inline std::vector<Case> about_room() {
+    constexpr std::uint64_t messages = broker::backlog_messages_capacity;
+    constexpr std::uint64_t bytes = broker::backlog_bytes_capacity;
+    const std::string drain = "cmq queue drain t.s QUEUE";
+    const auto add_backlog = [](Site& s) {
+        s.add({.type = Type::topic, .name = "t"});
+        s.add({.type = Type::subscription,
+               .name = "t.s",
+               .messages = messages / 2 - 1,
+               .bytes = bytes / 2 - 1});
+        s.newest().messages_max = broker::no_backlog_limit;
+    };
+    const auto add_limited_backlog = [=](Site& s) {
+        add_backlog(s);
+        s.newest().messages = s.newest().messages_max = messages;
+    };
+    const auto refuse_publish = [](Site& s) {
+        s.newest().messages = messages;
+        s.refuse({.reason = Reason::queue_full, .is_topic = true, .name = "t"});
+        s.refusal().detail = "the queue is full: " + std::string(broker::backlog_field) + "t.s";
+    };
+    const auto empty = [](Site& s) { s.newest().messages = s.newest().bytes = 0; };
+    const auto add_tickets = [](Site& s) {
+        s.queue().tickets = broker::tickets_max / 2 - 2;
+        s.add({.name = "few", .tickets = 1});
+    };
+    return {
+        {"backlog-fills", add_backlog, [](Site& s) { ++s.newest().messages; }, drain, empty},
+        {"backlog-fills", add_backlog, [](Site& s) { ++s.newest().bytes; }, drain, empty},
+        {"queue-full", add_backlog, [](Site& s) { s.newest().bytes = bytes - 1; }, drain, empty},
+        {"queue-full", add_limited_backlog,
+         [](Site& s) { s.newest().messages_max = broker::no_backlog_limit; }, drain, empty},
+        {"messages-refused", add_backlog, refuse_publish, drain, empty},
+        {"many-tickets", add_tickets,
+         [](Site& s) { s.add({.type = Type::transactions, .name = "q"}); }, "cmq results q",
+         [](Site& s) { s.queue().tickets = 0; }},
+    };
+}
+
 inline std::vector<Case> all() {
     std::vector<Case> joined;
     for (auto* part : {about_queues, about_expiry, about_schedules, about_links, about_limits,
-                       about_nodes, about_the_cluster, about_backups})
+                       about_room, about_nodes, about_the_cluster, about_backups})
         for (auto& one : part()) joined.push_back(std::move(one));
     return joined;
 }

@@ -17,11 +17,13 @@ bool keeps_work(const std::string& remedy) {
     static const std::regex safe(
         "(df|journalctl|systemctl|ulimit|sudo apt-get) .*|rm cmq.yaml.cluster|cmq doctor.*|"
         "cmq (queue|topic|subscription|transaction|key|namespace) (show|list|peek|resume).*|"
-        "cmq (queue create|queue redrive|topic create|namespace set|key set|send|subscribe) .*|"
+        "cmq (queue create|queue redrive|queue drain|topic create|namespace set|key "
+        "set|send|subscribe) .*|"
         "cmq (results|export|chaos --clear|clock resume|apply --export).*|"
         "cmq cluster (status|outboxes|join|transfer|replace|remove |set --replicas).*|"
         "cmq receive \\S+ --drain -- PROGRAM|"
         "cmq (queue|subscription) set \\S+ --(retention forever|rewind 0s|delay 0s|to URL|"
+        "max-messages none --max-size none|"
         "max-messages 200|max-message-size 1MiB|dead-letter=\\S+ --max-receives 10)");
     const auto commands = remedy.substr(0, remedy.find("   #"));
     const std::regex separator(" && ");
