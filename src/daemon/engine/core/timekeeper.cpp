@@ -88,6 +88,10 @@ void Timekeeper::say_if_off() {
         log::info("clock_right", {});
 }
 
+void Timekeeper::start_if_new() {
+    if (state_.clock() == Stamp{}) stamper_.raise(walls_.median(stamper_.now()));
+}
+
 std::optional<broker::SetTime> Timekeeper::look(std::span<const raft::NodeId> voters) {
     if (held_until_) applied();  // A hold also lapses without an entry.
     next_look_ = clock_.steady() + time_check_interval;
@@ -96,8 +100,7 @@ std::optional<broker::SetTime> Timekeeper::look(std::span<const raft::NodeId> vo
         be_sure();
         return {};
     }
-    const bool is_new = state_.clock() == Stamp{};  // nothing is older
-    if (is_new) stamper_.raise(walls_.median(stamper_.now()));
+    start_if_new();
     const auto now = stamper_.now();
     const auto expected = state_.time().wall(now);
     const auto wall = walls_.median(expected);

@@ -46,6 +46,9 @@ public:
 
     void lead_gained();
     void lead_lost() { leads_ = false; }
+    /// While we lead: starts the time of a new log at the wall clocks. Its first entry must have
+    /// that time, or the step to it would count as a jump, which holds up expiry.
+    void start_if_new();
     /// While we lead, at `next_look` or later: returns what the state must be told, if anything.
     /// Call `told` when that is answered, whatever the outcome.
     std::optional<broker::SetTime> look(std::span<const raft::NodeId> voters);

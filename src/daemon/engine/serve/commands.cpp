@@ -128,8 +128,9 @@ void Commands::hold(Proposals::Pending pending) {
 }
 
 void Commands::tell_time() {
-    if (group_.stops || !may_write()) return;
+    if (group_.stops || !consensus_.leads()) return;
     auto& time = group_.time;
+    if (!may_write()) return time.start_if_new();
     if (group_.now() >= time.next_look())
         if (const auto news = time.look(consensus_.raft().configuration().voters))
             enqueue(broker::Command{{}, *news},
