@@ -21,10 +21,10 @@ UNITS = {
 }
 # Defaults, units, and bounds that users meet only through another limit.
 UNLISTED = set("""
-    backlog_field body_start_bytes copies_max deleted_keys_max due_at_once_max forever jumps_max label_bytes_max labels_max
-    node_key_bytes note_bytes_max notes_max notification_note_bytes_max outbox_read_max outbox_sequences pause_length
-    priority_max sealed_key_bytes_max sns_setting_bytes_max stream_source_bytes_max token_id_bytes topic_retention
-    new_retention no_backlog_limit no_query_limit usual_rewind year
+    backlog_field body_start_bytes copies_max deleted_keys_max due_at_once_max forever jumps_max label_bytes_max
+    labels_max new_retention no_backlog_limit no_query_limit node_key_bytes note_bytes_max notes_max
+    notification_note_bytes_max outbox_read_max outbox_sequences pause_length priority_max sealed_key_bytes_max
+    sns_setting_bytes_max stream_source_bytes_max token_id_bytes topic_retention usual_rewind year
 """.split())
 
 Range = namedtuple("Range", "least most usual")
