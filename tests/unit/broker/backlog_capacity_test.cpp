@@ -14,10 +14,10 @@ namespace {
 
 const SubscriptionChanges unlimited{.max_messages = no_backlog_limit,
                                     .max_bytes = no_backlog_limit};
-constexpr Options small_backlogs{.backlog_messages_max = 3, .backlog_bytes_max = 10'000};
 
 struct Shop : Broker {
-    explicit Shop(FormatVersion format = format_20) : Broker(small_backlogs) {
+    explicit Shop(FormatVersion format = format_20)
+        : Broker({.backlog_messages_max = 3, .backlog_bytes_max = 10'000}) {
         REQUIRE(apply(RaiseFormat{format, {}}));
         REQUIRE(apply(CreateTopic{"shop", {}}));
     }
