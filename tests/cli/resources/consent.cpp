@@ -88,7 +88,7 @@ TEST_SUITE("cli") {
         for (int year = 0; year < 3; ++year) broker.out({"clock", "advance", "365d"});
         for (const auto* queue : {"q", "t.s"})
             CHECK(broker.out({"receive", queue}).size() == body.size() + 1);
-        CHECK(good(broker.shell("cmq with --queue w -- cmq queue show w -o "
+        CHECK(good(broker.shell("cmq with --queue w -- $0 queue show w -o "
                                 "'template={retention} {max_message_size}'"))
                   .out ==
               broker.out({"queue", "show", "q", "-o", "template={retention} {max_message_size}"}));
