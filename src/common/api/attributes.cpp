@@ -257,7 +257,6 @@ FormatVersion version_of(const Attributes& attributes) {
 }
 
 FormatVersion version_of(const AttributeChanges& changes) {
-    if (changes.max_queries == no_query_limit) return format_20;
     const bool has_queries = changes.query_interval || changes.max_queries;
     const bool is_for_sqs = !changes.labels.empty() || changes.sqs_ranges;
     return std::max(
@@ -266,9 +265,7 @@ FormatVersion version_of(const AttributeChanges& changes) {
 }
 
 FormatVersion version_of(const SubscriptionChanges& changes) {
-    const bool lifts_limit =
-        changes.max_messages == no_backlog_limit || changes.max_bytes == no_backlog_limit;
-    return lifts_limit ? format_20 : version_in(subscription_table, changes);
+    return version_in(subscription_table, changes);
 }
 
 void encode_fixed(const Attributes& attributes, FormatVersion first, FormatVersion last,

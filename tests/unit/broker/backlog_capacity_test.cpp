@@ -134,12 +134,12 @@ TEST_SUITE("unit/broker") {
             const bool is_new = attributes.max_messages != 1;
             const Subscribe create{.topic = "shop", .name = "s", .attributes = attributes};
             const SetSubscription change{.topic = "shop", .name = "s", .attributes = attributes};
-            for (const auto& action : {Action{create}, Action{change}}) {
-                std::string bytes;
-                encode(Command{Namespace{1}, action}, bytes);
-                CHECK((version_of(std::string_view(bytes)) == format_20) == is_new);
-                CHECK(decode(bytes).has_value());
-            }
+            Broker older;
+            REQUIRE(older.apply(RaiseFormat{format_19, {}}));
+            REQUIRE(older.apply(CreateTopic{"shop", {}}));
+            CHECK((refused(older.apply(create)) == Reason::format_too_old) == is_new);
+            if (is_new) REQUIRE(older.apply(Subscribe{.topic = "shop", .name = "s"}));
+            CHECK((refused(older.apply(change)) == Reason::format_too_old) == is_new);
             Shop broker;
             REQUIRE(broker.apply(create));
             broker.restart();

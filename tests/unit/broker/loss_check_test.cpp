@@ -77,8 +77,8 @@ public:
     }
 
     /// Returns what the broker says that `change` would drop; empty: nothing.
-    std::string loss_of(auto change, LossCheck check = LossCheck::dry_run) {
-        change.loss_check = check;
+    std::string loss_of(auto change) {
+        change.loss_check = LossCheck::dry_run;
         const auto outcome = apply(change);
         return refused(outcome) == Reason::would_drop ? outcome.error().field : "";
     }
@@ -166,16 +166,20 @@ private:
 };
 
 /// Checks the laws for one change of `site`. Returns whether the change was refused.
-bool check_laws(RandomSite& site, RandomSite& twin, const auto& change) {
+bool check_laws(RandomSite& site, RandomSite& twin, auto change) {
     const auto invalid = of_queue({.retention = 1});  // keeps the twin's log in step
     REQUIRE_FALSE(site.apply(invalid));
     REQUIRE_FALSE(twin.apply(invalid));
     const auto loss = site.loss_of(change);
     REQUIRE_FALSE(twin.apply(invalid));
     CHECK(site.state->hash() == twin.state->hash());
-    CHECK(site.loss_of(change, LossCheck::refuse) == loss);
+    change.loss_check = LossCheck::refuse;
+    const auto outcome = site.apply(change);
+    const auto reason = refused(outcome);
+    if (reason != Reason::queue_missing)  // A dry run does not look for the new target.
+        CHECK((reason == Reason::would_drop ? outcome.error().field : "") == loss);
     REQUIRE_FALSE(twin.apply(invalid));
-    if (!loss.empty()) CHECK(site.state->hash() == twin.state->hash());
+    if (reason) CHECK(site.state->hash() == twin.state->hash());
     CHECK(site.run_on() <= twin.run_on());
     CHECK(site.tickets() >= twin.tickets());
     return !loss.empty();
@@ -284,6 +288,14 @@ TEST_SUITE("unit/broker") {
         REQUIRE(site.apply(of_backlog({.retention = 60})));
         REQUIRE(site.apply(missing));
         CHECK(site.drops().dropped() == 3);
+    }
+
+    SCENARIO("lifting the limit on check-backs needs format 20") {
+        Broker broker;
+        REQUIRE(broker.apply(RaiseFormat{format_19, {}}));
+        CHECK(refused(broker.create({.max_queries = no_query_limit})) == Reason::format_too_old);
+        REQUIRE(broker.create());
+        CHECK(refused(broker.set({.max_queries = no_query_limit})) == Reason::format_too_old);
     }
 
     SCENARIO("another API's largest retention leaves forever, from format 20 on") {

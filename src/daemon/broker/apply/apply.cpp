@@ -129,8 +129,11 @@ bool delays_beyond_retention(const Core& core, const Attributes& attributes,
            attributes.delay >= attributes.retention;
 }
 
-/// Returns whether the maximum age is beyond what the format in force allows.
-bool has_too_new_age(const Core& core, const Attributes& attributes) {
+/// Returns whether `changes`, which lead to `attributes`, have a value that the format in force
+/// does not allow. A command's version depends only on which attributes it names.
+bool has_too_new_value(const Core& core, const Attributes& attributes,
+                       const AttributeChanges& changes) {
+    if (core.format < format_20 && changes.max_queries == no_query_limit) return true;
     return core.format < ledger_format &&
            (attributes.max_age > cmq_max_age.most || attributes.max_age == attributes.retention);
 }
@@ -217,7 +220,8 @@ Outcome on(Core& core, const Context& context, const CreateQueue& command) {
     const auto usual = usual_attributes(command.queue, command.attributes);
     const auto attributes = changed(usual, with_redrive_rules(core, command.attributes));
     if (!attributes) return tl::unexpected(attributes.error());
-    if (has_too_new_age(core, *attributes)) return refuse(Reason::format_too_old);
+    if (has_too_new_value(core, *attributes, command.attributes))
+        return refuse(Reason::format_too_old);
     if (delays_beyond_retention(core, *attributes, command.attributes))
         return refuse(Reason::delay_out_of_range, "retention");
     if (auto refusal = check_dead_letters(core, nullptr, context.space, command.queue, *attributes,
@@ -243,7 +247,7 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     const auto changes = keeping_forever(core, queue, command.attributes);
     const auto attributes = changed(queue.attributes, with_redrive_rules(core, changes));
     if (!attributes) return tl::unexpected(attributes.error());
-    if (has_too_new_age(core, *attributes)) return refuse(Reason::format_too_old);
+    if (has_too_new_value(core, *attributes, changes)) return refuse(Reason::format_too_old);
     if (delays_beyond_retention(core, *attributes, changes))
         return refuse(Reason::delay_out_of_range, "retention");
     if (const auto count = count_cut_off(core, queue, attributes->retention); count > 0)

@@ -143,6 +143,9 @@ tl::expected<SubscriptionAttributes, Refusal> changed(const Core& core,
                                                       SubscriptionAttributes attributes,
                                                       SubscriptionChanges changes,
                                                       Protocol protocol) {
+    if (core.format < format_20 &&
+        (changes.max_messages == no_backlog_limit || changes.max_bytes == no_backlog_limit))
+        return refuse(Reason::format_too_old);
     if (!is_webhook(protocol)) attributes = without_webhook_settings(std::move(attributes));
     // A sealed value may be longer than its limit.
     for (const auto& row : subscription_texts)
