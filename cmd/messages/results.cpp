@@ -47,7 +47,7 @@ struct Results final : Command {
     std::string queue;
     std::optional<std::string> ticket;
     ResultOptions options;
-    std::optional<std::int64_t> older_than;  // seconds
+    std::optional<std::chrono::seconds> older_than;
     bool retries = false, cancels = false, deletes = false;
 
     void describe(Arguments& arguments) override {
@@ -119,7 +119,7 @@ struct Results final : Command {
     Status run(Context& context) override {
         CMQ_TRY(check());
         auto form = CMQ_TRY(context.form());
-        if (older_than) return delete_old(context, form, *older_than);
+        if (older_than) return delete_old(context, form, older_than->count());
         if (!ticket) return list(context, form);
         if (cancels || deletes) return cancel(context, form, *ticket);
         if (form.format == Format::table) form.format = Format::plain;
