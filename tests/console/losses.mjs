@@ -191,13 +191,13 @@ export const fullRunOnly = {
   async "a follower shows failures, and a dropped transaction does not reduce Out"(test) {
     const [leader, follower] = await growCluster(test, [], 3);
     await leader.shell(`
-      cmq queue create orders --max-queries 15; seq 2 | cmq send orders --lines
-      cmq send orders undecided --transaction`);
+      cmq queue create orders --retention 15d; cmq send orders undecided --transaction
+      cmq clock advance 10d; seq 2 | cmq send orders --lines`);
     const tab = await test.lastingConsole(follower, leader.key);
     await failOnce(tab, leader, "orders");
     await tab.go("/queues/orders");
     await tab.showsRow("Messages", { Body: "1", "Last error": shownReason });
-    await leader.shell("cmq clock advance 16d; cmq receive orders");
+    await leader.shell("cmq clock advance 6d; cmq receive orders");
     await tab.shows(tab.main, "Failed attempts 1", "undecided_transaction: 1 message");
     await showsLines(tab, ["in", "out", "failed"]);
     await tab.go("/flow");
