@@ -371,7 +371,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --max-in-flight --rate --burst --dead-letter --retry-delay --accept --trace --dedup-by-content --dedup-by-group --sqs-redrive --sqs-sizes --results --query-interval --max-queries --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --max-in-flight --rate --burst --dead-letter --retry-delay --accept --trace --dedup-by-content --dedup-by-group --sqs-redrive --sqs-sizes --results --query-interval --max-queries --yes --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -389,7 +389,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--for --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--for --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -607,6 +607,7 @@ _cmq() {
             fi;;
         'results')
             case "$before" in
+                --older-than) COMPREPLY=(); return;;
                 --halt) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'table wide plain json ndjson template='; return;;
                 --retry-for) COMPREPLY=(); return;;
@@ -620,7 +621,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--retry --detach --cancel --delete --halt --unordered --await-reader --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--retry --detach --cancel --delete --older-than --halt --unordered --await-reader --output -o --retry-for --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -1311,7 +1312,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --keep-old-secret --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --keep-old-secret --yes --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1329,7 +1330,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--for --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--for --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 COMPREPLY=()
             fi;;
