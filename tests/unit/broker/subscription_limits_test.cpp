@@ -168,8 +168,9 @@ TEST_SUITE("unit/broker") {
             broker.settle();
             CHECK(broker.waiting() == count);
             broker.now += 1s;
-            CHECK(broker.show().dropped == (keeps ? 0 : count));
+            if (keeps) CHECK(broker.show().dropped == 0);  // before any tick
             broker.settle();
+            CHECK(broker.show().dropped == (keeps ? 0 : count));
             broker.restart();
             broker.now += 1h;
             broker.settle();
