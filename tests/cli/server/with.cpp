@@ -508,15 +508,16 @@ CMQ_ELECTION_TIMEOUT=2s cmq with --nodes 3 --seed seed.yaml -- sh -ec '
     SCENARIO("a node that joins creates its queues, and resets only with a seed") {
         const auto out = Place().output_of(R"sh(
 export CMQ_ELECTION_TIMEOUT=2s
-echo 'queues: {seeded: {}}' > seed.yaml
+echo '{queues: {seeded: {}}, topics: {t: {subscriptions: {s: {}}}}}' > seed.yaml
 broker a; read -r https rest < a/ports
 join() { broker "$@" --join https://127.0.0.1:$https --token $(cmq cluster token); }
 join b --queue q; join c --seed seed.yaml; join d
 cmq reset --endpoint https://127.0.0.1:$(cut -d' ' -f1 d/ports) || echo $?
 cmq send q hello >&2; cmq send seeded hello >&2
+cmq subscription show t.s -o 'template={max_messages}'
 kill -9 $(head -qn1 ?/lock)
 )sh");
-        CHECK(out == "7\n");
+        CHECK(out == "7\n-\n");
     }
 
     SCENARIO("stop takes a context, and warns if commands use another broker") {
