@@ -32,7 +32,7 @@ using namespace std::chrono_literals;
 
 constexpr std::uint64_t split_day = 540, spell_days = 240, outage_days = 20, quiet_days = 20;
 constexpr std::uint64_t attempts_in_a_day = 176;  // of a webhook
-constexpr ShardId second_shard{2};
+constexpr ShardId second_shard{8};  // Ids must rise, and those of test::Broker begin with 7.
 constexpr auto queue_names = std::to_array<std::string_view>({"work", "jobs", "small", "gone"});
 constexpr auto subscription_names =
     std::to_array<std::string_view>({"pulled", "hook", "small", "gone"});
@@ -75,6 +75,12 @@ struct Findings {
     std::map<Route, std::uint64_t> longest_wait{};  // in days
     std::map<std::string, std::uint64_t> events{};
 };
+
+template <class Expected>
+Expected reply_of(const Outcome& outcome) {
+    if (!outcome) FAIL("refused: ", static_cast<int>(outcome.error().reason));
+    return std::get<Expected>(*outcome);
+}
 
 /// Two shards. The first has the topic and the schedules; the second takes all queues at the split.
 class Site final : private cluster::Surroundings {
@@ -198,7 +204,7 @@ private:
             return;
         }
         Answer page{first.state->ask(look->query, first.now), {}};
-        for (const auto& item : std::get<Peeked>(page.outcome.value()).items) {
+        for (const auto& item : reply_of<Peeked>(page.outcome).items) {
             const auto body = make_blob(body_in(first, item.body));
             page.bodies.push_back({body, *body});
         }
@@ -377,7 +383,7 @@ private:
     }
 
     std::vector<ScheduleView> schedules() {
-        return std::get<ScheduleList>(site_.ask(ListSchedules{}).value()).schedules;
+        return reply_of<ScheduleList>(site_.ask(ListSchedules{})).schedules;
     }
 
     /// A run is acknowledged if its schedule counts it as sent.
@@ -420,7 +426,7 @@ private:
     std::vector<Delivery> take(std::string_view queue, Kind kind) {
         const auto outcome = site_.apply(Receive{queue, 16}, kind);
         if (test::refused(outcome) == Reason::no_message) return {};
-        return std::get<Received>(outcome.value()).deliveries;
+        return reply_of<Received>(outcome).deliveries;
     }
 
     /// Receives and deletes all that is ready, and returns how many messages that were.
@@ -439,13 +445,14 @@ private:
     }
 
     void answer_check_backs() {
+        if (reply_of<QueueView>(site_.ask(GetQueue{"work"})).undecided == 0) return;
         EndTransactions decision{"work"};
         for (const auto& one : take("work", Kind::transaction)) {
             if (one.receives > max_queries.usual) note("check-back beyond the usual number");
             decision.committed.push_back(one.id.value);
         }
         if (!has(Trouble::producer_undecided) && !decision.committed.empty())
-            REQUIRE(site_.apply(decision));
+            REQUIRE(reply_of<Deleted>(site_.apply(decision)).failed.empty());
     }
 
     /// A job's output is its input.
@@ -461,7 +468,7 @@ private:
         for (const auto& ticket : std::exchange(tickets_, {})) {
             const auto results = site_.ask(GetResults{"jobs", ticket});
             if (test::refused(results) == Reason::ticket_missing) continue;
-            for (const auto& item : std::get<Peeked>(results.value()).items)
+            for (const auto& item : reply_of<Peeked>(results).items)
                 deliver(site_.body_at(item.body, "jobs"), "sender");
             REQUIRE(site_.apply(DeleteResults{"jobs", ticket, 1, true}));
         }
