@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "api/limits.h"
 #include "api/webhook.h"
 #include "base/text.h"
 #include "cli/attributes.h"
@@ -20,12 +19,8 @@
 namespace cmq::cmd {
 namespace {
 
-/// All settings, defaults too: so `--diff` finds what was changed since. But limits that the user
-/// has not named are left out, as `settings_of` does for those of a backlog.
+/// All settings, defaults too: so `--diff` finds what was changed since.
 std::vector<Difference> in_full(Pairs settings, const Pairs& if_absent) {
-    std::erase(settings, Pairs::value_type{"retention", "forever"});
-    std::erase(settings, Pairs::value_type{"max_message_size",
-                                           config::format_size(broker::new_message_bytes)});
     for (const auto& [key, nothing] : if_absent)
         if (std::ranges::find(settings, key, &Pairs::value_type::first) == settings.end())
             settings.emplace_back(key, nothing);

@@ -109,7 +109,8 @@ topics:
         good(apply_text(broker, lifted, {"--diff"}));
         CHECK(limits_of(broker) == new_defaults);
         const auto exported = broker.out({"apply", "--export"});
-        for (const auto* key : {"retention", "max_message_size", "max_size", "max_queries"})
+        CHECK(has(exported, "retention: forever\n"));
+        for (const auto* key : {"max_size", "max_queries"})
             CHECK_FALSE_MESSAGE(has(exported, key), exported);
         good(apply_text(other, exported, {"--defaults"}));
         CHECK(other.out({"apply", "--export"}) == exported);

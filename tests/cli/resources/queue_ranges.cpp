@@ -142,7 +142,7 @@ TEST_SUITE("cli") {
                     "  c: {retention: forever, max_messages: 5, delay: 2d}\n") ==
               "created c\ncreated b\ncreated a\n");
         const auto exported = good(own.cmq({"apply", "--export"})).out;
-        CHECK(has(exported, "max_messages: 5\n"));
+        CHECK(has(exported, "retention: forever"));
         CHECK(count(apply(exported), "unchanged") == 3);
         apply("queues:\n" + link("c", "b") + link("b", "a") + "  a: {dead_letter: ''}\n");
         CHECK(has(apply("queues: {other: {}}\n"), "deleted c\ndeleted b\ndeleted a\n"));
