@@ -101,6 +101,15 @@ def with_outboxes(shown, kept, version):
     return shown
 
 
+def with_later_ids(used, kept, version):
+    """From format 20 on, objects.resume_narrow moves one more message for each generation, which uses up an id."""
+    def shifted(one):
+        is_later = one.get("msgBody") in ("tagged c", "urgent")
+        return one | {"msgId": str(int(one["msgId"]) + len(kept))} if is_later else one
+    has_moved_more = objects.LEDGER_FORMAT <= version <= objects.FORMAT_19
+    return json.loads(json.dumps(used), object_hook=shifted) if has_moved_more else used
+
+
 def verify_nodes(cmq, version):
     for name in nodes_of(version):
         cmq("verify", name)
@@ -150,7 +159,7 @@ def compare_nodes(cmq, expected):
     yield shown, cluster.show(kept, version), "on new nodes"
     if "resumed" in expected:
         yield expected["resumed"], objects.resume(cluster.api, kept, version), "resumed"
-    yield expected["used"], objects.use(cluster.api, cmq, kept, version), "used"
+    yield with_later_ids(expected["used"], kept, version), objects.use(cluster.api, cmq, kept, version), "used"
     cluster.stop()
     verify_nodes(cmq, version)
 
