@@ -1,5 +1,5 @@
-// The README's examples, run as a reader would paste them. `make test-programs` also runs these cases
-// with the README of the last release, so they must suit both.
+// The README's examples, run as a reader would paste them. `make test-programs` also runs these
+// cases with the README of the last release, so they must suit both.
 #include <doctest/doctest.h>
 
 #include <algorithm>

@@ -79,7 +79,7 @@ Result<std::string> try_checked(client::Client& client, const auto& changes, Los
         if (done) return std::string();
         const auto& error = done.error();
         if (!api::is(error, broker::Reason::would_drop)) return tl::unexpected(error);
-        return error.message.substr(0, error.message.rfind(" ("));  // without the error's number
+        return error.message;
     }
     if (is_checked) {
         const auto details = CMQ_TRY(present());
