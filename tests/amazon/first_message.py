@@ -1,4 +1,4 @@
-"""Prints the MessageId of a broker's first message, which is too large for the other APIs.
+"""Prints the MessageId of a broker's first message, which is too large for Tencent's default.
 
 Run it with `cmq with --queue jobs`.
 """
@@ -13,6 +13,6 @@ queue = call(endpoint, "GetQueueUrl", QueueName="jobs")["QueueUrl"]
 sent = call(endpoint, "SendMessage", QueueUrl=queue, MessageBody=body)
 [message] = call(endpoint, "ReceiveMessage", QueueUrl=queue)["Messages"]
 assert (message["MessageId"], message["Body"]) == (sent["MessageId"], body)
-refusal = subprocess.run([os.environ["CMQ_BINARY"], "send", "jobs", body], capture_output=True, encoding="utf-8")
-assert refusal.returncode == 2, refusal.stderr
+own = subprocess.run([os.environ["CMQ_BINARY"], "send", "jobs", body], capture_output=True, encoding="utf-8")
+assert own.returncode == 0, own.stderr
 print(sent["MessageId"])

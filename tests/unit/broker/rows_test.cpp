@@ -47,7 +47,8 @@ struct ListedFields {
     template struct MemberList<Tag, __VA_ARGS__>
 
 STORED(OfQueue, "queue/queue.h",
-       "tally chunks held groups handles totals role woken clearing_bytes is_foreign keeps_expired "
+       "tally chunk_bytes chunks held groups handles totals role woken clearing_bytes is_foreign "
+       "keeps_expired "
        "arrivals departures ready_from first_recorded_lease flow published",
        &Queue::space, &Queue::name, &Queue::attributes, &Queue::created, &Queue::modified,
        &Queue::ended, &Queue::in_order, &Queue::limit_needs_repair, &Queue::ledger, &Queue::young,

@@ -81,7 +81,7 @@ TEST_SUITE("unit/broker") {
             return std::get<Peeked>(*page).items.at(0).last_error;
         };
         REQUIRE(fail_next(broker, "too early"));
-        CHECK(!broker.view().failures);
+        CHECK(broker.view().failures.value().failed_attempts == 0);
         CHECK(last_error().empty());
 
         const auto upgraded = broker.now += 1s;

@@ -237,7 +237,7 @@ TEST_SUITE("unit/protocol") {
                                  receive(api)["receiptHandle"].get<std::string>();
         api.good(form);
         CHECK(api.answer_to(form) == R"({"code":4430,"message":"(10260)receipt handle is invalid",)"
-                                     R"("requestId":"4711"})");
+                                     R"("requestId":"4711","outcome":"gone"})");
     }
 
     SCENARIO("a batch delete names the handles that failed, as they were written") {
@@ -245,9 +245,10 @@ TEST_SUITE("unit/protocol") {
         send(api);
         const std::string good = receive(api)["receiptHandle"];
         const std::string prefix = "Action=BatchDeleteMessage&queueName=orders&receiptHandle.0=";
-        const auto item = [](const std::string& handle) {
+        const auto item = [](const std::string& handle, const char* outcome = "notHeld") {
             return Json{{"code", 4430},
                         {"message", "(10260)receipt handle is invalid"},
+                        {"outcome", outcome},
                         {"receiptHandle", handle}};
         };
         WHEN("some fail") {
@@ -265,7 +266,7 @@ TEST_SUITE("unit/protocol") {
             const auto answer = api.json(prefix + good + "&receiptHandle.1=" + good);
             THEN("the second is a failure") {
                 CHECK(answer["code"] == 6010);
-                CHECK(answer["errorList"] == Json::array({item(good)}));
+                CHECK(answer["errorList"] == Json::array({item(good, "gone")}));
             }
         }
         WHEN("all fail") {
