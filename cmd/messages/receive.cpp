@@ -140,6 +140,8 @@ struct Taking : Command {
         auto consumed =
             has_program() ? consumer.execute(environment)
                           : consumer.print(environment, *output, printer(context, std::move(form)));
+        const bool is_cut_short = interrupt.happened() || (!consumed && output->is_reader_gone());
+        if (is_cut_short && output->is_pipe()) offer_rewind(context, consumer, progress);
         if (!interrupt.happened()) return consumed;
         context.status = exit_code::interrupted;
         return {};
@@ -153,6 +155,16 @@ struct Taking : Command {
 
 private:
     std::string event_option() const { return runtime ? "--runtime" : "--lambda-event"; }
+
+    /// Deleted messages may have been lost in the buffers of a pipeline.
+    void offer_rewind(const Context& context, Consumer& consumer, Progress& progress) const {
+        const bool is_temporary = keep_alive != nullptr;
+        if (is_temporary || rules.lambda || !rules.output_to.empty()) return;
+        if (const auto to = consumer.rewind_target())
+            progress.say(
+                "to restore what any consumer deleted since this command began: cmq rewind " +
+                queue + " --to " + *to + context.namespace_option());
+    }
 
     /// Programs keep the terminal, unless they are run in the manner of GNU parallel.
     Together kept_together(const Context& context) const {
@@ -352,8 +364,8 @@ struct Receive final : Taking {
             "cmq cannot see what happens to a message after it was read. In `cmq receive q "
             "--follow "
             "| jq . | while read ...`, hundreds of deleted messages wait in buffers, and Ctrl-C "
-            "loses them. Run the work as `-- PROGRAM` instead. Likewise, head may read more than "
-            "it "
+            "loses them; cmq then prints the `cmq rewind` command that restores them. Run the work "
+            "as `-- PROGRAM` instead. Likewise, head may read more than it "
             "prints, so use --count to take an exact number of messages.");
         arguments.about(
             "--wait is how long the broker may hold a request while the queue is empty; it "

@@ -11,6 +11,7 @@
 #include "api/attributes.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/text.h"
 #include "cli/errors.h"
 #include "config/values.h"
 #include "flow/receive/job_handler.h"
@@ -125,6 +126,25 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     auto outcome = shell_->run(environment, std::move(parts));
     is_over = true;
     return outcome;
+}
+
+std::optional<std::string> Consumer::rewind_target() {
+    using std::chrono::milliseconds, std::chrono::seconds;
+    // The broker's clock is known only from dates in whole seconds, and a time that is too late
+    // would leave out the first messages.
+    constexpr seconds clock_error{2}, answer_time{1};
+    if (options_.keeps || shell_->counts().taken == 0) return {};
+    auto& client = clients_.front();
+    client.set_deadline(Steady::clock::now() + answer_time);
+    const client::SkippingFaults skipping(client);
+    // If the broker is down, or the key may not see the settings, rewind may well be on.
+    const auto queue = client.queue(options_.queue);
+    const seconds period{queue ? queue->attributes.rewind : broker::rewind.most};
+    if (period == seconds{0} || (!queue && queue.error().code == Code::not_found)) return {};
+    if (client.format().value_or(broker::format_20) < broker::format_20) return {};
+    const auto ago = std::chrono::ceil<milliseconds>(Steady::clock::now() - opened_) + clock_error;
+    if (ago >= period) return "oldest";
+    return to_rfc3339(std::chrono::floor<seconds>(client.broker_time() - ago));
 }
 
 /// The time left comes from how fast the backlog shrinks, so it allows for other workers. The line

@@ -58,6 +58,10 @@ public:
     /// Cancels the pending long polls. Thread-safe; call it repeatedly after a signal.
     void cancel() { shell_->cancel(); }
 
+    /// Returns the `--to` of a rewind that restores what was deleted since `open`. Returns nothing
+    /// if the run took no message, or the queue cannot be rewound. Call it after the run.
+    std::optional<std::string> rewind_target();
+
 private:
     explicit Consumer(Options options) : options_(std::move(options)) {}
     Status check_queue(const client::QueueDetails& queue) const;
@@ -66,6 +70,7 @@ private:
                    const std::atomic<bool>& is_over) const;
 
     Options options_;
+    Steady opened_ = Steady::clock::now();
     std::vector<client::Client> clients_;        // one for each parallel worker
     std::optional<client::QueueDetails> queue_;  // queue settings, fetched only if needed
     std::unique_ptr<receiving::Shell> shell_;
