@@ -78,6 +78,7 @@ void fields(auto& visit, Extends<QueueView> auto& queue) {
     visit(19, "failureSummary", queue.failures);
     visit(20, "purgedMsgNum", queue.purged);
     visit(21, "allGroupsBlocked", queue.is_blocked);
+    visit({22, Since{19}}, "restoring", queue.is_restoring, Shown::if_set);
     if (visit.has("undecidedMsgNum", queue.transactions.has_value()))
         visit(13, "undecidedMsgNum", queue.undecided);
     visit(12, "transactionPolicy", queue.transactions);
@@ -329,6 +330,7 @@ void fields(auto& visit, Extends<RewindPeeked> auto& peeked) {
     visit(1, "startConsumeTime", peeked.to);
     visit(2, "rewindMsgNum", peeked.count);
     visit(3, "completeSinceTime", peeked.complete_since);
+    visit({4, Since{19}}, "nextSequence", peeked.next);
 }
 
 void fields(auto& visit, Extends<TraceEntry> auto& entry) {

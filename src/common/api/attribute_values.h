@@ -106,6 +106,7 @@ struct SubscriptionChanges {
     std::optional<std::int64_t> burst{};  // the rate limit's burst size. Since format version 17
     /// The kinds of finding that `cmq doctor` omits. Since format version 17.
     std::optional<std::string_view> accepted{};
+    std::optional<std::int64_t> rewind{};  // as for a queue. Since format version 20
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
@@ -162,8 +163,9 @@ struct SubscriptionAttributes {
     /// The limit on deliveries per hour (0: none), and the seconds for which deliveries are paused.
     std::int64_t rate = 0, pause = 0;
     std::string retry_delays{};
-    std::int64_t burst = 0;  // the rate limit's burst size, in deliveries; 0: one second's worth
-    std::string accepted{};  // the kinds of finding that `cmq doctor` omits, comma-separated
+    std::int64_t burst = 0;   // the rate limit's burst size, in deliveries; 0: one second's worth
+    std::string accepted{};   // the kinds of finding that `cmq doctor` omits, comma-separated
+    std::int64_t rewind = 0;  // seconds that deleted messages are kept
 };
 
 /// A webhook's previous signing secret. Until it expires, pushes are signed with both secrets.

@@ -44,10 +44,10 @@ inline constexpr std::array queue_numbers{
     QueueNumber{"msgRetentionSeconds", "--retention", "retention", "how long a message is kept",
                 Unit::seconds, retention, &AttributeChanges::retention, &Attributes::retention,
                 oldest_format, 4},
-    QueueNumber{
-        "rewindSeconds", "--rewind", "rewind",
-        "how long after it was sent a deleted message can be restored, at most the retention",
-        Unit::seconds, rewind, &AttributeChanges::rewind, &Attributes::rewind, oldest_format, 5},
+    QueueNumber{"rewindSeconds", "--rewind", "rewind",
+                "how long a message can be restored after it was deleted, at most the retention",
+                Unit::seconds, rewind, &AttributeChanges::rewind, &Attributes::rewind,
+                oldest_format, 5},
     QueueNumber{"maxMsgSize", "--max-message-size", "maximum body size, bytes", "maximum body size",
                 Unit::bytes, max_message_bytes, &AttributeChanges::max_message_bytes,
                 &Attributes::max_message_bytes, oldest_format, 3},
@@ -189,6 +189,11 @@ inline constexpr std::array subscription_numbers{
     SubscriptionNumber{"pauseSeconds", "", "", "", Unit::seconds, pause_length,
                        &SubscriptionChanges::pause, &SubscriptionAttributes::pause, ledger_format,
                        52},
+    SubscriptionNumber{"rewindSeconds", "--rewind", "rewind",
+                       "how long a deleted message can be restored; only for a subscription that "
+                       "is read with cmq receive",
+                       Unit::seconds, rewind, &SubscriptionChanges::rewind,
+                       &SubscriptionAttributes::rewind, format_20, 55},
 };
 inline constexpr std::array subscription_texts{
     SubscriptionText{"deadLetterQueueName", "--dead-letter", "dead letters go to",

@@ -82,6 +82,8 @@
 //         the size of a message is checked only where it enters the broker
 //         a redrive skips transactions that were never committed
 //         the largest retention of another API leaves `forever`
+//         the rewind period counts from the deletion, also for subscriptions; RestoreMessages,
+//         EndAddedHistory and the question PeekRestore
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

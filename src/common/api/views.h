@@ -45,6 +45,7 @@ struct QueueView {
     /// Whether every ready message of a FIFO queue waits for an earlier one of its message group.
     /// Empty for other kinds of queue.
     std::optional<bool> is_blocked{};
+    bool is_restoring = false;  // A rewind has yet to restore some of its messages.
 };
 
 /// The message counts of a queue or topic, as an item of a list.
@@ -146,8 +147,10 @@ struct Moved {
 struct RewindPeeked {
     Stamp to;                 // the time to rewind to; pass it to the RewindQueue command
     std::uint64_t count = 0;  // deleted messages that the rewind would restore
-    /// A rewind may miss deleted messages that were sent before this time; empty if it is unknown.
+    /// A rewind may miss messages that were sent (for PeekRestore: deleted) before this time; empty
+    /// if it is unknown.
     std::optional<Stamp> complete_since{};
+    std::optional<std::uint64_t> next{};  // PeekRestore has another page, from this sequence on.
 };
 
 // The API's response encoders compute the structs below from the state machine's answer.

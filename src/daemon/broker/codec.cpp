@@ -272,6 +272,8 @@ constexpr std::array tagged_kinds{
     tagged_kind<ReleaseSelected>(99),
     tagged_kind<ChangeTicket>(100),
     tagged_kind<EditMessage>(101),
+    tagged_kind<RestoreMessages>(102),
+    tagged_kind<EndAddedHistory>(103),
 };
 
 /// A command that is not in `tagged_kinds` does not compile.

@@ -114,6 +114,7 @@ struct ClearQueue {
                       Cost::control, Effect::empties, queue, no_payload, Verb::manage);
     }
 };
+/// Restores the deleted messages that were sent since `to`.
 struct RewindQueue {
     std::string_view queue;
     Stamp to;
@@ -121,6 +122,25 @@ struct RewindQueue {
     Traits traits() const {
         return Traits(oldest_format, Repetition::harmful, Issuer::client, Cost::control,
                       Effect::other, queue, no_payload, Verb::manage);
+    }
+};
+/// Ours: restores the messages that were deleted in the second of `since` or later. Ticks finish
+/// what one command cannot (QueueView::is_restoring). Since version 20.
+struct RestoreMessages {
+    std::string_view queue;
+    Stamp since;  // wall time, or PeekRewind::oldest
+
+    Traits traits() const {
+        return Traits(format_20, Repetition::harmful, Issuer::client, Cost::control, Effect::other,
+                      queue, no_payload, Verb::manage);
+    }
+};
+/// From the leader, when a disk is nearly full: gives up the deleted messages that count towards
+/// no quota (broker/queue/history.h). Since version 20.
+struct EndAddedHistory {
+    Traits traits() const {
+        return Traits(format_20, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 /// Numbers the messages that another cluster pushes, so that repeated ones are recognised
@@ -723,7 +743,8 @@ using AnyAction =
           DeclareKeys, SetAuditRetention, RecordCall, AdvanceRotation, Reseal, SetScale,
           ChangeLayout, AdoptDirectory, BeginSplit, DecideSplit, BecomeShard, TrimShard, BeginEpoch,
           EndRecovery, PauseShard, DeliverOutbox, ConfirmOutbox, ReleaseSelected, DeleteResults,
-          RetireShard, DropShard, NoteUsage, ChangeTicket, EditMessage>;
+          RetireShard, DropShard, NoteUsage, ChangeTicket, EditMessage, RestoreMessages,
+          EndAddedHistory>;
 struct Action : LargeVariant<AnyAction> {
     using LargeVariant::LargeVariant;
 };
@@ -802,6 +823,13 @@ struct PeekRewind {
     std::string_view queue;
     std::variant<Stamp, MessageId> to;
 };
+/// Ours: what RestoreMessages would bring back. The answer is RewindPeeked, for one page of the
+/// queue. Since version 20.
+struct PeekRestore {
+    std::string_view queue;
+    Stamp since;             // as in RestoreMessages
+    std::uint64_t from = 0;  // a sequence
+};
 /// Ours: the directory of nodes.
 struct ListNodes {};
 /// Ours: recurring messages; in namespace 0 those of all namespaces.
@@ -876,7 +904,8 @@ using AnyQuestion =
                  FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
                  ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
                  ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
-                 RetiredQuestion<30>, DescribeFlow, RetiredQuestion<32>, RetiredQuestion<33>>;
+                 RetiredQuestion<30>, DescribeFlow, RetiredQuestion<32>, RetiredQuestion<33>,
+                 PeekRestore>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

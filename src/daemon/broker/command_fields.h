@@ -98,6 +98,8 @@ void command_fields(auto& visit, MaybeConst<SetQueueAttributes> auto& v) {
 
 void command_fields(auto& visit, MaybeConst<DeleteQueue> auto& v) { visit(v.queue); }
 void command_fields(auto& visit, MaybeConst<RewindQueue> auto& v) { visit(v.queue, v.to); }
+void command_fields(auto& visit, MaybeConst<RestoreMessages> auto& v) { visit(v.queue, v.since); }
+void command_fields(auto&, MaybeConst<EndAddedHistory> auto&) {}
 
 /// Omits the flag ClearQueue::resets, which is encoded in the command's type byte instead.
 void command_fields(auto& visit, MaybeConst<ClearQueue> auto& v) { visit(v.queue); }

@@ -44,6 +44,7 @@ Demand demand_for(const GetTopic& get) { return {Verb::inspect, get.topic}; }
 Demand demand_for(const GetSubscription& get) { return {Verb::inspect, get.topic}; }
 Demand demand_for(const MatchSubscriptions& match) { return {Verb::inspect, match.topic}; }
 Demand demand_for(const PeekRewind& look) { return {Verb::inspect, look.queue}; }
+Demand demand_for(const PeekRestore& look) { return {Verb::inspect, look.queue}; }
 template <int index>
 Demand demand_for(const RetiredQuestion<index>&) {
     return {any_key};

@@ -206,6 +206,7 @@ public:
 
     struct Counts {
         std::uint64_t queues = 0, ready = 0, in_flight = 0, delayed = 0, rewindable = 0;
+        std::uint64_t added_history = 0;  // deleted messages that EndAddedHistory would give up
         std::uint64_t blocks_in_memory = 0, held_in_memory = 0;
         std::uint64_t schedules = 0;
         Stamp next_run = Stamp::max();   // of all recurring messages; wall time

@@ -262,8 +262,7 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     if (command.loss_check != LossCheck::none)
         CMQ_TRY(check_loss(core, queue, changes, *attributes));
     core.store.flush.touch(queue);
-    const bool drops_rewindable = queue.attributes.rewind > 0 && attributes->rewind == 0;
-    if (drops_rewindable) raise_rewind_floor(core.store, queue, queue.next);
+    leave_rewind_period(core.store, queue, attributes->rewind, context.now);
     if (!attributes->results) end_tickets(core, queue);
     if (attributes->retention < queue.attributes.retention) recheck_tickets(core, queue);
     const bool keeps_more = attributes->rewind > queue.attributes.rewind;
@@ -325,47 +324,6 @@ Outcome on(Core& core, const Context& context, const ClearQueue& command) {
     if (command.resets) forget_use(core, **reached);
     core.feed(**reached);
     core.reschedule(**reached);
-    return Done{};
-}
-
-tl::expected<std::uint64_t, Refusal> rewind_start(Core& core, Queue& queue, const Floors& floors,
-                                                  Stamp to, Stamp now) {
-    if (queue.attributes.rewind == 0) return refuse(Reason::cannot_rewind);
-    const auto& time = core.store.time;
-    const auto earliest = time.born_by(now, seconds(queue.attributes.rewind));
-    // Clients count in whole seconds, so the earliest possible time may arrive up to 1 s too early.
-    const bool too_early = time.wall(to) < std::chrono::floor<seconds>(time.wall(earliest));
-    if (too_early || to > now) return refuse(Reason::rewind_time, "startConsumeTime");
-    const auto before = to - std::chrono::milliseconds(1);
-    auto from = first_born_after(core.store, queue, before);
-    if (core.store.options.planted == Planted::short_rewind) from += block_messages;
-    if (core.store.options.planted == Planted::long_rewind) from = 0;
-    from = std::clamp(from, floors.rewind, queue.next);
-    if (!queue.rewinds.fits(from)) return refuse(Reason::too_many_rewinds);
-    return from;
-}
-
-Outcome on(Core& core, const Context& context, const RewindQueue& command) {
-    const auto reached = core.reach(context, command.queue);
-    if (!reached) return tl::unexpected(reached.error());
-    auto& queue = **reached;
-    const auto to = core.store.time.at_wall(command.to);
-    const auto from = rewind_start(core, queue, queue.floors, to, context.now);
-    if (!from) return tl::unexpected(from.error());
-    if (const auto revived = rewind_to(core.store, queue, *from); revived > 0) {
-        core.track(queue, {}, Happening::rewound, "to ", to_rfc3339(command.to), ": ", revived,
-                   revived == 1 ? " message" : " messages");
-        if (queue.groups) queue.due.sweep = context.now;  // they take their places at once
-        core.wake(queue);
-    }
-    if (queue.attributes.max_age > 0) {
-        core.store.flush.touch(queue);
-        const bool is_over = context.now - queue.young.since > seconds(queue.attributes.max_age);
-        queue.young.from = is_over ? *from : std::min(queue.young.from, *from);
-        queue.young.since = context.now;
-        queue.due.age = std::min(queue.due.age, context.now);
-    }
-    core.reschedule(queue);
     return Done{};
 }
 

@@ -112,10 +112,11 @@ void raise_format(Core& core, FormatVersion to) {
     if (core.format < ledger_format && to >= successor_format) mark_legacy_messages(core);
     const bool begins_failures = core.format < outcome_format && to >= outcome_format;
     if (core.format < format_20 && to >= format_20) extend_undecided(core);
-    const bool applies_scopes = core.format < format_20 && to >= format_20;
+    const bool begins_20 = core.format < format_20 && to >= format_20;
     core.format = std::max(core.format, to);
     for (auto& [id, queue] : core.queues) {
-        if (applies_scopes) apply_throughput_scope(core, queue);
+        if (begins_20) apply_throughput_scope(core, queue);
+        if (begins_20) begin_dating(core.store, queue, core.clock);
         if (begins_failures) {
             core.store.flush.touch(queue);
             queue.failures_from = core.clock;

@@ -189,7 +189,9 @@ Grouping group_of(const Properties& properties) {
 }
 
 bool has_room_for_chain(const Queue& queue, Grouping grouping) {
-    return !queue.groups || queue.groups->size() < groups_max ||
+    // Each message of the added history may keep a chain alive, which must not refuse a send.
+    const auto extra = std::min<std::uint64_t>(queue.added.messages, groups_max);
+    return !queue.groups || queue.groups->size() < groups_max + extra ||
            queue.groups->has(chain_of(queue.attributes, grouping));
 }
 
@@ -221,8 +223,8 @@ void foresee(Queue& queue, Stamp now) {
         queue.due.age = now + seconds(attributes.max_age);
     if (queue.due.retention == never && attributes.retention != forever)
         queue.due.retention = now + seconds(attributes.retention);
-    if (attributes.rewind > 0 && queue.due.rewind == never)
-        queue.due.rewind = now + seconds(attributes.rewind);
+    if (attributes.rewind > 0 && (queue.due.rewind == never || queue.dates_deletions()))
+        queue.due.rewind = std::min(queue.due.rewind, now + seconds(attributes.rewind));
 }
 
 /// Gives ids to new messages, and returns the first of these.

@@ -34,6 +34,7 @@ void sum_up_foreign(Core& core) {
     for (const auto& [id, queue] : core.queues) {
         if (!queue.is_foreign) continue;
         foreign.tally += queue.tally;
+        foreign.added += queue.added;
         foreign.bytes[space_of(queue.space, Kind::queue).value] += queue.stored_bytes();
         foreign.deferred[space_of(queue.space, Kind::queue).value] += queue.tally.deferred();
     }

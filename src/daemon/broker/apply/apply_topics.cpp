@@ -142,7 +142,7 @@ SubscriptionChanges changes_of(const Core& core, const SetSubscription& command,
 tl::expected<SubscriptionAttributes, Refusal> changed(const Core& core,
                                                       SubscriptionAttributes attributes,
                                                       SubscriptionChanges changes,
-                                                      Protocol protocol) {
+                                                      Protocol protocol, std::int64_t lifetime) {
     if (core.format < format_20 &&
         (changes.max_messages == no_backlog_limit || changes.max_bytes == no_backlog_limit))
         return refuse(Reason::format_too_old);
@@ -160,6 +160,12 @@ tl::expected<SubscriptionAttributes, Refusal> changed(const Core& core,
         result->retry_delays.clear();
     }
     if (protocol != Protocol::queue) result->redrive_queue.clear();
+    if (protocol != Protocol::pull || lifetime != 0) {
+        if (changes.rewind.value_or(0) > 0)
+            return refuse(Reason::out_of_range,
+                          "rewindSeconds: only for a lasting subscription that consumers read");
+        result->rewind = 0;
+    }
     if (protocol == Protocol::stream && result->parallel != 1)
         return refuse(Reason::out_of_range, "parallel");
     if (const auto problem = find_webhook_problem(with_stand_ins(core, *result), protocol))
@@ -185,10 +191,24 @@ std::optional<Refusal> check(Core& core, Namespace space, const SubscriptionAttr
     return dead_letter_queue_missing(to);
 }
 
+/// Gives `waiting` the rewind period of its subscription.
+void set_rewind_period(Core& core, Queue& waiting, std::int64_t period) {
+    if (!waiting.dates_deletions() || period == waiting.attributes.rewind) return;
+    leave_rewind_period(core.store, waiting, period, core.clock);
+    if (period > waiting.attributes.rewind) {
+        if (!waiting.complete_since) waiting.complete_since = Stamp{};
+        waiting.complete_since = history_after_raise(core.store, waiting, core.clock);
+    }
+    waiting.attributes.rewind = period;
+    lower_rewind_floor(core.store, waiting, core.clock);
+    waiting.due.rewind = period > 0 ? core.clock : never;
+}
+
 /// Calls `adapt`, and lets the state know if the retention or the rule for dead letters changes.
 void adapt_in(Core& core, Queue& waiting, const Subscription& subscription,
               const SubscriptionChanges& changes) {
     steer(core, waiting, changes);
+    set_rewind_period(core, waiting, subscription.attributes.rewind);
     auto its = waiting.attributes;
     its.retention = changes.retention.value_or(its.retention);
     its.dead_letters = subscription.attributes.dead_letters;
@@ -396,6 +416,7 @@ void adapt(Queue& waiting, const Subscription& subscription) {
     waiting.attributes.max_receives = subscription.attributes.max_receives;
     waiting.attributes.rate = subscription.attributes.rate;
     waiting.attributes.burst = subscription.attributes.burst;
+    waiting.attributes.rewind = subscription.attributes.rewind;
     waiting.attributes.visibility_timeout = is_pushed ? push_timeout : visibility_timeout.usual;
 }
 
@@ -470,7 +491,8 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
         return refuse(Reason::out_of_range, "notifyContentFormat");
     if (auto refusal = check_secret(core, command.to.protocol, command.to.secret))
         return tl::unexpected(std::move(*refusal));
-    const auto attributes = changed(core, {}, command.attributes, command.to.protocol);
+    const auto attributes =
+        changed(core, {}, command.attributes, command.to.protocol, command.lifetime);
     if (!attributes) return tl::unexpected(attributes.error());
     if (auto refusal = check(core, context.space, *attributes, command.to.protocol))
         return tl::unexpected(std::move(*refusal));
@@ -518,8 +540,9 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
     if (command.secret && *command.secret != subscription.secret)
         if (auto refusal = check_secret(core, protocol, *command.secret))
             return tl::unexpected(std::move(*refusal));
-    const auto attributes = changed(core, subscription.attributes,
-                                    changes_of(core, command, subscription.content), protocol);
+    const auto attributes =
+        changed(core, subscription.attributes, changes_of(core, command, subscription.content),
+                protocol, subscription.lifetime);
     if (!attributes) return tl::unexpected(attributes.error());
     // Under the rules of SNS, the present dead-letter queue may have been deleted.
     const auto excused = is_dry                  ? attributes->dead_letters

@@ -68,7 +68,8 @@ Stamp due_of(const Queue& queue, FormatVersion format) {
     auto due = std::max(house, queue.due.sweep);
     if (const auto waking = queue.held.first_waking()) due = std::min(due, waking->first);
     if (!queue.ended) due = std::min({due, queue.due.attend, queue.throttle.opens});
-    if (queue.swept.regroup_from != Group::none) due = std::min(due, queue.due.sweep);
+    if (queue.swept.regroup_from != Group::none || queue.restore)
+        due = std::min(due, queue.due.sweep);
     if (queue.jobs.control.cancel_from) due = std::min(due, queue.modified);  // at once
     return due;
 }
@@ -208,6 +209,7 @@ Queue& Core::create(Namespace space, std::string_view name) {
     auto& queue = queues.try_emplace(key.major, key, store.totals).first->second;
     queue.set_name(space, name);
     if (format >= ledger_format) queue.ledger.emplace();
+    if (format >= format_20) queue.floors.undated = 0;
     store.flush.add(queue);
     link(queue);
     restart_flow(*this, queue);
@@ -341,10 +343,11 @@ std::int64_t keep_house(Core& core, Queue& queue, Stamp now, std::int64_t budget
     core.fire_waking(queue, now, budget);
     while (queue.dedup.sends && budget > 0 && queue.dedup.sends->expire_one(core.store.flush, now))
         --budget;
+    budget = restore_some(core, queue, budget);
     budget = sweep(core.store, queue, now, budget);
     if (core.format >= topic_format) budget = settle_rewinds(core.store, queue, budget);
     if (queue.groups) {
-        budget = queue.groups->catch_up(core.store, queue, budget);
+        if (!queue.restore) budget = queue.groups->catch_up(core.store, queue, budget);
         core.wake(queue);  // what was swept may have held up others
     }
     budget = cancel_halted_jobs(core, queue, budget);

@@ -18,6 +18,7 @@
 #include "broker/catalog/streams.h"
 #include "broker/catalog/topics.h"
 #include "broker/queue/floors.h"
+#include "broker/queue/history.h"
 #include "broker/queue/lease.h"
 #include "broker/queue/queue.h"
 #include "broker/shards/shards_state.h"
@@ -248,6 +249,8 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
 Outcome on(Core& core, const Context& context, const DeleteQueue& command);
 Outcome on(Core& core, const Context& context, const ClearQueue& command);
 Outcome on(Core& core, const Context& context, const RewindQueue& command);
+Outcome on(Core& core, const Context& context, const RestoreMessages& command);
+Outcome on(Core& core, const Context& context, const EndAddedHistory& command);
 Outcome on(Core& core, const Context& context, const Send& send);
 Outcome on(Core& core, const Context& context, const Receive& receive);
 Outcome on(Core& core, const Context& context, const DeleteMessages& command);
@@ -357,6 +360,10 @@ std::uint64_t producer_of(const Core& core, const Context& context);
 /// What the receive with this Receive::attempt got, up to the first that is not in flight.
 Leased leased_by(Queue& queue, std::uint64_t attempt, Stamp now);
 
+// apply_rewinds.cpp
+Outcome peek_restore(Core& core, Namespace space, Stamp now, const PeekRestore& question);
+/// Works on the queue's RestoreMessages, if it has one. Returns what is left of `budget`.
+std::int64_t restore_some(Core& core, Queue& queue, std::int64_t budget);
 /// The first message that a rewind to `to` brings back; `floors` as of `now`.
 /// errors  cannot_rewind, rewind_time, too_many_rewinds.
 tl::expected<std::uint64_t, Refusal> rewind_start(Core& core, Queue& queue, const Floors& floors,

@@ -173,7 +173,7 @@ private:
         facts.messages = tally.undeleted;
         facts.ready = tally.ready();
         facts.in_flight = tally.leased;
-        facts.bytes = queue.stored_bytes();
+        facts.bytes = queue.stored_bytes() + queue.added.bytes;
         if (tally.done > 0)
             facts.rewind_bytes =
                 facts.bytes - (facts.bytes / (tally.done + tally.undeleted) * tally.undeleted);

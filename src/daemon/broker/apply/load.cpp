@@ -17,6 +17,7 @@ Status load_chunk(Store& store, Queue& queue, const Row& row) {
     if (!chunk.decode(*row.value)) return corrupt("chunk", row.key);
     queue.count_loaded(chunk);
     store.stored_bytes_of(queue) += chunk.bytes;
+    store.added += chunk.added;
     store.flush.loaded(chunk);
     return {};
 }

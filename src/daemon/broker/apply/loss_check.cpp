@@ -141,7 +141,8 @@ private:
         for (auto number = chunk->second.next(chunk->second.base() / block_messages); number;
              number = chunk->second.next(*number + 1)) {
             const auto& block = core_.store.blocks.get(queue_.id(), *number);
-            for (auto live = block.below(queue_.next) & ~block.gone; live != 0; live &= live - 1) {
+            auto live = block.below(queue_.next) & ~(block.gone | block.added);
+            for (; live != 0; live &= live - 1) {
                 const auto sequence = block.base() + static_cast<unsigned>(std::countr_zero(live));
                 bytes -= block.bytes_of(block.bit(sequence));
                 if (bytes <= room) return sequence + 1;

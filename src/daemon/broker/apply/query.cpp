@@ -179,7 +179,7 @@ Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
              0, !core.dead_letter_sources.of(queue).empty(), queue.created, queue.modified,
              queue.attributes.dead_letters});
         answer.queues.back().is_paused = now < queue.throttle.paused_until;
-        answer.queues.back().bytes = queue.stored_bytes();
+        answer.queues.back().bytes = queue.stored_bytes() + queue.added.bytes;
         for (const auto* ticket : tickets_of(core, queue))
             *answer.queues.back().bytes += ticket->stored_bytes();
         answer.queues.back().drops = drops_of(core, queue, view, now);
@@ -218,7 +218,9 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     if (queue.ledger) answer.purged = (*queue.ledger)[Ending::purged];
     if (queue.attributes.fifo) answer.is_blocked = are_groups_blocked(core, queue, now);
     answer.failures = failures_of(core, queue, view, now);
-    answer.rewindable = view.tally.done;
+    if (queue.attributes.rewind > 0)
+        answer.rewindable = view.tally.done - count_lapsed(core.store, queue, view.floors);
+    answer.is_restoring = queue.restore.has_value();
     answer.oldest = oldest_born(core, queue, view, now);
     for (const auto id : core.dead_letter_sources.of(queue))
         answer.sources.emplace_back(id, core.queues.at(id.value).name);
@@ -517,6 +519,8 @@ Peeked::Item look_at(const Queue& queue, const Block& block, std::uint64_t seque
     item.copy = block.extent(sequence)->copy;
     if (deleted) {
         item.phase = Phase::deleted;
+        // peek_page adds the rewind period.
+        item.until = std::max(stored.born, start_of(block.deleted_at(sequence)));
         return item;
     }
     item.is_blocked = waits_for_earlier(queue, block, sequence);
@@ -536,7 +540,8 @@ Peeked::Item look_at(const Queue& queue, const Block& block, std::uint64_t seque
 bool peek_block(const Queue& queue, const Block& block, const Floors& floors, const Peek& question,
                 Stamp now, Peeked& peeked) {
     const auto masks = block.masks(queue.rewinds, floors);
-    auto bits = ~(masks.gone | block.below(question.from)) & block.below(queue.next);
+    const auto gone = masks.gone | block.lapsed(masks.done, floors);
+    auto bits = ~(gone | block.below(question.from)) & block.below(queue.next);
     for (; bits != 0; bits &= bits - 1) {
         const auto sequence = block.base() + static_cast<std::uint64_t>(std::countr_zero(bits));
         const bool deleted = (masks.done & block.bit(sequence)) != 0;
@@ -582,8 +587,7 @@ Peeked peek_page(Core& core, Queue& queue, const Floors& floors, const Peek& que
     }
     const std::chrono::seconds rewindable{queue.attributes.rewind};
     for (auto& item : peeked.items)
-        if (item.phase == Phase::deleted)
-            item.until = core.store.time.aged(item.enqueued, rewindable);
+        if (item.phase == Phase::deleted) item.until = core.store.time.aged(item.until, rewindable);
     return peeked;
 }
 
@@ -715,7 +719,9 @@ Outcome on(Core& core, Namespace space, Stamp now, const Watch& question) {
                       cursor.next,
                       static_cast<std::uint32_t>(peek.most),
                       question.with_deleted || !is_backlog};
-    auto page = peek_page(core, queue, queue.floors, wanted, now);
+    auto floors = queue.floors;
+    floors.deletion = 0;  // has_whole_backlog counts lapsed messages, too.
+    auto page = peek_page(core, queue, floors, wanted, now);
     auto next = page.next.value_or(queue.next);
     if (is_backlog) next = std::min(next, cursor.complete_from);
     std::erase_if(page.items, [next](const auto& item) { return item.sequence.value >= next; });
@@ -750,6 +756,10 @@ Outcome on(Core& core, Namespace space, Stamp now, const PeekRewind& question) {
     if (!from) return tl::unexpected(from.error());
     if (since == earliest) since = std::min(earliest, *to);  // `to` may be up to 1 s too early.
     return RewindPeeked{*to, count_in(core.store, queue, *from, queue.next).done, since};
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const PeekRestore& question) {
+    return peek_restore(core, space, now, question);
 }
 
 /// Only a node of an older release asks this. Its client must not take the refusal for an answer.

@@ -129,7 +129,7 @@ SharedUsage ShardView::shared_usage() const {
 }
 
 std::uint64_t ShardView::stored_bytes() const {
-    std::uint64_t sum = 0;
+    auto sum = core_->store.added.bytes;
     for (const auto& [space, bytes] : core_->store.stored_bytes) sum += bytes;
     return sum;
 }

@@ -215,6 +215,8 @@ Outcome State::ask(Query query, Stamp now, std::chrono::milliseconds stopped_for
     if (auto* question = std::get_if<PeekRewind>(&query.question))
         if (auto* to = std::get_if<Stamp>(&question->to); to && *to != PeekRewind::oldest)
             *to -= stopped_for;
+    if (auto* question = std::get_if<PeekRestore>(&query.question))
+        if (question->since != PeekRewind::oldest) question->since -= stopped_for;
     auto outcome = answer(core, query, std::max(core.clock, now));
     if (outcome) add_salts(core, *outcome);
     core.store.blocks.trim();
@@ -406,6 +408,7 @@ State::Counts State::counts() const {
     counts.in_flight = tally.leased - foreign.leased;
     counts.delayed = tally.delayed - foreign.delayed;
     counts.rewindable = tally.done - foreign.done;
+    counts.added_history = core.store.added.messages - core.store.foreign.added.messages;
     counts.held_in_memory = held;
     counts.schedules = core.schedules.count();
     counts.next_run = core.schedules.next_run();

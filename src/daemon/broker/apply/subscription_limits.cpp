@@ -37,14 +37,17 @@ void enforce_count(Core& core, Queue& waiting) {
 void enforce_size(Core& core, Queue& waiting, std::uint64_t room, Stamp now) {
     if (waiting.stored_bytes() <= room) return;
     sweep(core.store, waiting, now, due_at_once_max);
-    if (needs_sweep(waiting)) return;  // The sum is still too high, so it proves nothing.
+    const bool has_dropped = waiting.dates_deletions()
+                                 ? waiting.swept.retention < waiting.floors.retention
+                                 : needs_sweep(waiting);
+    if (has_dropped) return;  // The sum is still too high, so it proves nothing.
     auto bytes = waiting.stored_bytes();
     std::optional<std::uint64_t> last;
     auto number = next_block(waiting, waiting.floors.retention / block_messages);
     auto budget = due_at_once_max / static_cast<std::int64_t>(block_messages);
     for (; number && budget > 0 && bytes > room; --budget) {
         const auto& block = core.store.blocks.get(waiting.id(), *number);
-        auto live = block.below(waiting.next) & ~block.gone;
+        auto live = block.below(waiting.next) & ~(block.gone | block.added);
         for (; live != 0 && bytes > room; live &= live - 1) {
             last = block.base() + static_cast<std::uint64_t>(std::countr_zero(live));
             bytes -= block.bytes_of(block.bit(*last));

@@ -32,9 +32,38 @@ Masks Block::masks(const Rewinds& rewinds, Floors floors) const {
     auto valid = done;
     if (const auto from = rewinds.void_from(epoch)) valid &= below(*from);
     Masks masks;
-    masks.gone = gone | (valid & below(floors.rewind)) | below(floors.retention);
+    const auto ended = valid & ~dated & below(std::min(floors.rewind, floors.undated));
+    masks.gone = gone | ended | below(floors.retention);
     masks.done = valid & ~masks.gone;
     return masks;
+}
+
+Second Block::deleted_at(std::uint64_t sequence) const {
+    if ((dated & bit(sequence)) == 0) return second_of(stored(sequence).born);
+    return deleted_at_[sequence - base()];
+}
+
+void Block::set_deleted_at(std::uint64_t sequence, Second second) {
+    deleted_at_.resize(block_messages);
+    deleted_at_[sequence - base()] = second;
+    dated |= bit(sequence);
+}
+
+DeletionSpan Block::deletions(Bits bits) const {
+    DeletionSpan span;
+    for (; bits != 0; bits &= bits - 1) {
+        const auto second = deleted_at(first_of(bits));
+        span.include({second, second});
+    }
+    return span;
+}
+
+Bits Block::deleted_before(Second second, Bits bits) const {
+    Bits found = 0;
+    for (; bits != 0; bits &= bits - 1)
+        if (const auto sequence = first_of(bits); deleted_at(sequence) < second)
+            found |= bit(sequence);
+    return found;
 }
 
 const Extent* Block::extent(std::uint64_t sequence) const {
@@ -147,6 +176,8 @@ void Block::drop_dead() {
     std::erase_if(receives_, [&](const auto& entry) { return is_gone(entry.first); });
     std::erase_if(origins_, [&](const auto& entry) { return is_gone(entry.first); });
     members.erase(gone);
+    dated &= ~gone;
+    added &= ~gone;
 }
 
 bool Block::says_more() const {
@@ -159,19 +190,46 @@ bool Block::needs_ledger_format() const {
                                [](const auto& one) { return !one.second->errors.empty(); });
 }
 
+FormatVersion Block::version() const {
+    if ((dated | added) != 0) return format_20;
+    if (needs_ledger_format()) return format_of_results(results);
+    if (std::ranges::any_of(extents, &Extent::copy)) return amazon_format;
+    const bool has_reasons = std::ranges::any_of(
+        origins_, [](const auto& entry) { return !entry.second->reason.empty(); });
+    if (has_reasons || members.has_priorities()) return jobs_format;
+    if (!sizes.empty()) return push_format;
+    return says_more() ? topic_format : oldest_format;
+}
+
+/// Writes runs of dated messages with the same second: a block that was drained at once has one.
+void Block::encode_deletions(Encoder& out) const {
+    out.varint(dated).varint(added);
+    std::int64_t previous = 0;
+    for (auto bits = dated; bits != 0;) {
+        const auto second = deleted_at(first_of(bits));
+        std::uint8_t count = 0;
+        for (; bits != 0 && deleted_at(first_of(bits)) == second; bits &= bits - 1) ++count;
+        out.u8(count).zigzag(second - std::exchange(previous, second));
+    }
+}
+
+bool Block::decode_deletions(Decoder& in) {
+    auto bits = in.varint();
+    added = in.varint();
+    for (Second second = 0; bits != 0;) {
+        auto count = in.u8();
+        second += static_cast<Second>(in.zigzag());
+        if (count == 0 || count > ones(bits)) return false;
+        for (; count > 0; --count, bits &= bits - 1) set_deleted_at(first_of(bits), second);
+    }
+    return ((dated | added) & ~done) == 0;
+}
+
 std::string Block::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    const bool has_copies = std::ranges::any_of(extents, &Extent::copy);
-    const bool is_new = says_more() || !sizes.empty() || has_copies || needs_ledger_format();
-    const bool has_reasons = std::ranges::any_of(
-        origins_, [](const auto& entry) { return !entry.second->reason.empty(); });
-    const auto version = needs_ledger_format()                     ? format_of_results(results)
-                         : has_copies                              ? amazon_format
-                         : has_reasons || members.has_priorities() ? jobs_format
-                         : !sizes.empty()                          ? push_format
-                         : is_new                                  ? topic_format
-                                                                   : oldest_format;
+    const auto version = this->version();
+    const bool is_new = version >= topic_format;
     out.u8(byte_of(version));
     out.varint(epoch).u64(done).u64(gone).varint(extents.size());
     Extent last;
@@ -206,6 +264,7 @@ std::string Block::encoded() const {
         out.varint(ticket.value).varint(ticket_offset);
     }
     FieldWriter{out}.put(results);
+    if (version >= format_20) encode_deletions(out);
     return bytes;
 }
 
@@ -243,9 +302,9 @@ bool Block::decode(std::string_view bytes) {
                                    Admission::Publisher{in.u8()}, in.varint(), QueueId{in.varint()},
                                    in.varint()});
     if (version >= ledger_format.value) FieldReader{in}.get(results);
-    return can_read_row(version,
-                        needs_ledger_format() ? format_of_results(results) : amazon_format) &&
-           in.done() && admissions_.size() <= 64 && sizes.size() <= 64 && extents.size() <= 64 &&
+    if (version >= format_20.value && !decode_deletions(in)) return false;
+    return can_read_row(version, std::max(this->version(), amazon_format)) && in.done() &&
+           admissions_.size() <= 64 && sizes.size() <= 64 && extents.size() <= 64 &&
            receives_.size() <= 64 && origins_.size() <= 64 && results.size() <= 64;
 }
 

@@ -61,10 +61,14 @@ struct Admission {
 };
 
 /// Everything below `retention` is gone; it only rises. Below `rewind`, which is never lower than
-/// `retention`, a rewind brings nothing back; it falls when the queue's rewind attribute is raised.
+/// `retention`, RewindQueue brings nothing back; it falls when the rewind attribute is raised.
 struct Floors {
     std::uint64_t retention = 0;
     std::uint64_t rewind = 0;
+    // Since version 20 (history.h):
+    /// `rewind` when that version began. From here on, `rewind` no longer ends deleted messages.
+    std::uint64_t undated = UINT64_MAX;
+    Second deletion = 0;  // Added history from before this second has lapsed. It only rises.
 };
 
 struct Masks {
@@ -88,8 +92,22 @@ public:
     std::uint64_t end() const { return base() + block_messages; }
     Bits bit(std::uint64_t sequence) const { return Bits{1} << (sequence - base()); }
     Bits below(std::uint64_t sequence) const { return broker::below(key.minor, sequence); }
+    /// Returns the lowest sequence among `bits`, which are not 0.
+    std::uint64_t first_of(Bits bits) const {
+        return base() + static_cast<std::uint64_t>(std::countr_zero(bits));
+    }
 
     Masks masks(const Rewinds& rewinds, Floors floors) const;
+
+    /// When a done message was deleted. One from before version 20 counts as deleted when sent.
+    Second deleted_at(std::uint64_t sequence) const;
+    void set_deleted_at(std::uint64_t sequence, Second second);
+    // These three take bits of done messages.
+    DeletionSpan deletions(Bits bits) const;
+    Bits deleted_before(Second second, Bits bits) const;
+    Bits lapsed(Bits bits, const Floors& floors) const {  // see history.h
+        return deleted_before(floors.deletion, bits & (added | below(floors.rewind)));
+    }
 
     const Extent* extent(std::uint64_t sequence) const;  // null: the message is gone
     Stored stored(std::uint64_t sequence) const;         // of a message that is not gone
@@ -125,6 +143,9 @@ public:
     std::uint64_t epoch = 0;  // in which `done` was written (rewind.h)
     Bits done = 0;
     Bits gone = 0;
+    // Both are parts of `done`, since version 20.
+    Bits dated = 0;               // The second of the deletion is recorded.
+    Bits added = 0;               // added history (history.h)
     std::vector<Extent> extents;  // rising
     Members members;
     /// Sizes by offset (api/quotas.h); 0 or missing: not known. Versions 11 to 13 recorded only
@@ -136,7 +157,11 @@ private:
     bool says_more() const;  // than version 1 had
     bool needs_ledger_format() const;
     bool decode_more(Decoder& in, FormatVersion version);
+    FormatVersion version() const;  // the oldest that can express the block
+    void encode_deletions(Encoder& out) const;
+    bool decode_deletions(Decoder& in);
 
+    std::vector<Second> deleted_at_;  // by offset; valid for `dated`
     // Receive counts that differ from the default: 1 for a done message, 0 for any other.
     std::vector<std::pair<std::uint8_t, std::uint32_t>> receives_;
     std::vector<std::pair<std::uint8_t, std::shared_ptr<const Origin>>> origins_;  // rising

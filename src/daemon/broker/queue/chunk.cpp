@@ -67,13 +67,40 @@ std::optional<std::uint64_t> Chunk::next(std::uint64_t block) const {
     return std::nullopt;
 }
 
+Second Chunk::oldest_added(std::uint64_t block) const {
+    const auto place = static_cast<std::uint16_t>(block - first_block());
+    const auto at = std::ranges::lower_bound(added_blocks, place, {}, &AddedBlock::place);
+    return at != added_blocks.end() && at->place == place ? at->oldest : no_second;
+}
+
+void Chunk::set_oldest_added(std::uint64_t block, Second oldest) {
+    const auto place = static_cast<std::uint16_t>(block - first_block());
+    auto at = std::ranges::lower_bound(added_blocks, place, {}, &AddedBlock::place);
+    if (at != added_blocks.end() && at->place == place) at = added_blocks.erase(at);
+    if (oldest != no_second) added_blocks.insert(at, {place, oldest});
+    if (added_blocks.empty()) added_blocks.shrink_to_fit();
+}
+
+FormatVersion Chunk::version() const {
+    if (deletions != DeletionSpan{}) return format_20;
+    return bytes > 0 ? push_format : oldest_format;
+}
+
 std::string Chunk::encoded() const {
     std::string row;
     Encoder out(row);
-    out.u8(byte_of(bytes > 0 ? push_format : oldest_format));
+    out.u8(byte_of(version()));
     out.varint(tally.undeleted).varint(tally.done).zigzag(milliseconds_of(born));
     for (const auto word : present_) out.varint(word);
-    if (bytes > 0) out.varint(bytes);
+    if (version() >= push_format) out.varint(bytes);
+    if (version() < format_20) return row;
+    out.varint(deletions.first).varint(deletions.last).varint(added.messages).varint(added.bytes);
+    out.varint(added_blocks.size());
+    for (AddedBlock last; const auto& entry : added_blocks) {
+        out.varint(static_cast<std::uint64_t>(entry.place - last.place));
+        out.zigzag(std::int64_t{entry.oldest} - last.oldest);
+        last = entry;
+    }
     return row;
 }
 
@@ -85,7 +112,18 @@ bool Chunk::decode(std::string_view row) {
     born = stamp_of(in.zigzag());
     for (auto& word : present_) word = in.varint();
     if (version >= push_format.value) bytes = in.varint();
-    return can_read_row(version, bytes > 0 ? push_format : oldest_format) && in.done();
+    if (version >= format_20.value) {
+        deletions = {static_cast<Second>(in.varint()), static_cast<Second>(in.varint())};
+        added = {in.varint(), in.varint()};
+        AddedBlock last;
+        for (auto count = in.varint(); count > 0 && in.ok(); --count) {
+            last.place = static_cast<std::uint16_t>(last.place + in.varint());
+            last.oldest += static_cast<Second>(in.zigzag());
+            if (last.place >= chunk_blocks || !has(first_block() + last.place)) return false;
+            added_blocks.push_back(last);
+        }
+    }
+    return can_read_row(version, this->version()) && in.done();
 }
 
 }  // namespace cmq::broker

@@ -5,7 +5,9 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
+#include "broker/queue/rewind.h"
 #include "broker/rows/record.h"
 
 namespace cmq::broker {
@@ -29,6 +31,24 @@ struct Tally {
     Tally& operator-=(const Tally& other);  // never below 0: checked
 };
 
+/// An amount of added history (history.h).
+struct AddedHistory {
+    std::uint64_t messages = 0, bytes = 0;
+
+    void operator+=(const AddedHistory& other) {
+        messages += other.messages;
+        bytes += other.bytes;
+    }
+    friend bool operator==(const AddedHistory&, const AddedHistory&) = default;
+};
+
+/// A block that has added history.
+struct AddedBlock {
+    std::uint16_t place = 0;  // in its chunk
+    Second oldest = 0;        // the earliest deletion in that history
+    friend bool operator==(const AddedBlock&, const AddedBlock&) = default;
+};
+
 /// Its row follows that of its queue in Table::queue: minor = 1 + number.
 class Chunk final : public Record {
 public:
@@ -45,15 +65,25 @@ public:
     /// The number of the first block from `block` on, in this chunk.
     std::optional<std::uint64_t> next(std::uint64_t block) const;
 
+    /// AddedBlock::oldest of a block; no_second: it has no added history.
+    Second oldest_added(std::uint64_t block) const;
+    void set_oldest_added(std::uint64_t block, Second oldest);
+
     std::string encoded() const override;
     bool decode(std::string_view row);
 
     Tally tally;  // above the floors; held messages are not stored but counted at load
     Stamp born;   // of the first message, or earlier
-    /// The sum of Block::sizes of the messages that are not marked as gone. Since version 11.
+    /// The sum of Block::sizes of the messages not marked as gone or added. Since version 11.
     std::uint64_t bytes = 0;
+    // Since version 20:
+    DeletionSpan deletions;  // covers all done messages, and may be wider
+    AddedHistory added;
+    std::vector<AddedBlock> added_blocks;  // rising, so the sweep reads only blocks that it changes
 
 private:
+    FormatVersion version() const;  // the oldest that can express the chunk
+
     std::array<std::uint64_t, chunk_blocks / 64> present_{};  // blocks that exist
 };
 

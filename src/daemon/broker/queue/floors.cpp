@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "broker/queue/history.h"
+
 namespace cmq::broker {
 namespace {
 
@@ -54,6 +56,24 @@ std::uint64_t sweep_blocks(Store& store, Queue& queue, std::uint64_t swept, std:
     return swept;
 }
 
+/// From now on RewindQueue brings back no message before `target`.
+void raise_rewind_floor(Store& store, Queue& queue, std::uint64_t target) {
+    if (target <= queue.floors.rewind) return;
+    store.flush.touch(queue);
+    if (!queue.dates_deletions())
+        for_each_part(
+            store, queue, queue.floors.rewind, target,
+            [&](Chunk& chunk, const Tally part) { queue.recount(chunk, {.done = part.done}, {}); });
+    queue.floors.rewind = target;
+}
+
+/// Sets Due::rewind after the rewind floor has moved, and lets added history lapse.
+void plan_rewind_floor(Store& store, Queue& queue, Stamp now) {
+    queue.due.rewind = due_after(store, queue, queue.floors.rewind, queue.attributes.rewind);
+    if (queue.dates_deletions())
+        raise_deletion_floor(store, queue, deletion_floor_at(store, queue, now));
+}
+
 }  // namespace
 
 bool counts_for_group(Store& store, Queue& queue, const Held& held) {
@@ -72,7 +92,7 @@ void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born, E
     if (!store.watched.empty()) report_floor(store, queue, target);
     store.flush.touch(queue);
     if (target == queue.next) {
-        queue.clearing_bytes = 0;
+        queue.clearing_bytes = queue.added.bytes;
         for (const auto& [number, chunk] : queue.chunks) queue.clearing_bytes += chunk.bytes;
     }
     for_each_part(store, queue, queue.floors.retention, target,
@@ -87,13 +107,12 @@ void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born, E
     queue.cursor = std::max(queue.cursor, target);
 }
 
-void raise_rewind_floor(Store& store, Queue& queue, std::uint64_t target) {
-    if (target <= queue.floors.rewind) return;
-    store.flush.touch(queue);
-    for_each_part(store, queue, queue.floors.rewind, target, [&](Chunk& chunk, const Tally part) {
-        queue.recount(chunk, {.done = part.done}, {});
-    });
-    queue.floors.rewind = target;
+void leave_rewind_period(Store& store, Queue& queue, std::int64_t period, Stamp now) {
+    if (queue.attributes.rewind == 0) return;
+    if (period == 0) raise_rewind_floor(store, queue, queue.next);
+    if (!queue.dates_deletions()) return;
+    if (period == 0) return end_added_history(store, queue, now);
+    raise_deletion_floor(store, queue, deletion_floor_at(store, queue, now));
 }
 
 void lower_rewind_floor(Store& store, Queue& queue, Stamp now) {
@@ -104,7 +123,7 @@ void lower_rewind_floor(Store& store, Queue& queue, Stamp now) {
     store.flush.touch(queue);
     queue.floors.rewind = target;
     queue.swept.rewind = target;
-    queue.due.rewind = due_after(store, queue, target, queue.attributes.rewind);
+    plan_rewind_floor(store, queue, now);
 }
 
 std::optional<Stamp> history_after_raise(Store& store, Queue& queue, Stamp now) {
@@ -142,7 +161,7 @@ void advance_floors(Store& store, Queue& queue, Stamp now) {
         raise_rewind_floor(store, queue,
                            first_born_after(store, queue, rewind_cut(store, queue, now)));
         store.flush.touch(queue);
-        queue.due.rewind = due_after(store, queue, queue.floors.rewind, queue.attributes.rewind);
+        plan_rewind_floor(store, queue, now);
     }
 }
 
@@ -154,10 +173,14 @@ void recheck_floors(Store& store, Queue& queue, Stamp now) {
     advance_floors(store, queue, now);
 }
 
-std::uint64_t rewind_to(Store& store, Queue& queue, std::uint64_t from) {
+void note_ready_from(Store& store, Queue& queue) {
     const auto waiting = first_undeleted(store, queue);
     const auto since = waiting ? born_from(store, queue, *waiting) : std::nullopt;
     queue.ready_from = std::max(queue.ready_from, since.value_or(store.applied_at));
+}
+
+std::uint64_t rewind_to(Store& store, Queue& queue, std::uint64_t from) {
+    note_ready_from(store, queue);
     std::uint64_t revived = 0;
     for_each_part(store, queue, from, queue.next, [&](Chunk& chunk, const Tally part) {
         queue.recount(chunk, {.done = part.done}, {.undeleted = part.done});
@@ -178,7 +201,7 @@ bool needs_sweep(const Queue& queue) {
     const auto& held = queue.held.by_sequence();
     const bool dead_held = !held.empty() && held.begin()->first < queue.floors.retention;
     return dead_held || queue.swept.retention < queue.floors.retention ||
-           queue.swept.rewind < queue.floors.rewind;
+           queue.swept.rewind < queue.floors.rewind || queue.swept.has_lapsed;
 }
 
 void sweep_held(Store& store, Queue& queue, std::int64_t& budget) {
@@ -200,7 +223,9 @@ std::int64_t sweep(Store& store, Queue& queue, Stamp now, std::int64_t budget) {
         const auto start = std::max(queue.swept.rewind, queue.swept.retention);
         queue.swept.rewind = sweep_blocks(store, queue, start, queue.floors.rewind, budget);
         queue.rewinds.forget_below(queue.swept.rewind);
-        store.stripes.note_cleared(std::exchange(queue.clearing_bytes, 0));
+        budget = sweep_lapsed(store, queue, budget);
+        if (!queue.swept.has_lapsed)
+            store.stripes.note_cleared(std::exchange(queue.clearing_bytes, 0));
     }
     lower_rewind_floor(store, queue, now);
     return std::max<std::int64_t>(budget, 0);
@@ -235,7 +260,9 @@ View view_at(Store& store, Queue& queue, Stamp now) {
         view.floors.rewind = std::max(view.floors.rewind, rewindable);
     }
     const auto start = std::max(queue.floors.rewind, view.floors.retention);
-    view.tally.done -= count_in(store, queue, start, view.floors.rewind).done;
+    if (!queue.dates_deletions())
+        view.tally.done -= count_in(store, queue, start, view.floors.rewind).done;
+    view.floors.deletion = deletion_floor_at(store, queue, now);
     const auto ended = queue.held.ended(now, view.floors.retention);
     view.tally -= ended;
     view.tally.returned += ended.held();

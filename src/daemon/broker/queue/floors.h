@@ -13,8 +13,9 @@ namespace cmq::broker {
 
 /// Removes all messages before `target`. `born`: none of them was born later.
 void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born, Ending ending);
-/// From now on no rewind brings back messages before `target`.
-void raise_rewind_floor(Store& store, Queue& queue, std::uint64_t target);
+/// Call it before the queue's rewind attribute becomes `period`. Gives up what the present period
+/// no longer covers, and all deleted messages if `period` is 0.
+void leave_rewind_period(Store& store, Queue& queue, std::int64_t period, Stamp now);
 /// Lowers the rewind floor after the queue's attribute was raised, so that messages deleted from
 /// now on are kept. Does nothing until everything below the floor is swept, or dropped messages
 /// would return.
@@ -33,6 +34,8 @@ void advance_floors(Store& store, Queue& queue, Stamp now);
 /// Raises both floors after attributes changed, even if that was not due yet.
 void recheck_floors(Store& store, Queue& queue, Stamp now);
 
+/// Updates Queue::ready_from. Call it before a rewind restores messages.
+void note_ready_from(Store& store, Queue& queue);
 /// Undoes the deletions from `from` on. Returns how many there were.
 std::uint64_t rewind_to(Store& store, Queue& queue, std::uint64_t from);
 
@@ -53,7 +56,7 @@ void sweep_held(Store& store, Queue& queue, std::int64_t& budget);
 /// A queue as it will be at `now`, without changing it.
 struct View {
     Floors floors;
-    Tally tally;
+    Tally tally;  // Its `done` includes lapsed messages until they are swept (count_lapsed).
 };
 View view_at(Store& store, Queue& queue, Stamp now);
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "broker/queue/history.h"
 
 namespace cmq::broker {
 namespace {
@@ -38,6 +39,7 @@ void leave_group(Store& store, Queue& queue, std::uint64_t sequence, bool for_go
 
 /// Marks the messages of `bits` as gone for good.
 void bury(Store& store, Queue& queue, Block& block, Bits bits) {
+    if ((block.added & bits) != 0) set_added(store, queue, block, block.added & ~bits);
     for (auto left = queue.groups ? bits : 0; left != 0; left &= left - 1)
         leave_group(store, queue, block.base() + static_cast<std::uint64_t>(std::countr_zero(left)),
                     true);
@@ -60,13 +62,45 @@ void bury(Store& store, Queue& queue, Block& block, Bits bits) {
 
 /// Clears done bits that a rewind has undone. Stores the receive counts again, as the default of a
 /// done message differs (block.h).
-void revive(Block& block, Bits bits) {
+void revive(Store& store, Queue& queue, Block& block, Bits bits) {
+    set_added(store, queue, block, block.added & ~bits);
+    block.dated &= ~bits;
     for (; bits != 0; bits &= bits - 1) {
         const auto sequence = block.base() + static_cast<std::uint64_t>(std::countr_zero(bits));
         const auto count = block.receives(sequence);
         block.done &= ~block.bit(sequence);
         block.set_receives(sequence, count);
     }
+}
+
+/// Notes in Queue::lost_until that the done messages of `bits` can no longer be restored.
+void note_lost(Store& store, Queue& queue, const Block& block, Bits bits) {
+    if (bits == 0 || !queue.dates_deletions()) return;
+    store.flush.touch(queue);
+    queue.lost_until = std::max(queue.lost_until, block.deletions(bits).last + 1);
+}
+
+/// Carries out Queue::restore in `block`, whose other bits are up to date.
+void restore_block(Store& store, Queue& queue, Block& block) {
+    auto& restore = *queue.restore;
+    const Floors floors{.rewind = restore.rewind_floor, .deletion = restore.deletion_floor};
+    const auto bits = block.done & ~block.deleted_before(restore.since, block.done) &
+                      ~block.lapsed(block.done, floors);
+    if (bits == 0) return;
+    const auto first = block.first_of(bits);
+    store.flush.touch(queue);
+    store.flush.touch(*queue.chunk_of(first));
+    revive(store, queue, block, bits);
+    queue.recount(first, {.done = ones(bits)}, {.undeleted = ones(bits)});
+    restore.count += ones(bits);
+    if (queue.ledger) queue.ledger->restored += ones(bits);
+    queue.cursor = std::min(queue.cursor, first);
+    if (queue.groups) queue.swept.regroup_from = std::min(queue.swept.regroup_from, first);
+    if (queue.attributes.max_age > 0) queue.make_young(first, store.applied_at);
+    if (first >= restore.lowest) return;
+    restore.lowest = first;
+    queue.rewinds.begin_epoch();  // Watchers go back only once in each epoch.
+    if (!store.watched.empty()) report_rewind(store, queue, first);
 }
 
 /// Skips blocks whose messages are all held, without reading them: a million may be delayed.
@@ -162,6 +196,7 @@ void append(Store& store, Queue& queue, const Arrival& arrival) {
 void replace_body(Store& store, Queue& queue, std::uint64_t sequence, BodyAt body,
                   std::uint32_t bytes) {
     auto& block = store.blocks.get(queue.id(), sequence / block_messages);
+    if (block.added != 0) settle(store, queue, block);  // A rewind may have restored the message.
     auto* chunk = queue.chunk_of(sequence);
     CMQ_CHECK(chunk != nullptr);
     store.flush.touch(block);
@@ -204,11 +239,24 @@ void settle(Store& store, Queue& queue, Block& block) {
     const auto masks = block.masks(queue.rewinds, queue.floors);
     const auto revived = block.done & ~(masks.done | masks.gone);
     const auto buried = masks.gone & ~block.gone;
-    if (revived == 0 && buried == 0 && block.epoch == queue.rewinds.epoch()) return;
+    const auto aged = masks.done & ~block.added & block.below(queue.floors.rewind);
+    if ((revived | buried | aged) == 0 && block.epoch == queue.rewinds.epoch()) return;
     store.flush.touch(block);
-    revive(block, revived);
+    note_lost(store, queue, block, buried & block.masks(queue.rewinds, {}).done);
+    revive(store, queue, block, revived);
     if (buried != 0) bury(store, queue, block, buried);
+    if (queue.restore && block.epoch < queue.restore->epoch) restore_block(store, queue, block);
+    set_added(store, queue, block, block.added | (aged & block.done));
     block.epoch = queue.rewinds.epoch();
+}
+
+void give_up_deleted(Store& store, Queue& queue, Block& block, Bits bits) {
+    if (bits == 0) return;
+    store.flush.touch(block);
+    store.flush.touch(*queue.chunk_of(block.base()));
+    note_lost(store, queue, block, bits);
+    queue.recount(block.base(), {.done = ones(bits)}, {});
+    bury(store, queue, block, bits);
 }
 
 void drop_if_over(Store& store, Queue& queue, Block& block) {
@@ -257,8 +305,8 @@ void finish(Store& store, Queue& queue, Held& held, Ending ending, Fate fate) {
     auto* chunk = queue.chunk_of(sequence);
     CMQ_CHECK(chunk != nullptr);
     store.flush.touch(*chunk);
-    const bool kept =
-        fate == Fate::deleted && queue.attributes.rewind > 0 && sequence >= queue.floors.rewind;
+    const bool kept = fate == Fate::deleted && queue.attributes.rewind > 0 &&
+                      (queue.dates_deletions() || sequence >= queue.floors.rewind);
     auto before = held.tally();
     ++before.undeleted;
     queue.recount(*chunk, before, {.done = kept});
@@ -266,6 +314,7 @@ void finish(Store& store, Queue& queue, Held& held, Ending ending, Fate fate) {
         if (queue.groups) leave_group(store, queue, sequence, false);
         block.done |= block.bit(sequence);
         block.set_receives(sequence, held.receives);
+        if (queue.dates_deletions()) date_deletion(store, queue, *chunk, block, sequence);
     } else {
         bury(store, queue, block, block.bit(sequence));
     }
@@ -376,7 +425,8 @@ std::optional<std::uint64_t> find_message(Store& store, Queue& queue, const Floo
                                           MessageId id) {
     const auto* block = block_with(store, queue, id);
     if (!block) return std::nullopt;
-    const auto gone = block->masks(queue.rewinds, floors).gone;
+    const auto masks = block->masks(queue.rewinds, floors);
+    const auto gone = masks.gone | block->lapsed(masks.done, floors);
     for (const auto& extent : block->extents) {
         const auto place = id.value - extent.first.value;  // huge when `id` is before it
         if (place >= extent.count || extent.earlier != 0) continue;

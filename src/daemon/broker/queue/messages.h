@@ -18,6 +18,7 @@ namespace cmq::broker {
 /// The part of a Store's sums that is in foreign queues.
 struct ForeignSums {
     Tally tally{};
+    AddedHistory added{};
     std::unordered_map<std::uint64_t, std::uint64_t> bytes{}, deferred{};
 };
 
@@ -37,6 +38,7 @@ struct Store {
     std::uint64_t unsalted_ids = 0;  // message ids that were given out before version 13
     /// The sum of Chunk::bytes, by the number of the namespace. It has no row: a start adds it up.
     std::unordered_map<std::uint64_t, std::uint64_t> stored_bytes;
+    AddedHistory added;  // the sum of Chunk::added, likewise
     ForeignSums foreign;
     // These two are for metrics and the log, and no part of the state.
     Ledger dropped;                            // since this state was loaded
@@ -82,8 +84,11 @@ std::optional<std::uint64_t> next_fresh(Store& store, Queue& queue, std::uint64_
 /// The oldest message that is not deleted.
 std::optional<std::uint64_t> first_undeleted(Store& store, Queue& queue);
 
-/// Brings the bits of a block up to its queue's rewinds and floors.
+/// Brings the bits of a block up to its queue's rewinds and floors, and to Queue::restore.
 void settle(Store& store, Queue& queue, Block& block);
+
+/// Removes done messages of a settled block for good.
+void give_up_deleted(Store& store, Queue& queue, Block& block, Bits bits);
 
 /// Removes the block when none of its messages is left and none can come.
 void drop_if_over(Store& store, Queue& queue, Block& block);

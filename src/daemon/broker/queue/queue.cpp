@@ -74,6 +74,33 @@ void Queue::recount(std::uint64_t sequence, const Tally& before, const Tally& af
 void Queue::count_loaded(const Chunk& chunk) {
     for (auto* sum : {&tally, &totals.tally}) *sum += chunk.tally;
     chunk_bytes += chunk.bytes;
+    added += chunk.added;
+}
+
+void Queue::make_young(std::uint64_t from, Stamp now) {
+    const bool is_over = now - young.since > std::chrono::seconds(attributes.max_age);
+    young = {is_over ? from : std::min(young.from, from), now};
+    due.age = std::min(due.age, now);
+}
+
+void Queue::encode_history(Encoder& out) const {
+    out.varint(floors.undated + 1).varint(floors.deletion).varint(lost_until);
+    out.u8(swept.has_lapsed ? 1 : 0).u8(restore ? 1 : 0);
+    if (!restore) return;
+    out.varint(restore->since).varint(restore->rewind_floor).varint(restore->deletion_floor);
+    out.varint(restore->epoch).varint(restore->next).varint(restore->count);
+    out.varint(restore->lowest + 1);
+}
+
+void Queue::decode_history(Decoder& in) {
+    const auto second = [&in] { return static_cast<Second>(in.varint()); };
+    floors.undated = in.varint() - 1;
+    floors.deletion = second();
+    lost_until = second();
+    swept.has_lapsed = in.u8() != 0;
+    if (in.u8() == 0) return;
+    restore = Restore{second(),    in.varint(), second(),       in.varint(),
+                      in.varint(), in.varint(), in.varint() - 1};
 }
 
 void Queue::make_groups() {
@@ -86,7 +113,8 @@ std::string Queue::encoded() const {
     const bool has_failures =
         failed_attempts > 0 || last_failure != Stamp{} || failures_from != Stamp{};
     const auto version =
-        std::max(version_of(attributes), jobs.control.is_read              ? format_19
+        std::max(version_of(attributes), dates_deletions()                 ? format_20
+                                         : jobs.control.is_read            ? format_19
                                          : jobs.control != TicketControl{} ? outcome_format
                                          : has_failures || complete_since  ? outcome_format
                                          : jobs.needs_successor_format()   ? successor_format
@@ -125,6 +153,7 @@ std::string Queue::encoded() const {
             .zigzag(milliseconds_of(failures_from));
     if (version >= outcome_format) FieldWriter{out}.put(complete_since);
     if (version >= format_19) out.u8(jobs.control.is_read ? 1 : 0);
+    if (version >= format_20) encode_history(out);
     return bytes;
 }
 
@@ -186,8 +215,9 @@ bool Queue::decode(std::string_view bytes) {
     }
     if (version >= outcome_format.value) FieldReader{in}.get(complete_since);
     if (version >= format_19.value) jobs.control.is_read = in.u8() != 0;
+    if (version >= format_20.value) decode_history(in);
     make_groups();
-    return can_read_row(version, std::max(format_19, queue_table.newest())) && in.done();
+    return can_read_row(version, std::max(format_20, queue_table.newest())) && in.done();
 }
 
 }  // namespace cmq::broker

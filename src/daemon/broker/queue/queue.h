@@ -28,6 +28,21 @@ struct Swept {
     std::uint64_t settled = 0;    // below, blocks agree with the rewinds; 0: those are few
 
     std::uint64_t regroup_from = Group::none;  // revived messages still to be put in groups
+    bool has_lapsed = false;  // Some added history may have lapsed (history.h). Since version 20.
+};
+
+/// A RestoreMessages that has yet to reach some blocks. Since version 20.
+struct Restore {
+    Second since = 0;
+    // The floors at the time of the command: what lapses later is still restored.
+    std::uint64_t rewind_floor = 0;
+    Second deletion_floor = 0;
+    /// It applies to blocks of earlier epochs. `settle` carries it out before a block changes, so
+    /// it undoes no later deletion.
+    std::uint64_t epoch = 0;
+    std::uint64_t next = 0;              // Ticks go on at this sequence.
+    std::uint64_t count = 0;             // of the messages restored so far
+    std::uint64_t lowest = Group::none;  // of their sequences
 };
 
 /// Counts the messages of the last five to ten minutes, to tell which queues are busy.
@@ -68,7 +83,7 @@ struct Departures {
 struct Due {
     Stamp sweep;              // not before this
     Stamp retention = never;  // the oldest message expires then, or later
-    Stamp rewind = never;     // the rewind floor rises then, or later
+    Stamp rewind = never;     // the rewind floor rises or added history lapses then, or later
     Stamp age = never;        // a message is a dead letter by its age then, or later
 
     // Not in the row.
@@ -125,8 +140,12 @@ public:
 
     QueueId id() const { return QueueId{key.major}; }
     void set_name(Namespace in, std::string_view text);  // also derives `role`
-    /// Includes messages below the floor until they are swept.
+    /// Includes messages below the floor until they are swept, but no added history.
     std::uint64_t stored_bytes() const { return chunk_bytes; }
+    /// Whether its rewind period counts from the deletion, as it does from format_20 on.
+    bool dates_deletions() const { return floors.undated != Floors{}.undated; }
+    /// Makes messages from `from` on, which a rewind has restored, count as new for `max_age`.
+    void make_young(std::uint64_t from, Stamp now);
     Chunk* chunk_of(std::uint64_t sequence);  // null: nothing is left there
     /// Whether nothing can be received now because the queue keeps the order, and an earlier
     /// message is in flight or delayed.
@@ -164,6 +183,8 @@ public:
     /// No message that was born later was lost to a shorter rewind period or to a repair.
     /// Nothing: the queue is older than outcome_format. See complete_history_since.
     std::optional<Stamp> complete_since;
+    Second lost_until = 0;  // Every deleted message that was swept was deleted before this second.
+    std::optional<Restore> restore;
     Rewinds rewinds;
     Swept swept;
     Due due;
@@ -184,6 +205,7 @@ public:
     Stamp ready_from{};                // likewise; no message has waited longer, despite rewinds
     Tally tally;                       // sum over chunks; changed by recount
     std::uint64_t chunk_bytes = 0;     // the sum of Chunk::bytes
+    AddedHistory added;                // the sum of Chunk::added
     FlowCounts flow;                   // replicas may differ
     /// For FlowCounts::filtered of subscriptions. A topic counts all its messages, and a
     /// subscription those that it took or that preceded its epoch, so a publish need not visit the
@@ -194,6 +216,10 @@ public:
     std::unique_ptr<Groups> groups;  // null: the queue is neither FIFO nor ranked
     std::optional<HandleKey> handles;
     Totals& totals;
+
+private:
+    void encode_history(Encoder& out) const;
+    void decode_history(Decoder& in);
 };
 
 }  // namespace cmq::broker

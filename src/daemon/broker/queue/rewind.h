@@ -8,15 +8,37 @@
 // messages that it brought back would be lost.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/ids.h"
 #include "broker/options.h"
 
 namespace cmq::broker {
+
+/// State time in whole seconds, in which deletions are recorded.
+using Second = std::uint32_t;
+inline constexpr Second no_second = UINT32_MAX;  // later than any
+inline Second second_of(Stamp time) {
+    constexpr std::int64_t latest = no_second - 1'000'000;  // leaves room for a floor above it
+    return static_cast<Second>(std::clamp<std::int64_t>(milliseconds_of(time) / 1'000, 0, latest));
+}
+inline Stamp start_of(Second second) { return stamp_of(std::int64_t{second} * 1'000); }
+
+/// The earliest and the latest of some deletions. By default there are none.
+struct DeletionSpan {
+    Second first = no_second, last = 0;
+
+    void include(DeletionSpan other) {
+        first = std::min(first, other.first);
+        last = std::max(last, other.last);
+    }
+    friend bool operator==(const DeletionSpan&, const DeletionSpan&) = default;
+};
 
 class Rewinds {
 public:
@@ -32,6 +54,7 @@ public:
     /// Whether a rewind from `from` can be added: no more than rewinds_max are remembered.
     bool fits(std::uint64_t from) const;
     void add(std::uint64_t from, Planted planted);
+    void begin_epoch() { ++epoch_; }  // without making any done bit void
     /// The messages between the first two rewinds; there must be two.
     std::pair<std::uint64_t, std::uint64_t> first_part() const {
         return {pairs_[0].from, pairs_[1].from};

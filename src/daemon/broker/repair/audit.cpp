@@ -73,7 +73,8 @@ private:
 
     Status check(const Queue& queue, const Chunk& chunk) {
         Tally counted;
-        std::uint64_t bytes = 0;
+        Chunk summary(chunk.key);
+        summary.deletions = chunk.deletions;
         for (auto number = chunk.next(0); number; number = chunk.next(*number + 1)) {
             const auto block = CMQ_TRY(read(queue, *number));
             ++found_.blocks;
@@ -81,14 +82,20 @@ private:
             CMQ_TRY(check_cursor(queue, *block));
             const auto masks = block->masks(queue.rewinds, queue.floors);
             if (queue.groups) note_firsts(queue, *block, masks.done | masks.gone);
-            bytes += block->bytes_of(~block->gone);
+            summarize(*block, summary);
+            if (queue.dates_deletions()) summary.deletions.include(block->deletions(masks.done));
             counted.done += ones(masks.done);
             counted.undeleted += ones(existing(queue, *block) & ~(masks.done | masks.gone));
         }
-        if (bytes != chunk.bytes)
+        if (summary.deletions != chunk.deletions || summary.added != chunk.added ||
+            summary.added_blocks != chunk.added_blocks)
+            return corrupt(name_of(queue) + ": the deletions from message " +
+                           std::to_string(chunk.base()) + " on are not those of its blocks");
+        if (summary.bytes != chunk.bytes)
             return corrupt(name_of(queue) + ": its blocks from message " +
-                           std::to_string(chunk.base()) + " on hold " + std::to_string(bytes) +
-                           " bytes, not " + std::to_string(chunk.bytes));
+                           std::to_string(chunk.base()) + " on hold " +
+                           std::to_string(summary.bytes) + " bytes, not " +
+                           std::to_string(chunk.bytes));
         found_.messages += counted.undeleted + counted.done;
         if (counted.undeleted == chunk.tally.undeleted && counted.done == chunk.tally.done)
             return {};

@@ -814,6 +814,11 @@ private:
         auto& queue = found.queue;
         if (queue.attributes.fifo || is_ranked(queue.attributes)) chain(found);
         std::map<std::uint64_t, Chunk> chunks;
+        if (core_.format >= format_20 && !queue.dates_deletions()) {  // Its row was lost.
+            queue.floors.undated = 0;
+            if (queue.attributes.rewind > 0) queue.due.rewind = core_.clock;
+            for (auto& [number, block] : found.blocks) block.epoch = queue.rewinds.epoch();
+        }
         for (const auto& [number, block] : found.blocks) {
             count(found, block, chunks);
             for (const auto& extent : block.extents) {
@@ -850,7 +855,8 @@ private:
         const auto masks = block.masks(found.queue.rewinds, found.queue.floors);
         chunk.tally.undeleted += ones(found.undeleted(block));
         chunk.tally.done += ones(masks.done);
-        chunk.bytes += block.bytes_of(~block.gone);
+        summarize(block, chunk);
+        if (found.queue.dates_deletions()) chunk.deletions.include(block.deletions(block.done));
     }
 
     RowMap& rows_;

@@ -199,6 +199,12 @@ struct Summarize {
         return own("RewindQueue", command.queue,
                    AuditDetail().text("startConsumeTime", to_rfc3339(command.to)).take());
     }
+    Summary operator()(const RestoreMessages& command) const {
+        const auto since =
+            command.since == PeekRewind::oldest ? std::string("oldest") : to_rfc3339(command.since);
+        return own("RestoreMessages", command.queue,
+                   AuditDetail().text("deletedSinceTime", since).take());
+    }
     Summary operator()(const MoveMessages& command) const {
         if (command.concludes) return std::nullopt;
         return of_moves("MoveMessages", command.queue, command.to);

@@ -47,6 +47,7 @@ auto members(is<broker::Watch> auto& q) {
     return std::tie(q.queue, q.cursor, q.from, q.with_deleted, q.since_creation, q.ends);
 }
 auto members(is<broker::PeekRewind> auto& q) { return std::tie(q.queue, q.to); }
+auto members(is<broker::PeekRestore> auto& q) { return std::tie(q.queue, q.since, q.from); }
 auto members(is<broker::GetTraffic> auto& q) { return std::tie(q.queue); }
 auto members(is<broker::GetTopic> auto& q) { return std::tie(q.topic); }
 auto members(is<broker::GetSubscription> auto& q) { return std::tie(q.topic, q.name); }

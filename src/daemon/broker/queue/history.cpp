@@ -1,0 +1,216 @@
+#include "broker/queue/history.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+
+#include "base/result.h"
+
+namespace cmq::broker {
+namespace {
+
+using std::chrono::seconds;
+
+constexpr std::size_t counted_blocks_max = 256;  // by count_lapsed
+constexpr int previewed_blocks_max = 512;
+/// The least that a block takes off the sweep's budget. In a fair queue few of its messages lapse
+/// together.
+constexpr std::uint32_t swept_block_cost = 16;
+
+/// Plans the expiry of added history that was deleted in second `deleted`.
+void plan_expiry(Store& store, Queue& queue, Second deleted) {
+    store.flush.touch(queue);
+    if (deleted < queue.floors.deletion) {
+        queue.swept.has_lapsed = true;
+        return;
+    }
+    const auto due = store.time.aged(start_of(deleted + 1), seconds(queue.attributes.rewind));
+    queue.due.rewind = std::min(queue.due.rewind, due);
+}
+
+void plan_next_expiry(Store& store, Queue& queue) {
+    auto oldest = no_second;
+    for (const auto& [number, chunk] : queue.chunks)
+        for (const auto& entry : chunk.added_blocks) oldest = std::min(oldest, entry.oldest);
+    if (oldest != no_second) plan_expiry(store, queue, oldest);
+}
+
+/// Returns the numbers of up to `most` blocks with added history from before second `floor`.
+std::vector<std::uint64_t> lapsed_blocks(const Queue& queue, Second floor, std::size_t most) {
+    std::vector<std::uint64_t> numbers;
+    for (const auto& [number, chunk] : queue.chunks)
+        for (const auto& [place, oldest] : chunk.added_blocks) {
+            if (numbers.size() == most) return numbers;
+            if (oldest < floor) numbers.push_back(chunk.first_block() + place);
+        }
+    return numbers;
+}
+
+/// Returns the first block from `number` on that may have a deletion of second `since` or later.
+std::optional<std::uint64_t> next_deleted_since(const Queue& queue, std::uint64_t number,
+                                                Second since) {
+    for (auto at = queue.chunks.lower_bound(number / chunk_blocks); at != queue.chunks.end();
+         ++at) {
+        const auto& chunk = at->second;
+        const bool has_none = chunk.tally.done == 0 && chunk.base() >= queue.floors.retention;
+        if (has_none || chunk.deletions.last < since) continue;
+        if (const auto found = chunk.next(number)) return found;
+    }
+    return std::nullopt;
+}
+
+}  // namespace
+
+void begin_dating(Store& store, Queue& queue, Stamp now) {
+    store.flush.touch(queue);
+    queue.floors.undated = queue.floors.rewind;
+    for (auto& [number, chunk] : queue.chunks) {
+        if (chunk.tally.done == 0) continue;
+        store.flush.touch(chunk);
+        chunk.deletions = {second_of(chunk.born), second_of(now)};
+    }
+}
+
+void date_deletion(Store& store, Queue& queue, Chunk& chunk, Block& block, std::uint64_t sequence) {
+    // After end_added_history, the floor is ahead of the clock for the rest of that second.
+    const auto second = std::max(second_of(store.applied_at), queue.floors.deletion);
+    block.set_deleted_at(sequence, second);
+    chunk.deletions.include({second, second});
+    if (sequence < queue.floors.rewind || queue.role == QueueRole::subscription)
+        set_added(store, queue, block, block.added | block.bit(sequence));
+}
+
+void set_added(Store& store, Queue& queue, Block& block, Bits added) {
+    if (added == block.added) return;
+    auto* chunk = queue.chunk_of(block.base());
+    CMQ_CHECK(chunk != nullptr);
+    store.flush.touch(*chunk);
+    const auto entering = added & ~block.added, leaving = block.added & ~added;
+    const auto bytes_in = block.bytes_of(entering), bytes_out = block.bytes_of(leaving);
+    for (auto* sum : {&chunk->bytes, &queue.chunk_bytes, &store.stored_bytes_of(queue)})
+        *sum = *sum + bytes_out - bytes_in;
+    for (auto* sum : {&chunk->added, &queue.added, &store.added}) {
+        sum->messages = sum->messages + ones(entering) - ones(leaving);
+        sum->bytes = sum->bytes + bytes_in - bytes_out;
+    }
+    block.added = added;
+    const auto before = chunk->oldest_added(block.key.minor);
+    const auto oldest = leaving != 0 ? block.deletions(added).first
+                                     : std::min(before, block.deletions(entering).first);
+    if (oldest == before) return;
+    chunk->set_oldest_added(block.key.minor, oldest);
+    if (oldest < before) plan_expiry(store, queue, oldest);
+}
+
+void summarize(const Block& block, Chunk& chunk) {
+    chunk.bytes += block.bytes_of(~(block.gone | block.added));
+    chunk.added += {ones(block.added), block.bytes_of(block.added)};
+    chunk.set_oldest_added(block.key.minor, block.deletions(block.added).first);
+}
+
+Second deletion_floor_at(const Store& store, const Queue& queue, Stamp now) {
+    if (!queue.dates_deletions() || queue.attributes.rewind == 0) return queue.floors.deletion;
+    const auto cut = store.time.born_by(now, seconds(queue.attributes.rewind));
+    return std::max(queue.floors.deletion, second_of(cut));
+}
+
+void raise_deletion_floor(Store& store, Queue& queue, Second target) {
+    store.flush.touch(queue);
+    queue.floors.deletion = std::max(queue.floors.deletion, target);
+    plan_next_expiry(store, queue);
+}
+
+void end_added_history(Store& store, Queue& queue, Stamp now) {
+    raise_deletion_floor(store, queue, std::max(second_of(now), queue.floors.deletion) + 1);
+    queue.clearing_bytes = std::max(queue.clearing_bytes, queue.added.bytes);
+    queue.due.sweep = now;
+}
+
+std::int64_t sweep_lapsed(Store& store, Queue& queue, std::int64_t budget) {
+    if (!queue.swept.has_lapsed || budget <= 0) return budget;
+    const auto most = static_cast<std::size_t>(budget) / swept_block_cost + 1;
+    for (const auto number : lapsed_blocks(queue, queue.floors.deletion, most)) {
+        auto& block = store.blocks.get(queue.id(), number);
+        settle(store, queue, block);
+        const auto lapsed = block.lapsed(block.done, queue.floors);
+        give_up_deleted(store, queue, block, lapsed);
+        drop_if_over(store, queue, block);
+        budget -= std::max(ones(lapsed), swept_block_cost);
+        if (budget <= 0) return 0;
+    }
+    queue.swept.has_lapsed = false;
+    plan_next_expiry(store, queue);
+    return budget;
+}
+
+std::uint64_t count_lapsed(Store& store, Queue& queue, const Floors& floors) {
+    if (!queue.dates_deletions() || queue.tally.done == 0) return 0;
+    auto numbers = lapsed_blocks(queue, floors.deletion, counted_blocks_max);
+    // The sweep has yet to add these blocks to the added history.
+    const auto from = std::max(queue.swept.rewind, floors.retention);
+    auto number = from < floors.rewind ? next_block(queue, from / block_messages) : std::nullopt;
+    for (;
+         number && *number * block_messages < floors.rewind && numbers.size() < counted_blocks_max;
+         number = next_block(queue, *number + 1))
+        if (std::ranges::count(numbers, *number) == 0) numbers.push_back(*number);
+    std::uint64_t count = 0;
+    for (const auto each : numbers) {
+        const auto& block = store.blocks.get(queue.id(), each);
+        count += ones(block.lapsed(block.masks(queue.rewinds, floors).done, floors));
+    }
+    return count;
+}
+
+void begin_restore(Store& store, Queue& queue, Second since) {
+    if (!next_deleted_since(queue, queue.floors.retention / block_messages, since)) return;
+    store.flush.touch(queue);
+    queue.rewinds.begin_epoch();
+    queue.restore =
+        Restore{since, queue.floors.rewind, queue.floors.deletion, queue.rewinds.epoch()};
+    if (!store.watched.empty()) report_rewind(store, queue, queue.next);
+}
+
+bool continue_restore(Store& store, Queue& queue, std::int64_t& budget) {
+    store.flush.touch(queue);
+    auto& restore = *queue.restore;
+    restore.next = std::max(restore.next, queue.floors.retention);
+    while (const auto number =
+               next_deleted_since(queue, restore.next / block_messages, restore.since)) {
+        if (budget <= 0) return false;
+        auto& block = store.blocks.get(queue.id(), *number);
+        restore.next = block.end();
+        if (block.deletions(block.done).last >= restore.since) settle(store, queue, block);
+        budget = std::max<std::int64_t>(budget - static_cast<std::int64_t>(block_messages), 0);
+    }
+    return true;
+}
+
+RestorePreview preview_restore(Store& store, Queue& queue, const Floors& floors, Second since,
+                               std::uint64_t from) {
+    RestorePreview preview{.lost_until = queue.lost_until};
+    auto number = next_deleted_since(queue, from / block_messages, since);
+    for (int blocks = 0; number; ++blocks) {
+        if (blocks == previewed_blocks_max) {
+            preview.next = *number * block_messages;
+            break;
+        }
+        const auto& chunk = queue.chunks.at(*number / chunk_blocks);
+        const bool is_whole = number == chunk.next(0) && chunk.base() >= floors.retention &&
+                              chunk.deletions.first >= std::max(since, floors.deletion);
+        if (is_whole) {
+            preview.count += chunk.tally.done;
+            number = next_deleted_since(queue, chunk.first_block() + chunk_blocks, since);
+            continue;
+        }
+        const auto& block = store.blocks.get(queue.id(), *number);
+        const auto done = block.masks(queue.rewinds, floors).done;
+        const auto kept = done & ~block.lapsed(done, floors);
+        preview.count += ones(kept & ~block.deleted_before(since, kept));
+        if (const auto lost = block.masks(queue.rewinds, {}).done & ~kept; lost != 0)
+            preview.lost_until = std::max(preview.lost_until, block.deletions(lost).last + 1);
+        number = next_deleted_since(queue, *number + 1, since);
+    }
+    return preview;
+}
+
+}  // namespace cmq::broker
