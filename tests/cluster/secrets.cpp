@@ -428,8 +428,8 @@ TEST_SUITE("cluster") {
         cmq::chaos::Nodes nodes(std::vector<cmq::chaos::Place>(1));
         nodes.stop(0);
         const auto identity = nodes.data(0) / "identity";
-        for (const auto* name : {"secrets.pem", "secrets_in_use", "ca_key.pem"})
-            REQUIRE(fs::remove(identity / name));
+        for (const auto* name : {"secrets.pem", "ca_key.pem"}) REQUIRE(fs::remove(identity / name));
+        REQUIRE_FALSE(fs::exists(identity / "secrets_in_use"));
         const Command local{{.environment = {{"HOME", nodes.directory()}}}};
         CHECK(local.cmq({"serve", "--dev", "--data", nodes.data(0), "--port", "0"}).status != 0);
         CHECK_FALSE(fs::exists(identity / "secrets.pem"));

@@ -25,6 +25,7 @@ constexpr std::size_t first_spare = 4;
 /// A settled cluster whose first shard has some messages.
 void prepare(Fleet& fleet, std::int64_t rezone_seconds = 3'600) {
     REQUIRE_MESSAGE(fleet.grow(), fleet.problem().value_or(""));
+    fleet.live(1s);  // New replicas get their votes shortly after they are in sync.
     REQUIRE(fleet.set({.replicas = 3, .heal_after = heal_seconds, .rezone_after = rezone_seconds}));
     REQUIRE(fleet.call(request_of(broker::CreateQueue{"kept", {}})).has_value());
     const std::vector<std::string_view> bodies(stored_messages, "stored before the trouble");

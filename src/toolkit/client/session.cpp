@@ -656,11 +656,12 @@ Status NetworkSession::ready() {
     return late(std::move(why_not), options_.deadline);
 }
 
-/// The request waits for a leader, as a node that is starting does not know the format yet.
+/// Asks what any key may ask, and what only the first shard answers, so that the outage of another
+/// does not matter. The request waits for a leader: a node that starts does not know the format.
 Result<broker::FormatVersion> NetworkSession::format() {
     if (format_) return *format_;
-    const auth::Parameters parameters{{"skipFaults", "true"}};
-    const Question question{"GetNamespace", parameters, Repeat::elsewhere, options_.deadline};
+    const auth::Parameters parameters{{"limit", "1"}, {"skipFaults", "true"}};
+    const Question question{"ListKeys", parameters, Repeat::elsewhere, options_.deadline};
     const auto answer = CMQ_TRY(answer_to(question));
     if (!format_) CMQ_TRY(decode_done(answer));
     return format_.value_or(broker::format_19);

@@ -362,12 +362,12 @@ TEST_SUITE("unit/client") {
     TEST_CASE("before the first answer, the format costs one request") {
         FakeBroker fake;
         auto expected = broker::format_20;
-        fake.on("GetNamespace", [](const auto&) { return done; });
+        fake.on("ListKeys", [](const auto&) { return done; });
         SUBCASE("without the header") { expected = broker::format_19; }
         SUBCASE("with the header") { fake.set_header("X-Cmq-Format", "20"); }
         SUBCASE("with the header on a refusal") {
             fake.set_header("X-Cmq-Format", "20");
-            fake.on("GetNamespace", [](const auto&) { return forbidden; });
+            fake.on("ListKeys", [](const auto&) { return forbidden; });
         }
         auto client = connect(fake.url());
         CHECK(client.format() == expected);
@@ -377,7 +377,7 @@ TEST_SUITE("unit/client") {
 
     TEST_CASE("a format that no answer tells is an error, and is not taken for 19") {
         FakeBroker fake;
-        fake.on("GetNamespace", [](const auto&) { return forbidden; });
+        fake.on("ListKeys", [](const auto&) { return forbidden; });
         const auto refused = connect(fake.url()).require_format(broker::format_20, "--new");
         REQUIRE_FALSE(refused);
         CHECK(refused.error().code == Code::forbidden);
