@@ -3,7 +3,10 @@
 // in memory come from a checkpoint in DIRECTORY, which is emptied.
 //
 //     slowest_command DIRECTORY [messages] [part of a state's name]
+//
+// The rows "in memory" give the heap that a state takes: at work, and after a restart.
 
+#include <malloc.h>
 #include <ctime>
 
 #include <algorithm>
@@ -26,6 +29,11 @@ double milliseconds_of_work() {
     timespec time{};
     clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
     return static_cast<double>(time.tv_sec) * 1e3 + static_cast<double>(time.tv_nsec) / 1e6;
+}
+
+double megabytes_in_use() {
+    const auto heap = mallinfo2();
+    return static_cast<double>(heap.uordblks + heap.hblkhd) / 1e6;
 }
 
 template <class T>
@@ -102,6 +110,7 @@ public:
     Slowest take_slowest() { return std::exchange(slowest_, {}); }
 
     Stamp now = stamp_of(1'700'000'000'000);
+    Stamp middle_of_history = now;  // Half of the deletions were made since then.
 
 private:
     template <class Work>
@@ -150,6 +159,32 @@ void set(Machine& machine, const AttributeChanges& attributes) {
     machine.apply("set attributes", SetQueueAttributes{"q", attributes});
 }
 
+/// Lets a fair queue serve 1,000 groups that were sent one after the other, at 10,000 messages a
+/// second. So the deletions of every chunk span the whole time. `age` passes before the first one.
+void drain_fair_queue(Machine& machine, std::size_t messages, std::chrono::seconds age) {
+    constexpr std::size_t groups = 1'000, batches_per_flush = 10'000;
+    machine.apply("delete queue", DeleteQueue{"q"});
+    machine.now += 1min;
+    machine.settle();
+    machine.apply("create queue", CreateQueue{"q", {.rewind = 86'400, .fair = true}});
+    const std::vector<std::string_view> bodies(16, "body");
+    const auto batches = messages / 16;
+    for (std::size_t batch = 0; batch < batches; ++batch) {
+        const auto group = std::to_string(batch * groups / batches);
+        machine.apply("send", Send{"q", 0, {}, bodies, {}, {.group = group}});
+        if (batch % batches_per_flush == 0) machine.flush();
+    }
+    machine.now += age;
+    machine.settle();
+    const auto begin = machine.now;
+    for (std::size_t batch = 0; batch < batches; ++batch) {
+        machine.now = begin + std::chrono::milliseconds(batch * 16 / 10);
+        machine.apply("delete", DeleteMessages{"q", machine.receive()});
+        if (batch % batches_per_flush == 0) machine.flush();
+    }
+    machine.middle_of_history = begin + (machine.now - begin) / 2;
+}
+
 /// How a million messages come into a state, and how much time passes then.
 struct Situation {
     const char* name;
@@ -188,6 +223,10 @@ const Situation situations[] = {
          consume(machine, count);
      },
      0s},
+    {"fair, deleted",
+     [](Machine& machine, std::size_t count) { drain_fair_queue(machine, count, 0s); }, 0s},
+    {"fair, deleted when old",
+     [](Machine& machine, std::size_t count) { drain_fair_queue(machine, count, 25h); }, 0s},
     {"expired by retention", [](Machine& machine, std::size_t count) { send(machine, count); },
      100h},
     {"half expired by retention, in flight",
@@ -216,6 +255,24 @@ const Situation situations[] = {
          receive(machine, count / 2);
          consume(machine, count);
          machine.apply("rewind", RewindQueue{"q", begin});
+     },
+     0s},
+    {"deleted in a fair queue",
+     [](Machine& machine, std::size_t count) {
+         machine.apply("delete queue", DeleteQueue{"q"});
+         machine.apply("create queue", CreateQueue{"q", {.rewind = 3'600, .fair = true}});
+         // Each group has a stretch of the queue, so every chunk has early and late deletions.
+         for (std::size_t sent = 0; sent < count; sent += 16) {
+             const auto group = std::to_string(sent / 10'000);
+             Send batch{"q", 0, {}, std::vector<std::string_view>(16, "body")};
+             batch.properties.group = group;
+             machine.apply("send", batch);
+         }
+         machine.now += 2h;
+         for (int round = 0; round < 1'200; ++round, machine.now += 1s) {
+             machine.settle();
+             consume(machine, count / 1'200);
+         }
      },
      0s},
     {"after a purge",
@@ -254,6 +311,15 @@ const Opening openings[] = {
      [](Machine& machine) {
          machine.apply("rewind", RewindQueue{"q", machine.now - 12h});
      }},
+    {"restored",
+     [](Machine& machine) {
+         machine.apply("restore", RestoreMessages{"q", machine.now - 10min});
+     }},
+    {"restored by half",
+     [](Machine& machine) {
+         machine.apply("restore", RestoreMessages{"q", machine.middle_of_history});
+     }},
+    {"history ended", [](Machine& machine) { machine.apply("end history", EndAddedHistory{}); }},
     {"purged", [](Machine& machine) { machine.apply("purge", ClearQueue{"q"}); }},
     {"deleted", [](Machine& machine) { machine.apply("delete queue", DeleteQueue{"q"}); }},
 };
@@ -265,6 +331,8 @@ void try_questions(Machine& machine) {
     for (const auto phase : {Phase::ready, Phase::in_flight, Phase::delayed, Phase::deleted})
         machine.ask("peek", Peek{"q", phase, 0, 100});
     machine.ask("look at a rewind", PeekRewind{"q", machine.now - 1h});
+    machine.ask("look at a restore", PeekRestore{"q", machine.middle_of_history});
+    machine.ask("look at a restore", PeekRestore{"q", machine.now - 10min});
     machine.ask("look at a rewind to a message", PeekRewind{"q", MessageId{(1ULL << 53) | 31'000}});
 }
 
@@ -298,21 +366,30 @@ void run(const std::filesystem::path& directory, const Situation& situation, std
     std::filesystem::remove_all(directory);
     std::filesystem::create_directories(directory);
     const auto prepared = directory / "prepared.db";
-    Stamp now;
+    Stamp now, middle_of_history;
     {
         Machine machine(prepared);
+        const auto before = megabytes_in_use();
         situation.prepare(machine, messages);
         machine.flush();
         print(situation.name, "while it comes", machine.take_slowest());
+        std::printf("%-38s %-18s %8.2f MB\n", situation.name, "in memory, at work",
+                    megabytes_in_use() - before);
         now = machine.now + situation.passes;
+        middle_of_history = machine.middle_of_history;
     }
     for (const auto& opening : openings) {
         const auto copy = directory / "copy.db";
         std::filesystem::copy_file(prepared, copy,
                                    std::filesystem::copy_options::overwrite_existing);
         Machine machine(copy);
+        const auto empty = megabytes_in_use();
         machine.reload();
+        if (&opening == openings)
+            std::printf("%-38s %-18s %8.2f MB\n", situation.name, "in memory",
+                        megabytes_in_use() - empty);
         machine.now = now;
+        machine.middle_of_history = middle_of_history;
         machine.take_slowest();
         opening.run(machine);
         try_everything(machine);

@@ -40,7 +40,7 @@ inline auto logged(SubscriptionChanges& v) {
     return std::tie(v.parallel, v.max_messages, v.max_bytes, v.max_receives, v.dead_letters,
                     v.final_4xx, v.headers, v.basic_auth, v.content_type, v.confirmation, v.links,
                     v.redrive_policy, v.redrive_queue, v.sns_rules, v.kept, v.retention, v.rate,
-                    v.pause, v.retry_delays, v.burst, v.accepted);
+                    v.pause, v.retry_delays, v.burst, v.accepted, v.rewind);
 }
 inline auto logged(Quotas& v) {
     return std::tie(v.queues, v.topics, v.keys, v.stored_bytes, v.messages_per_second,
@@ -178,5 +178,7 @@ inline auto logged(ChangeTicket& v) {
 inline auto logged(EditMessage& v) {
     return std::tie(v.queue, v.message, v.bodies, v.replaced, v.block);
 }
+inline auto logged(RestoreMessages& v) { return std::tie(v.queue, v.since); }
+inline auto logged(EndAddedHistory&) { return std::tie(); }
 
 }  // namespace cmq::broker::test

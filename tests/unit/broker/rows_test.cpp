@@ -48,19 +48,20 @@ struct ListedFields {
 
 STORED(OfQueue, "queue/queue.h",
        "tally chunk_bytes chunks held groups handles totals role woken clearing_bytes is_foreign "
-       "keeps_expired "
+       "keeps_expired added "
        "arrivals departures ready_from first_recorded_lease flow published",
        &Queue::space, &Queue::name, &Queue::attributes, &Queue::created, &Queue::modified,
        &Queue::ended, &Queue::in_order, &Queue::limit_needs_repair, &Queue::ledger, &Queue::young,
        &Queue::next, &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors,
        &Queue::floor_born, &Queue::complete_since, &Queue::rewinds, &Queue::swept, &Queue::due,
        &Queue::throttle, &Queue::failed_attempts, &Queue::last_failure, &Queue::failures_from,
-       &Queue::jobs);
+       &Queue::jobs, &Queue::lost_until, &Queue::restore);
 STORED(OfRewinds, "queue/rewind.h", "", &Rewinds::epoch_, &Rewinds::pairs_);
-STORED(OfChunk, "queue/chunk.h", "", &Chunk::tally, &Chunk::born, &Chunk::bytes, &Chunk::present_);
-STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::epoch, &Block::done, &Block::gone,
-       &Block::extents, &Block::members, &Block::sizes, &Block::receives_, &Block::admissions_,
-       &Block::results);
+STORED(OfChunk, "queue/chunk.h", "", &Chunk::tally, &Chunk::born, &Chunk::bytes, &Chunk::present_,
+       &Chunk::deletions, &Chunk::added, &Chunk::added_blocks);
+STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::deleted_at_, &Block::dated,
+       &Block::added, &Block::epoch, &Block::done, &Block::gone, &Block::extents, &Block::members,
+       &Block::sizes, &Block::receives_, &Block::admissions_, &Block::results);
 STORED(OfMembers, "queue/members.h", "", &Members::runs_);
 STORED(OfHeld, "queue/held.h", "linked_ holder has_failed", &Held::phase, &Held::lease,
        &Held::until, &Held::eligible, &Held::receives, &Held::earlier, &Held::first_received,
@@ -188,6 +189,29 @@ Members made_valid(Members random) {
     return members;
 }
 
+/// Only done messages have a second of deletion or are added history.
+void make_deletions_valid(Block& block) {
+    const auto seconds = std::exchange(block.*std::get<1>(members_of(OfBlock{})), {});
+    const auto dated = std::exchange(block.dated, 0) & block.done;
+    for (auto bits = seconds.empty() ? 0 : dated; bits != 0; bits &= bits - 1)
+        block.set_deleted_at(block.first_of(bits), seconds[ones(bits) / 3 % seconds.size()]);
+    block.added &= block.done;
+}
+
+/// Added history needs deletions, and lies in blocks that exist.
+void make_deletions_valid(Chunk& chunk) {
+    const auto entries = std::exchange(chunk.added_blocks, {});
+    if (chunk.deletions == DeletionSpan{}) {
+        chunk.added = {};
+        return;
+    }
+    for (const auto& [place, oldest] : entries) {
+        const auto number = chunk.first_block() + place % chunk_blocks;
+        chunk.set(number);
+        chunk.set_oldest_added(number, oldest);
+    }
+}
+
 constexpr auto unconstrained = [](const auto&) {};
 
 using Names = std::set<std::string>;
@@ -261,6 +285,12 @@ TEST_SUITE("unit/broker") {
         check_row<OfQueue>(
             [](Queue& queue) {
                 queue.due.attend = queue.due.listed = never;
+                if (!queue.ledger) queue.floors.undated = Floors{}.undated;
+                if (!queue.dates_deletions()) {
+                    queue.floors.deletion = queue.lost_until = 0;
+                    queue.swept.has_lapsed = false;
+                    queue.restore.reset();
+                }
                 if (!queue.ledger) queue.throttle = {};
                 if (!queue.ledger) queue.jobs = {};
                 if (!queue.ledger) queue.failed_attempts = 0;
@@ -274,6 +304,7 @@ TEST_SUITE("unit/broker") {
             [](Chunk& chunk) {
                 chunk.tally.leased = chunk.tally.delayed = chunk.tally.returned = 0;
                 chunk.tally.retrying = 0;  // like those three, loading counts it anew
+                make_deletions_valid(chunk);
             },
             some_key);
         check_row<OfBlock>(
@@ -285,6 +316,7 @@ TEST_SUITE("unit/broker") {
                 for (auto& [offset, origin] : block.*std::get<0>(members_of(OfBlock{})))
                     if (!origin) origin = std::make_shared<const Origin>();
                 block.members = made_valid(block.members);
+                make_deletions_valid(block);
             },
             some_key);
         check_row<OfHeld>(

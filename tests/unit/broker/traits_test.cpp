@@ -110,6 +110,7 @@ TEST_SUITE("unit/broker") {
         CHECK(since(16) ==
               places_of<ReleaseSelected, DeleteResults, RetireShard, DropShard, NoteUsage>());
         CHECK(since(17) == places_of<ChangeTicket, EditMessage>());
+        CHECK(since(20) == places_of<RestoreMessages, EndAddedHistory>());
     }
 
     TEST_CASE("traits: a later field raises the version of its command") {
@@ -182,7 +183,7 @@ TEST_SUITE("unit/broker") {
               places_of<FoundCluster, Tick, AddNode, SetNode, DropNode, RaiseFormat, SetTime,
                         Settle, RunSchedule, SkipNumbers, RepairQueryLimits, ChangeLayout,
                         AdoptDirectory, BeginSplit, DecideSplit, BecomeShard, TrimShard, BeginEpoch,
-                        EndRecovery, ConfirmOutbox, DropShard, NoteUsage>());
+                        EndRecovery, ConfirmOutbox, DropShard, NoteUsage, EndAddedHistory>());
     }
 
     TEST_CASE("traits: messages are charged to their queue or topic, and making room is free") {

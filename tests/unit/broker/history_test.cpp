@@ -1,0 +1,336 @@
+// The rewind period counts from the deletion: RestoreMessages, its preview, and the added history.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/repair/audit.h"
+#include "broker/repair/mend.h"
+#include "broker/rows/row_map.h"
+#include "broker_in_memory.h"
+
+namespace cmq::broker::test {
+namespace {
+
+using Numbers = std::vector<std::uint64_t>;
+
+constexpr std::int64_t period = 600;
+
+struct WithHistory : Broker {
+    explicit WithHistory(AttributeChanges attributes = {}, FormatVersion format = format_20) {
+        REQUIRE(apply(RaiseFormat{format, {}}));
+        attributes.rewind = period;
+        REQUIRE(create(std::move(attributes)));
+    }
+
+    void pass(std::chrono::milliseconds time) {
+        now += time;
+        settle();
+    }
+    void fill(std::size_t count, std::string_view group = {}) {
+        for (std::size_t sent = 0; sent < count; sent += 16) {
+            const auto some = std::min<std::size_t>(16, count - sent);
+            Send send{"q", 0, {}, std::vector<std::string_view>(some, "body")};
+            send.properties.group = group;
+            REQUIRE(apply(send));
+        }
+    }
+    /// Receives and deletes up to `count` messages. Returns their numbers, sorted.
+    Numbers drain(std::size_t count = SIZE_MAX) {
+        Numbers all;
+        while (all.size() < count) {
+            const auto taken =
+                take(static_cast<std::uint32_t>(std::min<std::size_t>(16, count - all.size())));
+            if (taken.empty()) break;
+            Numbers handles;
+            for (const auto& one : taken) handles.push_back(one.handle.value);
+            REQUIRE(remove(handles));
+            for (const auto number : ids(taken)) all.push_back(number);
+        }
+        std::ranges::sort(all);
+        return all;
+    }
+    Outcome restore(Stamp since) { return apply(RestoreMessages{"q", since}); }
+    RewindPeeked preview(Stamp since) {
+        RewindPeeked all{.next = 0};
+        while (all.next) {
+            const auto answer = state->ask(Query{space, PeekRestore{"q", since, *all.next}}, now);
+            REQUIRE(answer);
+            const auto& page = std::get<RewindPeeked>(*answer);
+            all = {page.to, all.count + page.count,
+                   std::max(all.complete_since, page.complete_since), page.next};
+        }
+        return all;
+    }
+    std::uint64_t charged_bytes() {
+        settle();
+        const auto all = state->overview(0, now).namespaces;
+        const auto found = std::ranges::find(all, space, &NamespaceView::number);
+        REQUIRE(found != all.end());
+        return found->usage.stored_bytes;
+    }
+    void restart() {
+        flush();
+        const auto hash = state->hash();
+        REQUIRE(reload());
+        CHECK(state->hash() == hash);
+        const auto found = audit(7, rows, options, [](LogIndex) { return true; });
+        CHECK_MESSAGE(found, found.error().message);
+    }
+};
+
+/// Has the subscription "t.s", which consumers read.
+struct WithSubscription : WithHistory {
+    explicit WithSubscription(SubscriptionChanges attributes) {
+        REQUIRE(apply(
+            CreateTopic{"t", {.max_message_bytes = max_message_bytes.most}, FilterType::tags}));
+        REQUIRE(apply(Subscribe{.topic = "t", .name = "s", .attributes = attributes}));
+    }
+    Outcome on_backlog(Action action) {
+        const auto own = std::exchange(space, space_of(space, Kind::subscription));
+        auto outcome = apply(std::move(action));
+        space = own;
+        return outcome;
+    }
+    void publish(std::size_t bytes) {
+        const std::string body(bytes, 'x');
+        REQUIRE(apply(Publish{"t", {}, {}, {body}}));
+    }
+    std::uint64_t lease() {
+        const auto taken = on_backlog(Receive{"t.s", 1});
+        REQUIRE(taken);
+        return std::get<Received>(*taken).deliveries.at(0).handle.value;
+    }
+    void consume_one() { REQUIRE(on_backlog(DeleteMessages{"t.s", {lease()}})); }
+    QueueView backlog() {
+        return std::get<SubscriptionView>(*state->ask(Query{space, GetSubscription{"t", "s"}}, now))
+            .queue;
+    }
+};
+
+}  // namespace
+
+TEST_SUITE("unit/broker") {
+    TEST_CASE("history: an old backlog can be restored for a period after it was drained") {
+        WithHistory broker;
+        broker.fill(200);
+        broker.pass(2h);
+        const auto drained_at = broker.now;
+        const auto drained = broker.drain();
+        broker.pass(std::chrono::seconds(period));
+        broker.restart();
+        CHECK(broker.view().rewindable == 200);
+        SUBCASE("until its end") {
+            CHECK(broker.preview(drained_at).count == 200);
+            CHECK(broker.preview(drained_at).complete_since == drained_at);
+            CHECK(broker.preview(drained_at + 1s).count == 0);
+            CHECK(refused(broker.restore(drained_at - 1s)) == Reason::rewind_time);
+            REQUIRE(broker.rewind(drained_at));  // selects by the time of the send
+            CHECK(broker.view().ready == 0);
+            REQUIRE(broker.restore(drained_at));
+            CHECK(broker.drain() == drained);
+        }
+        SUBCASE("and no longer, even if the period is raised before the sweep") {
+            broker.now += 1s;
+            CHECK(broker.view().rewindable == 0);
+            REQUIRE(broker.set({.rewind = 2 * period}));
+            CHECK(broker.preview(drained_at).count == 0);
+            CHECK(broker.preview(drained_at).complete_since > drained_at);
+            REQUIRE(broker.restore(PeekRewind::oldest));
+            CHECK(broker.view().ready == 0);
+        }
+        broker.restart();
+    }
+
+    TEST_CASE("history: a message that was deleted earlier stays deleted behind a restored one") {
+        WithHistory broker;
+        broker.fill(3);
+        const auto first = broker.take(1);
+        CHECK(broker.drain() == Numbers{2, 3});
+        broker.pass(1s);
+        REQUIRE(broker.remove({first.at(0).handle.value}));
+        CHECK(broker.preview(broker.now).count == 1);
+        REQUIRE(broker.restore(broker.now));
+        CHECK(broker.drain() == Numbers{1});
+        CHECK(broker.view().rewindable == 3);
+    }
+
+    TEST_CASE("history: it ends on time and frees the log although an older message waits") {
+        WithHistory broker;
+        REQUIRE(broker.send("later", 3'600));
+        broker.index += 100;
+        broker.fill(640);
+        const LogIndex entry{broker.index};
+        broker.pass(20min);
+        broker.drain();
+        broker.pass(std::chrono::seconds(period));
+        CHECK(broker.state->live(entry));
+        broker.pass(2s);
+        CHECK(!broker.state->live(entry));
+        broker.restart();
+        CHECK(broker.rows.count(Table::block) == 2);  // the waiting message's, and the open one
+        CHECK(broker.view().delayed == 1);
+    }
+
+    TEST_CASE("history: a large restore takes steps, survives restarts and spares later deletes") {
+        WithHistory broker({.visibility_timeout = 3'600, .fair = true});
+        broker.fill(20'000, "a");
+        broker.fill(20'000, "b");
+        broker.pass(1h);
+        broker.drain(20'000);
+        broker.pass(1s);
+        const auto since = broker.now;
+        const auto expected = broker.drain(19'999);
+        const auto last = broker.take(1);
+        CHECK(broker.preview(since).count == expected.size());
+        REQUIRE(broker.restore(since));
+        CHECK(broker.view().is_restoring);
+        CHECK(refused(broker.restore(since)) == Reason::too_many_rewinds);
+        REQUIRE(broker.remove({last.at(0).handle.value}));
+        broker.restart();
+        for (int ticks = 0; broker.view().is_restoring; ++ticks) {
+            REQUIRE(ticks < 100);
+            CHECK(broker.take().empty());
+            const auto before = broker.view().ready;
+            REQUIRE(broker.apply(Tick{}));
+            CHECK(broker.view().ready - before <= due_at_once_max);
+        }
+        broker.settle();
+        broker.restart();
+        CHECK(broker.drain() == expected);
+    }
+
+    TEST_CASE("history: only what the time of the send would keep counts for the quota") {
+        WithHistory broker;
+        broker.fill(10);
+        const auto bytes = broker.charged_bytes();
+        REQUIRE(bytes > 0);
+        broker.pass(5min);
+        const auto drained_at = broker.now;
+        broker.drain();
+        CHECK(broker.charged_bytes() == bytes);
+        CHECK(broker.state->counts().added_history == 0);
+        broker.pass(5min);
+        broker.restart();
+        CHECK(broker.charged_bytes() == 0);
+        CHECK(broker.state->counts().added_history == 10);
+        REQUIRE(broker.restore(drained_at));
+        CHECK(broker.charged_bytes() == bytes);
+        CHECK(broker.state->counts().added_history == 0);
+    }
+
+    TEST_CASE("history: a full disk ends the added history, and the preview says so") {
+        WithHistory broker;
+        broker.fill(100);
+        broker.pass(1h);
+        broker.fill(5);
+        const auto drained_at = broker.now;
+        broker.drain(104);
+        REQUIRE(broker.apply(EndAddedHistory{}));
+        broker.restart();
+        CHECK(broker.state->counts().added_history == 0);
+        CHECK(broker.preview(drained_at).count == 4);
+        CHECK(broker.preview(drained_at).complete_since == drained_at + 1s);
+        REQUIRE(broker.restore(drained_at));
+        CHECK(broker.drain() == Numbers{101, 102, 103, 104, 105});
+    }
+
+    TEST_CASE("history: the preview tells of deleted messages that the retention has ended") {
+        WithHistory broker({.retention = 3'600});
+        broker.fill(1);
+        broker.pass(59min);
+        const auto drained_at = broker.now;
+        broker.drain();
+        broker.now += 2min;
+        CHECK(broker.preview(drained_at).count == 0);
+        CHECK(broker.preview(drained_at).complete_since == drained_at + 1s);
+        broker.settle();
+        CHECK(broker.preview(drained_at).complete_since == drained_at + 1s);
+    }
+
+    TEST_CASE("history: messages deleted before the upgrade count as deleted when they were sent") {
+        WithHistory broker({}, format_19);
+        broker.fill(2);
+        broker.pass(1h);
+        const auto sent_at = broker.now;
+        broker.fill(1);
+        broker.pass(1min);
+        const auto held = broker.take(1);
+        broker.drain();
+        CHECK(refused(broker.restore(sent_at)) == Reason::format_too_old);
+        broker.restart();
+        REQUIRE(broker.apply(RaiseFormat{format_20, {}}));
+        REQUIRE(broker.remove({held.at(0).handle.value}));
+        broker.restart();
+        CHECK(broker.preview(sent_at + 1s).count == 1);
+        REQUIRE(broker.restore(sent_at));
+        CHECK(broker.drain() == Numbers{1, 3});
+    }
+
+    TEST_CASE("history: a repair rebuilds what a lost chunk knew of the deletions") {
+        WithHistory broker;
+        broker.fill(200);
+        broker.pass(1h);
+        const auto drained = broker.drain();
+        broker.flush();
+        RowMap damaged;
+        for (const auto table : {Table::state, Table::queue, Table::block, Table::stripe})
+            damaged.write(broker.rows.scan(table));
+        const Key chunk{broker.id().value, 1};
+        damaged.put(Row{Table::queue, chunk, {}});
+        Evidence evidence;
+        evidence.has_body = [](LogIndex) { return true; };
+        evidence.knows_block = [](Key) { return true; };
+        REQUIRE(mend(7, damaged, evidence, broker.options));
+        CHECK(damaged.read(Table::queue, chunk) == broker.rows.read(Table::queue, chunk));
+    }
+
+    TEST_CASE("history: that of a subscription counts for no limit of its backlog") {
+        constexpr auto third = static_cast<std::size_t>(backlog_bytes.least / 3) - 100;
+        WithSubscription broker({.max_bytes = backlog_bytes.least, .rewind = period});
+        broker.publish(third);
+        broker.lease();  // The oldest message waits all the time.
+        for (int round = 0; round < 5; ++round) {
+            broker.publish(third);
+            broker.consume_one();
+        }
+        broker.restart();
+        CHECK(broker.backlog().in_flight == 1);
+        CHECK(broker.backlog().rewindable == 5);
+        CHECK(broker.charged_bytes() < 2 * third);
+        SUBCASE("and can be restored") {
+            REQUIRE(broker.on_backlog(RestoreMessages{"t.s", broker.now}));
+            CHECK(broker.backlog().ready == 5);
+        }
+        SUBCASE("and ends after the period") {
+            broker.pass(std::chrono::seconds(period + 2));
+            CHECK(broker.state->counts().rewindable == 0);
+        }
+        SUBCASE("and ends when the subscription is pushed") {
+            const Endpoint hook{Protocol::http, "http://example.com/", {}};
+            REQUIRE(broker.apply(SetSubscription{.topic = "t", .name = "s", .to = hook}));
+            broker.pass(2s);
+            CHECK(broker.state->counts().rewindable == 0);
+            CHECK(refused(broker.on_backlog(RestoreMessages{"t.s", broker.now})) ==
+                  Reason::cannot_rewind);
+        }
+        broker.restart();
+    }
+
+    TEST_CASE("history: temporary and pushed subscriptions keep none") {
+        WithSubscription broker({});
+        const SubscriptionChanges keeps{.rewind = period};
+        CHECK(refused(broker.apply(
+                  Subscribe{.topic = "t", .name = "brief", .lifetime = 60, .attributes = keeps})) ==
+              Reason::out_of_range);
+        CHECK(refused(broker.apply(Subscribe{.topic = "t",
+                                             .name = "fed",
+                                             .to = {Protocol::queue, "q", {}},
+                                             .attributes = keeps})) == Reason::out_of_range);
+    }
+}
+
+}  // namespace cmq::broker::test
