@@ -122,7 +122,7 @@ struct Taking : Command {
         if (has_nuls && (form.format == Format::json || form.format == Format::ndjson))
             return fail(Code::invalid,
                         "--null separates bodies, and JSON needs no separator: leave out --null");
-        rules.together = kept_together(context);
+        rules.together = kept_together();
         warn_of_braces(context);
         reserve_open_files(parallel, rules, context.err);
         auto options = CMQ_TRY(consumer_options(context));
@@ -166,16 +166,12 @@ private:
                 queue + " --to " + *to + context.namespace_option());
     }
 
-    /// Programs keep the terminal, unless they are run in the manner of GNU parallel.
-    Together kept_together(const Context& context) const {
+    Together kept_together() const {
         if (together)
             return together == "lines"  ? Together::lines
                    : together == "jobs" ? Together::jobs
                                         : Together::none;
-        const bool is_watched = context.reader_of_out() == Reader::terminal &&
-                                context.progress() == Progress::Where::terminal;
-        return is_watched && rules.body_as_argument && parallel > 1 ? Together::lines
-                                                                    : Together::none;
+        return parallel > 1 ? Together::lines : Together::none;
     }
 
     void warn_of_braces(const Context& context) const {
@@ -330,8 +326,8 @@ struct Receive final : Taking {
             "of being printed.");
         arguments
             .option("--keep-together", together,
-                    "print whole lines, or each job's whole output at its end (default: lines for "
-                    "--arg with --parallel on a terminal, else none)")
+                    "print whole lines, or each job's whole output at its end (default: lines with "
+                    "--parallel above 1, else none)")
             .one_of({"lines", "jobs", "none"});
         arguments.option("--log", rules.log, "append a JSON line for each run to this file")
             .placeholder("FILE")
