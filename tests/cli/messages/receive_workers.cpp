@@ -638,17 +638,13 @@ TEST_SUITE("cli") {
         }
     }
 
-    TEST_CASE("an output pipe that a job leaves open gets a warning, and is no failure") {
-        const auto [worked, sent] = run_for_result("open", {},
-                                                   "echo early; (retry '[ $($0 queue show open -o "
-                                                   "template={in_flight}) = 0 ]'; echo late) &",
-                                                   "ndjson");
-        check_said(worked, "later output is not stored");
-        CHECK(worked.out == "late\n");
-        check_said(sent, "job 1 (job) left its output pipe open");
+    TEST_CASE("a result has what a background process prints long after the program's exit") {
+        const auto [worked, sent] =
+            run_for_result("open", {}, "echo early; (sleep 2; echo late) &", "ndjson");
+        CHECK(worked.out.empty());
         const auto result = nlohmann::json::parse(sent.out);
-        CHECK(result["output"] == "early\n");
-        CHECK(result["output_open"] == true);
+        CHECK(result["output"] == "early\nlate\n");
+        CHECK(result["output_open"] == false);
     }
 
     TEST_CASE("the worker prints the output of a job that deleted its message, and both warn") {
@@ -724,7 +720,7 @@ TEST_SUITE("cli") {
                                  const std::string& b) { return text == a + b || text == b + a; };
         const auto lines = printed("lines", "");
         CHECK(are_both(lines.out, "aa\n", "bb\n"));
-        CHECK(are_both(lines.err, "aa\n", "bb\n"));
+        CHECK(are_both(lines.err, "aa", "bb"));
         const auto jobs = printed("jobs", "seq 400000");  // more than stays in memory
         const auto numbers = numbered_lines(400'000);
         const bool is_whole = are_both(jobs.out, numbers + "aa\n", numbers + "bb\n");

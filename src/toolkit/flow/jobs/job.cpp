@@ -78,11 +78,17 @@ private:
         return options_.rules.output_to.empty() &&
                (message.output_bytes_max == 0 || (message.is_redriven && !is_output_closed_));
     }
+    /// Returns whether the standard output of a run with this end becomes a message or a result.
+    bool is_stored(const client::Message& message, const ChildEnd& end) const {
+        if (function_ != nullptr) return false;
+        return message.output_bytes_max > 0 || (end.is_good() && !options_.rules.output_to.empty());
+    }
     OutputReader output_reader(const client::Message& message);
     Status run(ChildOptions child, std::span<const client::Message> messages);
-    Result<std::optional<JobFailure>> execute(const ChildOptions& child);
-    Result<std::optional<JobFailure>> invoke(ChildOptions child);
-    std::optional<JobFailure> await(Child& child);
+    Result<std::optional<JobFailure>> execute(const ChildOptions& child,
+                                              const client::Message& message);
+    Result<std::optional<JobFailure>> invoke(ChildOptions child, const client::Message& message);
+    std::optional<JobFailure> await(Child& child, const client::Message& message);
     JobFailure failure_of(const ChildEnd& end) const;
     JobFailure stop(Child& child) const;
 
@@ -127,10 +133,6 @@ Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
         return not_run(is_argument ? "the body is too long for an argument"
                                    : "the attributes are too long for the environment");
     CMQ_TRY(ran);
-    if (run_.report.is_open && !is_printed(message))
-        environment_.progress.say(
-            "warning: job " + job_name(message) +
-            " left a process behind that has its standard output open; later output is not stored");
     return std::move(run_);
 }
 
@@ -206,7 +208,8 @@ Status JobRunner::run(ChildOptions child, std::span<const client::Message> messa
     child.adopts_orphans = options_.rules.timeout.has_value();
     const bool shares_output = !child.on_output, shares_errors = !child.on_errors;
     const auto begun = environment_.scheduler.steady();
-    const auto ended = function_ != nullptr ? invoke(std::move(child)) : execute(child);
+    const auto ended = function_ != nullptr ? invoke(std::move(child), messages.front())
+                                            : execute(child, messages.front());
     run_.report.duration =
         std::chrono::round<std::chrono::milliseconds>(environment_.scheduler.steady() - begun);
     if (output_.has_rest() || errors_.has_rest())
@@ -240,14 +243,16 @@ Status JobRunner::run(ChildOptions child, std::span<const client::Message> messa
     return {};
 }
 
-Result<std::optional<JobFailure>> JobRunner::execute(const ChildOptions& child) {
+Result<std::optional<JobFailure>> JobRunner::execute(const ChildOptions& child,
+                                                     const client::Message& message) {
     const auto running = CMQ_TRY(options_.start(child));
-    return await(*running);
+    return await(*running, message);
 }
 
-Result<std::optional<JobFailure>> JobRunner::invoke(ChildOptions child) {
+Result<std::optional<JobFailure>> JobRunner::invoke(ChildOptions child,
+                                                    const client::Message& message) {
     CMQ_TRY(function_->invoke(std::move(child)));
-    if (auto ended = await(*function_); ended || function_->answer()) return ended;
+    if (auto ended = await(*function_, message); ended || function_->answer()) return ended;
     const auto& error = function_->answer().error().message;
     run_.report.status = 1;
     JobFailure failure{error.substr(0, broker::reason_bytes_max),
@@ -258,19 +263,27 @@ Result<std::optional<JobFailure>> JobRunner::invoke(ChildOptions child) {
 }
 
 /// Returns nothing if the program succeeds. A lost lease does not stop it; the delete reports that
-/// later.
-std::optional<JobFailure> JobRunner::await(Child& child) {
+/// later. A standard output that is stored is read to its end, as a shell's $(...) does.
+std::optional<JobFailure> JobRunner::await(Child& child, const client::Message& message) {
     const Clock& clock = environment_.scheduler;
     const auto timeout = options_.rules.timeout;
     const Steady limit = timeout ? clock.steady() + *timeout : Steady::max();
-    while (clock.steady() < limit) {
+    for (bool has_announced = false; clock.steady() < limit;) {
         const auto end =
             child.wait_until(std::min<Steady>(limit, clock.steady() + std::chrono::hours{1}));
         if (!end) continue;
         run_.report.status = end->status();
         run_.report.is_open = end->is_output_open;
-        if (end->is_good()) return {};
-        return failure_of(*end);
+        if (!end->is_output_open || !is_stored(message, *end))
+            return end->is_good() ? std::nullopt : std::optional(failure_of(*end));
+        if (environment_.interrupt.wait_for({}))
+            return JobFailure{"output not ended", "its standard output was still open",
+                              JobFailure::Kind::uncounted};
+        if (!std::exchange(has_announced, true))
+            environment_.progress.say(
+                "job " + job_name(message) +
+                " has exited; waiting for its background processes to close standard output. If "
+                "they print nothing to store, start them with >/dev/null");
     }
     run_.report.status = status_timed_out;
     return stop(child);

@@ -42,6 +42,8 @@ bool is_broken_pipe(int descriptor) {
 void OutputRelay::add(std::string_view bytes) {
     if (status_ && !bytes.empty() && waiting_.size() >= waiting_bytes_max) status_ = spill();
     if (!status_) return;
+    // A newline may be inside a NUL-ended record, and a NUL inside a line, so no cut is safe.
+    if (together_ == Together::lines && bytes.find('\0') != bytes.npos) together_ = Together::jobs;
     std::size_t complete = together_ == Together::none ? bytes.size() : 0;
     if (together_ == Together::lines) complete = bytes.rfind('\n') + 1;  // 0 if there is none
     waiting_ += bytes.substr(0, complete);
@@ -51,8 +53,7 @@ void OutputRelay::add(std::string_view bytes) {
 
 void OutputRelay::finish() {
     if (!status_ || !has_rest()) return;
-    const bool ends_line = together_ == Together::lines || ::isatty(to_) != 0;
-    if (ends_line && !waiting_.ends_with('\n')) waiting_ += '\n';
+    if (::isatty(to_) != 0 && !waiting_.ends_with('\n')) waiting_ += '\n';
     status_ = flush();
 }
 

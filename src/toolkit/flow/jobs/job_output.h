@@ -24,7 +24,8 @@ using WriteOutput = std::function<decltype(write_fully)>;
 bool is_broken_pipe(int descriptor);
 
 /// Copies a job's standard output or error to a descriptor: at once, line by line, or when the job
-/// ends. Buffered output of more than 1 MiB goes to a temporary file.
+/// ends. Once the job prints a NUL byte, its lines also wait for its end. Buffered output of more
+/// than 1 MiB goes to a temporary file. Only on a terminal does an unfinished line get a newline.
 class OutputRelay {
 public:
     /// `progress` and `write` must outlive the relay.

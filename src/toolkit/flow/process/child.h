@@ -50,6 +50,7 @@ public:
 
     virtual ~Child() = default;
     /// Waits for the program's end, passing on its output. Returns nothing if it outlasts `until`.
+    /// After that end, each call reads the pipes that descendants still hold for up to a second.
     virtual std::optional<ChildEnd> wait_until(Steady until) = 0;
     /// Sends a signal to the program and its descendants. From then on `wait_until` waits for all
     /// of them.
