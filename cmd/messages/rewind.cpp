@@ -1,4 +1,7 @@
 // `cmq rewind` brings deleted messages back.
+#include <thread>
+
+#include "api/attributes.h"
 #include "api/errors.h"
 #include "base/clock.h"
 #include "base/text.h"
@@ -26,20 +29,22 @@ Record rewind_record(const std::string& queue, const client::RewindPeeked& peeke
 }
 
 struct Rewind final : Command {
-    Rewind() : Command("rewind", "Restore deleted messages that were sent since a time") {}
+    Rewind() : Command("rewind", "Restore the messages that were deleted since a time") {}
     std::string queue;
     std::string to;
     bool is_dry = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Deleted messages that were sent at or after the given time become ready again, oldest "
-            "first. A message id stands for the time at which that message was sent. A queue keeps "
-            "a deleted message for its --rewind period, which counts from the send. A message that "
-            "waited longer than that cannot be restored once it is deleted. If the queue "
-            "has not kept everything since the given time, as after --rewind was raised, the "
-            "command warns and restores what is left.");
-        arguments.queue(queue);
+            "Messages that were deleted at or after the given time, to the second, become ready "
+            "again at their original positions, however old they are. A queue or subscription "
+            "keeps a message for its --rewind period after the deletion, unless the retention "
+            "ends first. If it has not kept everything since the given time, as after --rewind "
+            "was raised, the command warns and restores what is left.");
+        arguments.about(
+            "A message id selects by the send instead: it restores the deleted messages that were "
+            "sent at or after the time of that message, which must be within the rewind period.");
+        arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         arguments
             .option("--to", to,
                     "time to rewind to: a duration such as 10m (ago), a local time (today, "
@@ -54,7 +59,7 @@ struct Rewind final : Command {
         arguments.example("cmq rewind orders --to 10m --dry-run",
                           "count the messages that a rewind would restore");
         arguments.example("cmq rewind orders --to 10m",
-                          "replay the messages sent in the last ten minutes");
+                          "replay the messages that were consumed in the last ten minutes");
         arguments.example("cmq rewind orders --to oldest",
                           "replay all messages that the queue has kept");
     }
@@ -64,98 +69,107 @@ struct Rewind final : Command {
         if (const auto id = amazon::parse_message_id(to); id && id->value >= message_id_min)
             to = id->digits();
         const auto ago = config::parse_time_ago(to);
-        std::variant<Stamp, std::string> target = to;
         if (!ago && to != "oldest" && !is_message_id(to))
-            target = CMQ_TRY(
+            since_ = CMQ_TRY(
                 config::parse_time("--to", to, context.err,
                                    ", a time ago (10m), Unix seconds, a message id or oldest"));
         auto client = CMQ_TRY(context.connect());
         settings_ = CMQ_TRY(explain(client, "rewind", queue, client.queue(queue))).attributes;
-        if (ago) target = client.broker_time() - *ago;
-        const auto done = to == "oldest" ? restore_all(client)
-                                         : restore(client, client.peek_rewind(queue, target));
-        if (const auto* time = std::get_if<Stamp>(&target);
-            !done && api::is(done.error(), broker::Reason::rewind_time) && time &&
-            *time > client.broker_time()) {
-            auto refused = explained(client, "rewind", queue, done.error());
-            refused.value().message += ". " + to_rfc3339(*time) + " is in the future";
-            return refused;
-        }
+        if (!is_message_id(to) || broker::subscription_in(queue))
+            CMQ_TRY(
+                client.require_format(broker::format_20, "cmq rewind " + queue + " --to " + to));
+        // The start of the rewind period moves on while a request is under way.
+        if (ago && *ago != period()) since_ = client.broker_time() - *ago;
+        const auto done = is_message_id(to) ? restore_sent(client) : restore_deleted(client);
         if (!done) return explain_refusal(client, done.error());
         print(context.out, sentence(*done), rewind_record(queue, *done), form);
         if (done->complete_since > done->to)
             context.err << "cmq: warning: the history of " << in_quotes(queue)
                         << " is complete only since " << to_rfc3339(*done->complete_since)
-                        << ". Earlier messages may be missing: since they were sent, the queue had "
-                           "a shorter rewind period or retention, or was purged or repaired\n";
+                        << ". Earlier messages may be missing, because of a shorter rewind period "
+                           "or retention, a purge, a repair or a nearly full disk\n";
         if (done->count == 0)
-            context.err << "cmq: " << in_quotes(queue)
-                        << " has no deleted messages that were sent since then" << reach(client)
-                        << '\n';
+            context.err << "cmq: " << in_quotes(queue) << " has no messages that were deleted "
+                        << "since then" << reach(client) << '\n';
         return {};
     }
 
 private:
     using Rewound = Result<client::RewindPeeked>;
+    std::optional<Stamp> since_;  // empty for a message id, and for all that is kept
     broker::Attributes settings_;
 
-    Rewound restore(client::Client& client, Rewound peeked) const {
-        if (peeked && !is_dry) CMQ_TRY(client.rewind_queue(queue, peeked->to));
+    std::chrono::seconds period() const { return std::chrono::seconds{settings_.rewind}; }
+
+    Rewound restore_sent(client::Client& client) const {
+        auto peeked = CMQ_TRY(client.peek_rewind(queue, to));
+        if (!is_dry) CMQ_TRY(client.rewind_queue(queue, peeked.to));
         return peeked;
     }
 
-    Stamp estimated_start(const client::Client& client) const {
-        return client.broker_time() - std::chrono::seconds{settings_.rewind};
+    Rewound restore_deleted(client::Client& client) const {
+        if (is_dry) return client.peek_restore(queue, since_);
+        CMQ_TRY(await_restored(client));
+        auto peeked = CMQ_TRY(client.peek_restore(queue, since_));
+        CMQ_TRY(client.restore_messages(queue, since_));
+        CMQ_TRY(await_restored(client));
+        return peeked;
     }
 
-    /// The earliest time moves on while a request is under way, so a retry leaves a margin.
-    Rewound restore_all(client::Client& client) const {
-        using namespace std::chrono_literals;
-        for (auto margin = 0ms;; margin = 2 * margin + 50ms) {
-            auto peeked = client.admin().oldest_rewind(queue);
-            if (margin > 0ms)
-                peeked = client.peek_rewind(
-                    queue, (peeked ? peeked->to : estimated_start(client)) + margin);
-            auto done = restore(client, std::move(peeked));
-            if (done || margin > 5s || !api::is(done.error(), broker::Reason::rewind_time))
-                return done;
-        }
+    /// The broker restores a large history in steps, and takes one such rewind at a time.
+    Status await_restored(client::Client& client) const {
+        constexpr std::chrono::milliseconds interval{50};
+        while (CMQ_TRY(client.queue(queue)).is_restoring) std::this_thread::sleep_for(interval);
+        return {};
+    }
+
+    /// Returns the command that gives the queue or subscription another rewind period.
+    std::string set_command(std::int64_t seconds) const {
+        const bool is_queue = !broker::subscription_in(queue);
+        const auto text = config::format_duration(std::chrono::seconds{seconds});
+        return (is_queue ? "cmq queue set " : "cmq subscription set ") + queue + " --rewind " +
+               text + (seconds > settings_.retention ? " --retention " + text : "");
     }
 
     /// Says how far back the queue can be rewound, and how it keeps more.
-    std::string reach(client::Client& client) const {
-        const auto text_for = [](std::int64_t seconds) {
-            return config::format_duration(std::chrono::seconds{seconds});
-        };
-        const auto oldest = client.admin().oldest_rewind(queue);
-        auto text = "; it keeps them for " + text_for(settings_.rewind) +
-                    " after they were sent, so the earliest possible time is " +
-                    to_rfc3339(oldest ? oldest->to : estimated_start(client)) + " (--to oldest)";
-        if (settings_.rewind == broker::rewind.most) return text + ". No queue keeps them longer";
-        const bool has_room = settings_.rewind < settings_.retention;
-        const auto longer = text_for(
-            std::min(has_room ? settings_.retention : 2 * settings_.rewind, broker::rewind.most));
-        return text + ". To keep more in future: cmq queue set " + queue + " --rewind " + longer +
-               (has_room ? "" : " --retention " + longer);
+    std::string reach(const client::Client& client) const {
+        auto text = "; it keeps a message for " + config::format_duration(period()) +
+                    " after its deletion, so the earliest possible time is " +
+                    to_rfc3339(client.broker_time() - period()) + " (--to oldest)";
+        if (settings_.rewind == broker::rewind.most) return text + ". No queue keeps one longer";
+        return text + ". To keep more in future: " +
+               set_command(std::min(2 * settings_.rewind, broker::rewind.most));
     }
 
     std::string sentence(const client::RewindPeeked& peeked) const {
         const auto time = to_rfc3339(peeked.to);
         if (is_dry)
             return counted(peeked.count, "message") + " would come back to " + queue +
-                   ", sent from " + time + " on";
+                   (is_message_id(to) ? ", sent from " : ", deleted from ") + time + " on";
         return "rewound " + queue + " to " + time + ": " + counted(peeked.count, "message") +
                " came back";
     }
 
     tl::unexpected<Error> explain_refusal(client::Client& client, const Error& error) const {
-        auto explained_error =
+        if (api::is(error, broker::Reason::cannot_rewind) && broker::subscription_in(queue))
+            return fail(error.code, "rewind is off for " + in_quotes(queue) +
+                                        "; if it is read with cmq receive, enable it: " +
+                                        set_command(broker::usual_rewind));
+        auto refused =
             explained(client, "rewind", queue, api::about(error, Error::Subject::queue, queue));
-        if (api::is(error, broker::Reason::rewind_time) ||
-            api::is(error, broker::Reason::message_missing))
-            explained_error.value().message +=
-                ". The queue restores only recent messages" + reach(client);
-        return explained_error;
+        if (!api::is(error, broker::Reason::rewind_time) &&
+            !api::is(error, broker::Reason::message_missing))
+            return refused;
+        auto& message = refused.value().message;
+        if (is_message_id(to)) {
+            message += ". --to ID needs a message that was sent within the last " +
+                       config::format_duration(period()) + "; for older ones, give a time";
+        } else if (since_ > client.broker_time()) {
+            message += ". " + to_rfc3339(*since_) + " is in the future";
+        } else {
+            message += ". The queue restores only recent deletions" + reach(client);
+        }
+        return refused;
     }
 };
 

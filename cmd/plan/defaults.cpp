@@ -54,7 +54,8 @@ Result<client::SubscriptionDetails> new_subscription(client::Client& client,
     usual.retry = "decay";
     usual.content = "json";
     if (subscription.has_amazon_rules) return usual;
-    const auto defaults = CMQ_TRY(with_subscription_defaults(client, {}));
+    auto defaults = CMQ_TRY(with_subscription_defaults(client, {}));
+    if (!subscription.given.to.empty()) defaults.attributes.rewind.reset();
     return changed(std::move(usual), defaults);
 }
 

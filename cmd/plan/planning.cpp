@@ -103,6 +103,8 @@ Status check_subscription(const client::SubscriptionDetails& after,
         return fail(Code::invalid, "dead_letter and max_receives must be given together");
     if (!attributes.dead_letters.empty() && after.to.starts_with("queue:"))
         return fail(Code::invalid, "dead_letter is not for a subscription to queue:NAME");
+    if (attributes.rewind > 0 && !after.to.empty())
+        return fail(Code::invalid, "rewind is for a subscription that is read with cmq receive");
     if (attributes.final_4xx && (after.to.empty() || after.to.starts_with("queue:")))
         return fail(Code::invalid, "final_4xx is for a subscription that pushes to an endpoint");
     constexpr std::string_view to_cluster = "cmq+";

@@ -50,7 +50,7 @@ struct QueueCreate final : Command {
         arguments.about(
             "If the queue already exists with these attributes, nothing changes; if its attributes "
             "differ, the exit status is 7. By default, cmq rewind can restore a deleted message "
-            "until one hour after it was sent; see --rewind.");
+            "for one hour after its deletion; see --rewind.");
         arguments.required("queue", queue,
                            "queue name: up to 80 letters, digits, '-' or '_'; may end in .fifo");
         attributes.describe(arguments);

@@ -85,6 +85,8 @@ def add_cmq_queues():
     cmq("SetQueueAttributes", INSPECT, deadLetterQueueName="@-to", maxReceiveCount=4, dryRun="true", **queue)
     cmq("UnbindDeadLetter", INSPECT, dryRun="true", **queue)
     cmq("PeekRewind", INSPECT, startConsumeTime=RECENTLY, **queue)
+    cmq("RestoreMessages", MANAGE, deletedSinceTime=RECENTLY, **queue)
+    cmq("PeekRestore", INSPECT, deletedSinceTime=RECENTLY, **queue)
     cmq("GetQueueAttributes", INSPECT, **queue)
     cmq("ListConsumers", INSPECT, **queue)
     cmq("namespace:GetQueueAttributes", OPERATOR, queueName="foreign", namespace="rival")

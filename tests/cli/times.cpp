@@ -112,9 +112,9 @@ TEST_SUITE("cli") {
         const Broker own;
         good(own.cmq({"queue", "create", "q"}));
         good(own.cmq({"send", "q", "old"}));
-        good(own.cmq({"clock", "advance", "2h"}));
         good(own.cmq({"receive", "q"}));
-        check_told(own.cmq({"rewind", "q", "--to", "oldest"}), 0, "cmq queue set q --rewind 15d");
+        good(own.cmq({"clock", "advance", "2h"}));
+        check_told(own.cmq({"rewind", "q", "--to", "oldest"}), 0, "cmq queue set q --rewind 2h");
         check_told(own.cmq({"rewind", "q", "--to", "yesterday"}), 2,
                    "the earliest possible time is 2");
         check_told(own.cmq({"rewind", "q", "--to", "tomorrow 12:00"}), 2, "is in the future");

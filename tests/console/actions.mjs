@@ -126,6 +126,18 @@ const queueCases = [
     effect: [peek("tape") + " | xargs", "1 2 3 4"],
   },
   {
+    name: "rewind a subscription",
+    given:
+      "cmq topic create reel; cmq subscribe reel s; seq 2 | cmq publish reel --lines; " +
+      "cmq receive reel.s --count 2",
+    at: "/queues/reel.s",
+    press: "Rewind",
+    fill: { "Rewind to": "oldest" },
+    says: "2 messages would come back",
+    confirm: "Rewind",
+    effect: [peek("reel.s") + " | xargs", "1 2"],
+  },
+  {
     name: "purge",
     at: "/queues/tape",
     press: "Purge",

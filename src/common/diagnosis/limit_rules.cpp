@@ -36,7 +36,12 @@ void check_stored_bytes(Report& report, ShardId shard, const broker::NamespaceVi
                              report.set_quota(view.number, "--max-bytes " + larger)});
     auto queues = report.largest_in(shard);
     std::erase_if(queues, [&view](const auto* queue) { return queue->space != view.number; });
-    check_rewind(report, queues, 1);
+    // Deleted messages count only in a queue, and only within the rewind period of their send.
+    std::uint64_t undeleted = 0;
+    for (const auto* queue : queues)
+        undeleted += queue->bytes - std::min(queue->bytes, queue->rewind_bytes);
+    std::erase_if(queues, [](const auto* queue) { return queue->type == Type::subscription; });
+    if (used > undeleted) check_rewind(report, queues, 1);
 }
 
 void check_delayed(Report& report, const broker::NamespaceView& view, std::uint64_t refused) {
@@ -336,7 +341,8 @@ void check_rewind(Report& report, const std::vector<const QueueFacts*>& queues,
     }
     if (rewindable < std::max(least, stored / 10)) return;
     for (const auto* queue : queues)
-        if (queue->rewind_bytes > 0 && queue->type == Type::queue)
+        if (queue->rewind_bytes > 0 &&
+            (queue->type == Type::queue || queue->type == Type::subscription))
             report.add(*queue, {"rewind-holds-space",
                                 title_of(*queue) + " keeps about " +
                                     rounded_size(queue->rewind_bytes) + " of deleted messages",

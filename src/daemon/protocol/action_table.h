@@ -65,6 +65,7 @@ Decoder start_rotation, finish_rotation, set_scale, plan_shard, match_subscripti
     diagnose, describe_activity, describe_flow;
 Decoder describe_node, get_traffic;
 Decoder cancel_split, remove_shard;
+Decoder restore_messages, peek_restore;
 Decoder list_consumers, get_results, delete_results, read_ticket, list_tickets, change_ticket;
 }  // namespace decoders
 
@@ -141,6 +142,8 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"WatchMessages", in::watch_messages, out::watched},
     {"UnwatchMessages", in::unwatch_messages, out::nothing},
     {"PeekRewind", in::peek_rewind, out::listed},
+    {"RestoreMessages", in::restore_messages, out::nothing},
+    {"PeekRestore", in::peek_restore, out::listed},
     {"DescribeCluster", in::describe_cluster, out::listed},
     {"DescribeNode", in::describe_node, out::node_facts},
     {"GetTraffic", in::get_traffic, out::listed},

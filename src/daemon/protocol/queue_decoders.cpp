@@ -47,6 +47,14 @@ Decoded<Call> list_names(const Fields& fields, broker::Namespace space) {
                    broker::Question{broker::CountQueues{list.search, list.offset, list.limit}});
 }
 
+/// Returns the time from which RestoreMessages and PeekRestore select deletions.
+Decoded<Stamp> deleted_since(const Fields& fields) {
+    if (!CMQ_TRY(truth(fields, "oldest")).value_or(false))
+        return time_of(fields, "deletedSinceTime");
+    if (fields.find("deletedSinceTime")) return refuse(Row::out_of_range, "oldest");
+    return broker::PeekRewind::oldest;
+}
+
 }  // namespace
 
 namespace decoders {
@@ -117,13 +125,14 @@ Decoded<Call> clear_queue(const Fields& fields, broker::Namespace space) {
 }
 
 Decoded<Call> rewind_queue(const Fields& fields, broker::Namespace space) {
-    const auto queue = CMQ_TRY(queue_name(fields));
+    const auto place = CMQ_TRY(place_of(fields, space));
     const auto to = CMQ_TRY(time_of(fields, "startConsumeTime"));
-    return call_of(space, broker::Action{broker::RewindQueue{queue, to}});
+    return call_of(place.space, broker::Action{broker::RewindQueue{place.queue, to}});
 }
 
 Decoded<Call> peek_rewind(const Fields& fields, broker::Namespace space) {
-    broker::PeekRewind question{CMQ_TRY(queue_name(fields)), {}};
+    const auto place = CMQ_TRY(place_of(fields, space));
+    broker::PeekRewind question{place.queue, {}};
     const auto message = CMQ_TRY(message_id_in(fields, "startMessageId"));
     if (CMQ_TRY(truth(fields, "oldest")).value_or(false)) {
         question.to = broker::PeekRewind::oldest;
@@ -132,7 +141,20 @@ Decoded<Call> peek_rewind(const Fields& fields, broker::Namespace space) {
     } else {
         question.to = CMQ_TRY(time_of(fields, "startConsumeTime"));
     }
-    return call_of(space, broker::Question{question});
+    return call_of(place.space, broker::Question{question});
+}
+
+Decoded<Call> restore_messages(const Fields& fields, broker::Namespace space) {
+    const auto place = CMQ_TRY(place_of(fields, space));
+    const auto since = CMQ_TRY(deleted_since(fields));
+    return call_of(place.space, broker::Action{broker::RestoreMessages{place.queue, since}});
+}
+
+Decoded<Call> peek_restore(const Fields& fields, broker::Namespace space) {
+    const auto place = CMQ_TRY(place_of(fields, space));
+    broker::PeekRestore question{place.queue, CMQ_TRY(deleted_since(fields))};
+    question.from = static_cast<std::uint64_t>(CMQ_TRY(fields.number("startSequence")).value_or(0));
+    return call_of(place.space, broker::Question{question});
 }
 
 Decoded<Call> query_queue_route(const Fields& fields, broker::Namespace) {

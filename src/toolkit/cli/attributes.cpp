@@ -346,7 +346,8 @@ void show_queue_defaults(Arguments& arguments) {
 
 void show_subscription_defaults(Arguments& arguments) {
     show_table_defaults(arguments, broker::subscription_table,
-                        broker::SubscriptionAttributes{.retention = broker::new_retention});
+                        broker::SubscriptionAttributes{.retention = broker::new_retention,
+                                                       .rewind = broker::usual_rewind});
     arguments.show_defaults({{"--max-messages", std::string(none)},
                              {"--max-size", std::string(none)},
                              {"--retry", "decay"},
@@ -429,6 +430,7 @@ Pairs settings_of(const client::SubscriptionDetails& subscription) {
         "content", is_pushed || subscription.content == "envelope" ? subscription.content : "json");
     add_numbers(settings, broker::subscription_table, subscription.attributes);
     add_texts_and_booleans(settings, broker::subscription_table, subscription.attributes);
+    if (!to.empty()) std::erase(settings, Pairs::value_type{"rewind", "0s"});  // it cannot be on
     return settings;
 }
 
@@ -496,6 +498,7 @@ client::SubscriptionDetails changed(client::SubscriptionDetails details,
     };
     set(details.to, options.to);
     if (options.removes_target) details.to.clear();
+    if (!details.to.empty()) details.attributes.rewind = 0;
     set(details.tags, options.tags);
     set(details.bindings, options.bindings);
     set(details.retry, options.retry);
@@ -549,6 +552,7 @@ Result<client::SubscribeOptions> with_subscription_defaults(client::Client& clie
     if (CMQ_TRY(client.format()) < broker::format_20) return given;
     if (!attributes.max_messages) attributes.max_messages = broker::no_backlog_limit;
     if (!attributes.max_bytes) attributes.max_bytes = broker::no_backlog_limit;
+    if (!attributes.rewind && given.to.empty()) attributes.rewind = broker::usual_rewind;
     return given;
 }
 
@@ -575,6 +579,7 @@ Status check_format(client::Client& client, const client::SubscribeOptions& opti
         return client.require_format(broker::format_20, "--max-messages none");
     if (options.attributes.max_bytes == broker::no_backlog_limit)
         return client.require_format(broker::format_20, "--max-size none");
+    if (options.attributes.rewind > 0) return client.require_format(broker::format_20, "--rewind");
     return {};
 }
 
@@ -628,8 +633,8 @@ void describe_target(Arguments& arguments, SubscribeOptions& options) {
                        "--content-type"});
     arguments.heading("Retries and dead letters",
                       {"--retry", "--max-receives", "--dead-letter", "--final-4xx"});
-    arguments.heading("Backlog",
-                      {"--retention", "--max-messages", "--max-size", "--yes", "--refuse-loss"});
+    arguments.heading("Backlog", {"--retention", "--rewind", "--max-messages", "--max-size",
+                                  "--yes", "--refuse-loss"});
     auto& to = arguments.option(
         "--to", options.to,
         "delivery target: queue:NAME, https://HOST/PATH (a webhook), function:URL (a serverless "
@@ -687,6 +692,9 @@ Result<client::SubscribeOptions> checked(const SubscribeOptions& options,
     client::SubscribeOptions all = options;
     if (keeps_url) all.to = present;
     all.attributes = options.rows.changes();
+    if (all.attributes.rewind > 0 && !options.to.empty())
+        return fail(Code::invalid,
+                    "--rewind is for a subscription that is read with cmq receive: leave out --to");
     if (options.secret_file) all.secret = CMQ_TRY(config::read_secret(*options.secret_file));
     if (all.secret.starts_with("whsec_") && !is(to_function))
         all.secret = std::string(trimmed(all.secret));

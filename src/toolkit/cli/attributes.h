@@ -224,7 +224,7 @@ std::string note_on_backlog_limits(const std::string& topic, const std::string& 
 Status check_format(client::Client& client, const client::SubscribeOptions& options);
 Status check_format(client::Client& client, const broker::AttributeChanges& changes);
 
-/// The default --rewind of a new queue, in seconds from the send.
+/// The default --rewind of a new queue, in seconds.
 std::int64_t new_rewind(std::int64_t retention);
 /// A shorter retention shortens the rewind time, unless that is given, too.
 broker::AttributeChanges fitted(broker::AttributeChanges changes,

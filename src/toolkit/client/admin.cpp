@@ -108,13 +108,6 @@ Result<broker::OutboxList> Admin::outboxes() {
     return decode_outboxes(CMQ_TRY(session_.call("ListOutboxes", {}, Session::Repeat::elsewhere)));
 }
 
-Result<RewindPeeked> Admin::oldest_rewind(std::string_view queue) {
-    auto parameters = of_queue(queue);
-    add_choice(parameters, "oldest", true);
-    return decode_rewind_peeked(
-        CMQ_TRY(session_.call("PeekRewind", parameters, Session::Repeat::elsewhere)));
-}
-
 Result<broker::ConsumerList> Admin::consumers(std::string_view queue) {
     const auto answer =
         CMQ_TRY(session_.call("ListConsumers", of_queue(queue), Session::Repeat::elsewhere));

@@ -61,8 +61,6 @@ public:
     Result<broker::Activity> activity();  // of all namespaces and shards, at one moment
     Result<broker::FlowList> flow();
 
-    /// Returns the earliest possible rewind.
-    Result<RewindPeeked> oldest_rewind(std::string_view queue);
     Result<broker::ConsumerList> consumers(std::string_view queue);
     /// The latest events of a message, or of a queue or topic since `from`.
     Result<std::vector<TrackEvent>> track(const std::string& id, std::string_view queue, Stamp from,

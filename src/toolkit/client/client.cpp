@@ -62,6 +62,16 @@ auth::Parameters with_selected(std::string_view queue, std::span<const Selected>
     return parameters;
 }
 
+auth::Parameters of_deletions(std::string_view queue, std::optional<Stamp> since) {
+    auto parameters = of_queue(queue);
+    if (since) {
+        parameters.emplace_back("deletedSinceTime", std::to_string(milliseconds_of(*since)));
+    } else {
+        parameters.emplace_back("oldest", "true");
+    }
+    return parameters;
+}
+
 }  // namespace
 
 Client::Client(std::unique_ptr<Session> session) : session_(std::move(session)) {}
@@ -116,16 +126,33 @@ Status Client::rewind_queue(std::string_view queue, Stamp to) {
     return decode_done(answer);
 }
 
-Result<RewindPeeked> Client::peek_rewind(std::string_view queue,
-                                         const std::variant<Stamp, std::string>& to) {
+Result<RewindPeeked> Client::peek_rewind(std::string_view queue, const std::string& id) {
     auto parameters = of_queue(queue);
-    if (const auto* time = std::get_if<Stamp>(&to)) {
-        parameters.emplace_back("startConsumeTime", std::to_string(milliseconds_of(*time)));
-    } else {
-        parameters.emplace_back("startMessageId", std::get<std::string>(to));
-    }
+    parameters.emplace_back("startMessageId", id);
     const auto answer = CMQ_TRY(session_->call("PeekRewind", parameters, Repeat::elsewhere));
     return decode_rewind_peeked(answer);
+}
+
+Status Client::restore_messages(std::string_view queue, std::optional<Stamp> since) {
+    return decode_done(CMQ_TRY(session_->call("RestoreMessages", of_deletions(queue, since))));
+}
+
+Result<RewindPeeked> Client::peek_restore(std::string_view queue, std::optional<Stamp> since) {
+    const auto page_from = [&](std::uint64_t sequence) -> Result<RewindPeeked> {
+        auto parameters = of_deletions(queue, since);
+        parameters.emplace_back("startSequence", std::to_string(sequence));
+        return decode_rewind_peeked(
+            CMQ_TRY(session_->call("PeekRestore", parameters, Repeat::elsewhere)));
+    };
+    auto all = CMQ_TRY(page_from(0));
+    while (all.next) {
+        const auto page = CMQ_TRY(page_from(*all.next));
+        all.to = page.to;  // The earliest possible time moves on.
+        all.count += page.count;
+        all.complete_since = std::max(all.complete_since, page.complete_since);
+        all.next = page.next;
+    }
+    return all;
 }
 
 Result<QueueDetails> Client::queue(std::string_view queue) {

@@ -101,11 +101,17 @@ public:
                      broker::LossCheck check = broker::LossCheck::none);
     Status delete_queue(std::string_view queue);
     Status purge_queue(std::string_view queue);  // every message, rewindable ones too
+    /// Restores the deleted messages that were sent since `to`.
     Status rewind_queue(std::string_view queue, Stamp to);
-    /// What a rewind to this time, or to the time of a message, would bring back. Changes nothing.
-    /// errors  invalid: not within the queue's rewind time; not_found: no such message is kept.
-    Result<RewindPeeked> peek_rewind(std::string_view queue,
-                                     const std::variant<Stamp, std::string>& to);
+    /// Returns what a rewind to the time at which the message `id` was sent would restore.
+    /// errors  invalid: not within the queue's rewind period; not_found: no such message is kept.
+    Result<RewindPeeked> peek_rewind(std::string_view queue, const std::string& id);
+    /// Begins to restore the messages that were deleted since a time, or all that are kept. It is
+    /// over once the queue no longer `is_restoring`. Needs format 20.
+    /// errors  invalid: not within the queue's rewind period, or an earlier call is not over.
+    Status restore_messages(std::string_view queue, std::optional<Stamp> since);
+    /// Returns what `restore_messages` would restore, from all pages.
+    Result<RewindPeeked> peek_restore(std::string_view queue, std::optional<Stamp> since);
     Result<QueueDetails> queue(std::string_view queue);
     enum class Counts { left_out, wanted };
     /// One page: at most 50 queues, or 1000 with counts. `search` is a part of the name; empty:

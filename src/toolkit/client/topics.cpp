@@ -29,6 +29,13 @@ void add_target(auth::Parameters& parameters, const std::string& to) {
     if (!to.empty()) parameters.emplace_back("endpoint", is_named ? to.substr(colon + 1) : to);
 }
 
+/// Below format 20, rewind is off for every subscription, and the setting cannot be named.
+Result<SubscribeOptions> for_format(Session& session, SubscribeOptions options) {
+    if (options.attributes.rewind == 0 && CMQ_TRY(session.format()) < broker::format_20)
+        options.attributes.rewind.reset();
+    return options;
+}
+
 auth::Parameters of_subscription(std::string_view topic, std::string_view name,
                                  const SubscribeOptions& options = {}) {
     auto parameters = of_topic(topic);
@@ -103,7 +110,7 @@ Result<std::vector<QueueName>> Topics::all(std::string_view search) {
 
 Status Topics::subscribe(std::string_view topic, std::string_view name,
                          const SubscribeOptions& options) {
-    auto parameters = of_subscription(topic, name, options);
+    auto parameters = of_subscription(topic, name, CMQ_TRY(for_format(session_, options)));
     add_target(parameters, options.to);
     if (options.lifetime.count() != 0)
         parameters.emplace_back("lifetimeSeconds", std::to_string(options.lifetime.count()));
@@ -113,7 +120,7 @@ Status Topics::subscribe(std::string_view topic, std::string_view name,
 
 Status Topics::set_subscription(std::string_view topic, std::string_view name,
                                 const SubscribeOptions& options, broker::LossCheck check) {
-    auto parameters = of_subscription(topic, name, options);
+    auto parameters = of_subscription(topic, name, CMQ_TRY(for_format(session_, options)));
     if (!options.to.empty() || options.removes_target) add_target(parameters, options.to);
     if (const auto& kept = options.keep_old_secret)
         parameters.emplace_back("keepOldSecretSeconds", std::to_string(kept->count()));

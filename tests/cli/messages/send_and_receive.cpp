@@ -326,7 +326,7 @@ TEST_SUITE("cli") {
         CHECK(queue.receive({"-o", "template={id}"}).out == ids[1] + '\n');
         CHECK(to(other, ids[1]).status == 3);
         CHECK(to(queue, "9007199254999999").status == 3);
-        CHECK(broker().cmq({"rewind", queue.name, "--to", "2h"}).err.find("keeps them for 1h") !=
+        CHECK(broker().cmq({"rewind", queue.name, "--to", "2h"}).err.find("a message for 1h") !=
               std::string::npos);
         CHECK(broker().cmq({"rewind", queue.name, "--to", "1234567890123"}).status == 2);
         CHECK(broker().cmq({"rewind", queue.name}).status == 2);

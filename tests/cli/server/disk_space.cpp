@@ -182,6 +182,31 @@ TEST_SUITE("cli") {
         send_until(broker, 0);
     }
 
+    SCENARIO("consuming an old backlog frees a disk, and a rewind reports the gap") {
+        SmallDisk disk(small_megabytes);
+        const Broker broker(disk.path() / "data");
+        good(broker.cmq({"queue", "create", "orders"}));
+        send_until(broker, exit_throttled);
+        good(broker.shell("cmq clock advance 2h; cmq receive orders --drain > /dev/null"));
+        await("free space", [&] { return free_megabytes(disk) >= 16; });
+        send_until(broker, 0);
+        const auto rewound = broker.json({"rewind", "orders", "--to", "10m", "--dry-run"});
+        CHECK(rewound["complete_since"] > rewound["to"]);
+    }
+
+    SCENARIO("a leader with room gives up old history for a follower that nears its reserve") {
+        Unequal cluster(2);
+        auto& nodes = cluster.nodes;
+        good(
+            nodes.shell("cmq topic create t; cmq subscribe t s; cmq publish t x; cmq receive t.s"));
+        const auto deleted = [&] { return nodes.json({"queue", "show", "t.s"})["deleted"]; };
+        CHECK(deleted() == 1);
+        cluster.third.fill(12 << 20);
+        nodes.await("the end of the history", [&] { return deleted() == 0; });
+        CHECK_FALSE(has(nodes.log(2), "disk_low_ends_history"));
+        good(nodes.cmq({"publish", "t", "y"}));
+    }
+
     SCENARIO("with no byte free, a broker starts, and a purge frees space") {
         SmallDisk disk(small_megabytes);
         Broker broker(disk.path() / "data");

@@ -237,25 +237,46 @@ function portableTime(text) {
   return ms === undefined ? text : new Date(ms).toISOString();
 }
 
+/** @param {string} text */
+const isMessageId = (text) => /^\d{16,19}$/.test(text) || isSqsId(text);
+
 /**
  * Reads what `cmq rewind --to` takes.
  * @param {string} text
  * @param {QueueDetails} queue
  * @param {number} now
+ * @returns {Params}
  */
 function rewindTarget(text, queue, now) {
-  if (/^\d{16,19}$/.test(text) || isSqsId(text)) return { startMessageId: text };
-  const periodMs = queue.rewindSeconds * 1000;
-  const ago = text === "oldest" ? periodMs : parseTimeAgo(text);
+  if (isMessageId(text)) return { startMessageId: text };
+  const ago = parseTimeAgo(text);
   // The start of the rewind period moves on while the request is under way.
-  const marginMs = ago === periodMs ? 1000 : 0;
-  if (ago !== undefined)
-    return { startConsumeTime: now - ago + marginMs, oldest: text === "oldest" };
-  const startConsumeTime = parseTime(text) ?? 0;
-  if (startConsumeTime > 0) return { startConsumeTime };
+  if (text === "oldest" || ago === queue.rewindSeconds * 1000) return { oldest: true };
+  const deletedSinceTime = ago === undefined ? (parseTime(text) ?? 0) : now - ago;
+  if (deletedSinceTime > 0) return { deletedSinceTime };
   throw new Error(
     "Write a duration such as 10m, a time such as 2030-01-31 09:00:00, a message id, or oldest.",
   );
+}
+
+/**
+ * Returns what a rewind would restore, from all pages.
+ * @param {Context} context
+ * @param {Params} params The queue, and the result of `rewindTarget`.
+ * @param {AbortSignal} signal
+ */
+async function peekRewind({ api }, params, signal) {
+  if (params.startMessageId) return api.read("PeekRewind", params, signal);
+  if (!api.hasFormat20())
+    throw new Error("A rewind to a time needs format 20: upgrade all nodes, or give a message id.");
+  let [rewindMsgNum, completeSinceTime] = [0, 0];
+  for (let startSequence = 0; ; ) {
+    const page = await api.read("PeekRestore", { ...params, startSequence }, signal);
+    rewindMsgNum += page.rewindMsgNum;
+    completeSinceTime = Math.max(completeSinceTime, page.completeSinceTime ?? 0);
+    if (page.nextSequence === undefined) return { ...page, rewindMsgNum, completeSinceTime };
+    startSequence = page.nextSequence;
+  }
 }
 
 /** @param {Context} context @param {QueueDetails} queue */
@@ -264,14 +285,12 @@ export function rewindQueue(context, queue) {
   const { queueName, rewindSeconds } = queue;
   const reach = () =>
     ` The earliest possible time is ${time(api.now() - rewindSeconds * 1000)} (“oldest”). ` +
-    "To keep more in future, edit the queue's rewind period.";
-  /** @param {string} to @param {AbortSignal} signal */
-  const peek = (to, signal) => {
-    const target = rewindTarget(to, queue, api.now());
-    return api.read("PeekRewind", { queueName, ...target }, signal).catch((error) => {
+    "To keep more in future, edit the rewind period.";
+  /** @param {Params} target @param {AbortSignal} signal */
+  const peek = (target, signal) =>
+    peekRewind(context, { queueName, ...target }, signal).catch((error) => {
       throw [10680, 10681].includes(error.number) ? new Error(explain(error) + reach()) : error;
     });
-  };
   /** @param {{startConsumeTime: number, completeSinceTime?: number}} peeked */
   const gapIn = ({ startConsumeTime, completeSinceTime = 0 }) =>
     completeSinceTime > startConsumeTime
@@ -282,9 +301,9 @@ export function rewindQueue(context, queue) {
     title: `Rewind ${queueName}`,
     confirm: "Rewind",
     text:
-      `Deleted messages that were sent since then become ready again, and consumers ` +
-      `receive them once more. This queue keeps them for ${span(rewindSeconds)} after they ` +
-      `were sent, however late they were deleted.`,
+      `Messages that were deleted since then become ready again, and consumers receive them ` +
+      `once more. A message is kept for ${span(rewindSeconds)} after its deletion. ` +
+      `A message id selects the messages that were sent since that one.`,
     fields: [
       {
         name: "to",
@@ -296,24 +315,21 @@ export function rewindQueue(context, queue) {
     ],
     command: ({ to }) => command("rewind", [queueName], { "--to": portableTime(to) || "TIME" }),
     async preview({ to }, signal) {
-      const peeked = await peek(to, signal);
+      const peeked = await peek(rewindTarget(to, queue, api.now()), signal);
       const { rewindMsgNum, startConsumeTime } = peeked;
       return [
         h("strong", counted(rewindMsgNum, "message")),
-        ` would come back, sent since ${time(startConsumeTime)}.`,
+        ` would come back, ${isMessageId(to) ? "sent" : "deleted"} since ${time(startConsumeTime)}.`,
         h("span.warning", gapIn(peeked)),
         rewindMsgNum === 0 && reach(),
       ];
     },
     async run({ to }, { signal }) {
-      const peeked = await peek(to, signal);
+      const target = rewindTarget(to, queue, api.now());
+      const peeked = await peek(target, signal);
       const { rewindMsgNum, startConsumeTime } = peeked;
-      const rewind = (marginMs = 0) =>
-        api.change("RewindQueue", { queueName, startConsumeTime: startConsumeTime + marginMs });
-      await rewind().catch((error) => {
-        if (to !== "oldest" || error.number !== 10680) throw error;
-        return rewind(1000); // The earliest time has moved on.
-      });
+      if (isMessageId(to)) await api.change("RewindQueue", { queueName, startConsumeTime });
+      else await api.change("RestoreMessages", { queueName, ...target });
       return `Rewound ${queueName}: ${counted(rewindMsgNum, "message")} came back.${gapIn(peeked)}`;
     },
   });

@@ -202,6 +202,14 @@ const retention = dropLimit(
   "1m to 3650d, or forever",
 );
 
+export const rewindPeriod = numeric(
+  "rewindSeconds",
+  "--rewind",
+  "Rewind period",
+  duration,
+  "0s to 15d from the deletion, at most the retention",
+);
+
 /** @type {Setting} */
 export const filterPolicy = {
   option: "--filter-policy",
@@ -236,6 +244,7 @@ export const subscriptionSettings = (protocol) => [
   backlogLimit("maxMsgHeapNum", "--max-messages", "Maximum messages", whole, "1 to 1000000000"),
   backlogLimit("maxMsgHeapBytes", "--max-size", "Maximum backlog", size, "1MiB to 1024TiB"),
   retention,
+  ...(protocol === "pull" ? [rewindPeriod] : []),
   maxRate,
   maxBurst,
   ...(isPushed(protocol) ? pushSettings : []),
@@ -249,13 +258,7 @@ export const queueSettings = [
   numeric("visibilityTimeout", "--visibility-timeout", "Visibility timeout", duration, "1s to 12h"),
   numeric("pollingWaitSeconds", "--polling-wait", "Polling wait", duration, "0s to 30s"),
   retention,
-  numeric(
-    "rewindSeconds",
-    "--rewind",
-    "Rewind period",
-    duration,
-    "0s to 15d from the send, at most the retention",
-  ),
+  rewindPeriod,
   numeric("delaySeconds", "--delay", "Delay", duration, "0s to 365d, below the retention"),
   retryDelay,
   maxSize,

@@ -100,6 +100,8 @@ export function editSubscription(context, subscription) {
     async run(values, task) {
       const changed = changes(values);
       if (changed.length === 0) return "Nothing was changed.";
+      if (changed.includes(settings.rewindPeriod) && !context.api.hasFormat20())
+        throw new Error("Rewind period: a subscription needs format 20 for it; upgrade all nodes.");
       const clears = (/** @type {string} */ option) =>
         changed.some((each) => each.option === option) && parseList(values[option]).length === 0;
       const params = {

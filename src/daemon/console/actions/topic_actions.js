@@ -13,6 +13,7 @@ import {
   noBacklogLimits,
   optionsOf,
   paramsOf,
+  queueDefaults,
   topicDefaults,
   topicSettings,
 } from "./settings.js";
@@ -156,7 +157,8 @@ export function subscribe(context, topic) {
       const secret = target.protocol === "function" ? newSecret() : undefined;
       const isUnlimited = api.hasFormat20();
       const backlog = { msgRetentionSeconds: forever, ...(isUnlimited && noBacklogLimits) };
-      await api.change("Subscribe", { ...params, ...target, ...backlog, secret });
+      const rewindSeconds = isUnlimited && !to ? queueDefaults.rewindSeconds : undefined;
+      await api.change("Subscribe", { ...params, ...target, ...backlog, rewindSeconds, secret });
       return [`Subscribed ${topicName}.${name}.`, !isUnlimited && ` ${backlogOfFormat19}`];
     },
   });

@@ -305,7 +305,7 @@ function nothingFound({ queueName, rewindSeconds }, { examined, next, problem })
   if (state === "deleted" && rewindSeconds === 0 && !topic)
     return empty(
       "Rewind is off",
-      "Turn it on to keep deleted messages for a while after they were sent:",
+      "Turn it on to keep deleted messages for a while:",
       command("queue set", [queueName], { "--rewind": "1h" }),
     );
   if (state !== "undeleted")

@@ -7,7 +7,7 @@ import { h } from "./dom.js";
 import { dropBadge, failureCard, failureStats } from "./failures.js";
 import { count, relative, span } from "./format.js";
 import { MessageList, messageParams } from "./message_list.js";
-import { pauseBadge, pauseButton, purgeQueue, resume } from "./queue_actions.js";
+import { pauseBadge, pauseButton, purgeQueue, resume, rewindQueue } from "./queue_actions.js";
 import { heldBy } from "./rates.js";
 import { redriveSubscription } from "./redrive.js";
 import { queueHref, topicHref } from "./router.js";
@@ -56,6 +56,7 @@ function actions(context, subscription, backlog) {
       button("Redrive dead letters", () => redriveSubscription(context, name, dead)),
     mayManage && [
       pauseButton(context, name, subscription.pauseSeconds),
+      backlog.rewindSeconds > 0 && button("Rewind", () => rewindQueue(context, backlog)),
       button("Purge", () => purgeQueue(context, backlog), "danger"),
       button("Delete subscription", () => unsubscribe(context, subscription), "danger"),
     ],

@@ -167,6 +167,18 @@ DiskLevel Consensus::disk_level() const {
     return levels.size() < majority ? own : std::max(own, levels[majority - 1]);
 }
 
+/// A node that only takes a backup never makes a send fail, so its disk does not count.
+bool Consensus::is_any_disk_near_reserve() const {
+    if (group_.disk.nears_reserve()) return true;
+    return std::ranges::any_of(raft_.leading.peers, [this](const raft::Peer& peer) {
+        if (!near_reserve_.contains(peer.id)) return false;
+        if (group_.now() >= peer.heard + raft_.options.election) return false;
+        return std::ranges::none_of(group_.state.nodes(), [&](const broker::NodeEntry& row) {
+            return row.node == peer.id && broker::is_backup_node(row);
+        });
+    });
+}
+
 /// A log that lost what was durable may have lost a vote or an acknowledgement (D3b, D13).
 bool Consensus::listens_to(const FromPeer& event) {
     if (!event.note || group_.options.planted == Planted::notes_ignored) return true;
@@ -179,6 +191,11 @@ bool Consensus::listens_to(const FromPeer& event) {
             if (!group_.formats.heard(node, event.note->knows)) return false;
             low_disks_.erase(node);
             if (event.note->disk != DiskLevel::ample) low_disks_.emplace(node, *event.note);
+            if (event.note->nears_reserve) {
+                near_reserve_.insert(node);
+            } else {
+                near_reserve_.erase(node);
+            }
             return true;
         case JournalWatch::Verdict::ignore:
             log::error("node_lost_writes",
@@ -204,6 +221,7 @@ JournalNote Consensus::note_for(raft::NodeId to) const {
     note.format = group_.formats.in_force();
     note.label = label();
     if (group_.options.disk_floor_bytes > 0) note.disk = disk_level();
+    note.nears_reserve = group_.disk.nears_reserve();
     if (group_.disk.is_full()) note.stored_bytes = group_.state.shard().stored_bytes();
     if (!raft::is_plain(raft_.configuration())) make_room_for_label(note);
     return note;

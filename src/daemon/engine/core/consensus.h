@@ -8,6 +8,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "engine/core/context.h"
@@ -41,6 +42,8 @@ public:
     DiskLevel disk_level() const;
     /// Returns the latest note of each node that is short of disk space.
     const std::map<raft::NodeId, JournalNote>& low_disks() const { return low_disks_; }
+    /// Returns whether the disk of this node, or of a replica that it leads, nears its reserve.
+    bool is_any_disk_near_reserve() const;
 
     void step(const raft::Input& input);
     void tick();  // if it is time
@@ -72,6 +75,7 @@ private:
     std::deque<std::uint64_t> writing_;  // bytes of the bodies in each write job not answered
     Callbacks<bool> confirms_;           // requests that must know whether we still lead
     std::map<raft::NodeId, JournalNote> low_disks_;
+    std::set<raft::NodeId> near_reserve_;  // by their latest notes
 };
 
 }  // namespace cmq::engine

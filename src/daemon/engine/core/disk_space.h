@@ -1,5 +1,6 @@
 // engine/core/disk_space.h: what a node does when its disk is nearly full, or full (D14).
 //
+//     near the reserve    the leader gives up the added history (broker::EndAddedHistory)
 //     below the reserve   sends are refused; deletes, receives and consensus go on
 //     below half of it    workers' reports lose their output
 //     below the floor     a follower takes no entries that the others can commit without it; no
@@ -38,6 +39,8 @@ public:
     void set_missing_files(std::string missing) { missing_files_ = std::move(missing); }
     const std::string& missing_files() const { return missing_files_; }
 
+    /// Returns whether less than twice the reserve is free.
+    bool nears_reserve() const { return is_low() || room_.free_bytes / 2 < reserve_bytes_; }
     bool is_low() const { return !why_.empty(); }
     bool is_full() const { return usable_bytes() < floor_bytes_; }
     DiskLevel level() const;

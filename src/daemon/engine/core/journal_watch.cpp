@@ -16,6 +16,7 @@ void encode(const JournalNote& note, Encoder& out) {
         out.varint(note.label.shard.value).varint(note.label.epoch.value);
     if (note.format >= broker::ledger_format)
         out.u8(static_cast<std::uint8_t>(note.disk)).varint(note.stored_bytes);
+    if (note.format >= broker::format_20) out.u8(note.nears_reserve ? 1 : 0);
 }
 
 JournalNote decode_journal_note(Decoder& in) {
@@ -33,6 +34,7 @@ JournalNote decode_journal_note(Decoder& in) {
     if (note.format < broker::ledger_format) return note;
     note.disk = std::min(static_cast<DiskLevel>(in.u8()), DiskLevel::full);
     note.stored_bytes = in.varint();
+    if (note.format >= broker::format_20) note.nears_reserve = in.u8() != 0;
     return note;
 }
 

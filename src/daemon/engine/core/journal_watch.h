@@ -39,6 +39,7 @@ struct JournalNote {
     // These are sent since broker::ledger_format.
     DiskLevel disk = DiskLevel::ample;  // see Consensus::disk_level
     std::uint64_t stored_bytes = 0;     // of the sender's messages, if its disk is full
+    bool nears_reserve = false;         // the sender's own disk; sent since broker::format_20
 };
 /// Chooses a layout with the label, which must go along even while the state is older than shards.
 void make_room_for_label(JournalNote& note);

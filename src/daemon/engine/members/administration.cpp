@@ -18,6 +18,8 @@ constexpr std::chrono::seconds leave_patience{1};
 constexpr std::chrono::milliseconds member_interval{50};
 /// How often silent nodes are told where this one is.
 constexpr std::chrono::seconds tell_pause{1};
+/// The broker records deletions to the second, so it could not give up history more often.
+constexpr std::chrono::seconds history_interval{1};
 
 broker::Answer done_answer() { return {broker::Reply{broker::Done{}}, {}}; }
 
@@ -65,6 +67,7 @@ void Administration::advance() {
         correct_own_row();
         change_members();
         repair_query_limits();
+        end_added_history();
         digests_.advance();
     }
     end_transfers();
@@ -74,6 +77,7 @@ void Administration::advance() {
 std::optional<Steady> Administration::next_wake() const {
     if (membership_.is_busy()) return group_.now() + member_interval;
     if (raft::leader(consensus_.raft()) == raft::NodeId{}) return tell_again_;
+    if (end_history_again_ != Steady::max() && needs_disk_space()) return end_history_again_;
     return std::nullopt;
 }
 
@@ -425,6 +429,22 @@ void Administration::repair_query_limits() {
     commands_.enqueue(
         broker::Command{{}, std::move(repair)},
         Origin{[this](const broker::Answer&) { checks_query_limits_ = true; }, {}, 0});
+}
+
+bool Administration::needs_disk_space() const {
+    return consensus_.is_any_disk_near_reserve() && consensus_.leads() && !group_.stops &&
+           group_.has_working_format() && group_.state.counts().added_history > 0;
+}
+
+/// Gives up the deleted messages that count towards no quota, before they can make a send fail.
+void Administration::end_added_history() {
+    if (!needs_disk_space() || group_.now() < end_history_again_) return;
+    log::warn("disk_low_ends_history", {{"messages", group_.state.counts().added_history}});
+    end_history_again_ = Steady::max();
+    const auto ended = [this](const broker::Answer&) {
+        end_history_again_ = group_.now() + history_interval;
+    };
+    commands_.enqueue(broker::Command{{}, broker::EndAddedHistory{}}, Origin{ended, {}, 0});
 }
 
 /// A raise that is refused, because an earlier entry has added a node, is made again.

@@ -71,6 +71,8 @@ private:
     void change_members();
     void raise_format();
     void repair_query_limits();
+    bool needs_disk_space() const;
+    void end_added_history();
     void end_transfers();
     void give_up_lead();
 
@@ -95,6 +97,7 @@ private:
     std::optional<LogIndex> tenants_told_;  // TenantsView::as_of
     bool checks_query_limits_ = true;  // false while a repair is under way, and once none is needed
     Steady tell_again_;                // when to tell silent nodes once more where this one is
+    Steady end_history_again_;         // Steady::max() while EndAddedHistory is under way
 };
 
 }  // namespace cmq::engine
