@@ -41,7 +41,7 @@ TEST_SUITE("cli") {
         own.check("cmq queue purge q", 2, held);
         own.check("cmq queue delete q", 2, held);
         own.prepare("cmq subscribe t f --to queue:q; cmq queue pause t.f; cmq publish t x");
-        own.check("cmq queue delete q", 2, "This may also drop up to 1 message bound for it.");
+        own.check("cmq queue delete q", 2, held);  // What waits for it stays in the subscription.
         own.check("cmq subscription delete t.s", 2, "3 waiting messages?");
         own.check("cmq topic delete t", 7, "subscription");
         own.check("cmq namespace delete team", 7, "team");

@@ -46,7 +46,7 @@ struct RestartedBroker {
 };
 
 const std::string saved_backlog =
-    R"(setting retention of queue "q" is skipped: the change would drop 50 messages)";
+    R"(setting retention of queue "q" is skipped: the change would drop 50 messages (11180))";
 
 }  // namespace
 
@@ -62,7 +62,7 @@ TEST_SUITE("cli") {
             CHECK(own.shown("q", "{ready} {visibility_timeout}") == "50 1m\n");
             CHECK(own.skipped() == saved_backlog);
         }
-        CHECK_FALSE(has(own.out(own.person.finding("seed-not-in-force")), "retention"));
+        CHECK(has(own.out(own.person.finding("seed-not-in-force")), "retention: forever"));
 
         own.out("cmq queue purge q --yes");
         own.restart();
