@@ -1163,6 +1163,7 @@ _cmq() {
                 --retention) COMPREPLY=(); return;;
                 --rate) COMPREPLY=(); return;;
                 --burst) COMPREPLY=(); return;;
+                --rewind) COMPREPLY=(); return;;
                 --dead-letter) COMPREPLY=(); return;;
                 --header-file) _cmq_files -f; return;;
                 --basic-auth-file) _cmq_files -f; return;;
@@ -1183,7 +1184,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --arg --replace --colsep --csv --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --rewind --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --arg --replace --colsep --csv --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1204,6 +1205,7 @@ _cmq() {
                 --retention) COMPREPLY=(); return;;
                 --rate) COMPREPLY=(); return;;
                 --burst) COMPREPLY=(); return;;
+                --rewind) COMPREPLY=(); return;;
                 --dead-letter) COMPREPLY=(); return;;
                 --header-file) _cmq_files -f; return;;
                 --basic-auth-file) _cmq_files -f; return;;
@@ -1221,7 +1223,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --rewind --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1293,6 +1295,7 @@ _cmq() {
                 --retention) COMPREPLY=(); return;;
                 --rate) COMPREPLY=(); return;;
                 --burst) COMPREPLY=(); return;;
+                --rewind) COMPREPLY=(); return;;
                 --dead-letter) COMPREPLY=(); return;;
                 --header-file) _cmq_files -f; return;;
                 --basic-auth-file) _cmq_files -f; return;;
@@ -1312,7 +1315,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --keep-old-secret --yes --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --rewind --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --keep-old-secret --yes --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 COMPREPLY=()
             fi;;
