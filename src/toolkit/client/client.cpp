@@ -421,6 +421,12 @@ void Client::set_deadline(Steady deadline) { session_->set_deadline(deadline); }
 
 void Client::cancel() { session_->cancel(); }
 
+void Client::abandon() { session_->abandon(); }
+
+void Client::retry_until_abandoned(std::function<void(const Error&)> on_retry) {
+    session_->on_retry = std::move(on_retry);
+}
+
 SkippingFaults::SkippingFaults(Client& client)
     : session_(*client.session_), before_(std::exchange(session_.skips_faults, true)) {}
 

@@ -5,8 +5,8 @@
 //     Tenants (namespaces, keys) ----+                                 |
 //     Admin (cluster, development) --+<-- answer.h (values, errors) <--+
 //
-// One thread and one request at a time; only `cancel` may be called from another thread. Errors end
-// with the broker's number: "queue does not exist (10100)".
+// One thread and one request at a time; only `cancel` and `abandon` may be called from another
+// thread. Errors end with the broker's number: "queue does not exist (10100)".
 #pragma once
 
 #include <chrono>
@@ -222,6 +222,12 @@ public:
     /// Ends a receive or `ready` with unknown_outcome, and a search for a leader; requests that
     /// change something continue. Any thread; may be called repeatedly.
     void cancel();
+    /// Ends any request within a second, and makes all later ones fail with `unreachable`. Any
+    /// thread; may be called repeatedly.
+    void abandon();
+    /// While `on_retry` is set, Options::patience and Options::retry_for limit only receives. Other
+    /// requests call it before each retry, so that the caller can keep one limit for all of them.
+    void retry_until_abandoned(std::function<void(const Error&)> on_retry);
 
     /// Must not outlive this client.
     Topics topics() { return Topics(*session_); }

@@ -1,5 +1,6 @@
 #include "client/session.h"
 
+#include <atomic>
 #include <deque>
 #include <nlohmann/json.hpp>
 
@@ -111,6 +112,7 @@ public:
     Result<broker::FormatVersion> format() override;
     Stamp broker_time() const override { return clock_.wall() + ahead_; }
     void cancel() override { waiting_.cancel(); }
+    void abandon() override;
 
 private:
     using End = std::optional<std::chrono::steady_clock::time_point>;
@@ -182,6 +184,8 @@ private:
     std::optional<broker::FormatVersion> format_;  // in force, by the latest answer that told it
     SystemClock clock_;
     Waiting waiting_;
+    Waiting changing_;  // for the requests that `cancel` spares
+    std::atomic<bool> is_abandoned_ = false;
 };
 
 }  // namespace
@@ -212,6 +216,12 @@ Result<std::unique_ptr<Session>> Session::open(Options options) {
                                                    .prefers_socket = options.prefers_socket})));
     return std::unique_ptr<Session>(
         std::make_unique<NetworkSession>(std::move(options), std::move(connections)));
+}
+
+void NetworkSession::abandon() {
+    is_abandoned_ = true;
+    waiting_.cancel();
+    changing_.cancel();
 }
 
 /// Replaces the connections to discovered nodes if their list has changed.
@@ -290,9 +300,9 @@ Situation NetworkSession::situation_of(const Question& question, const Search& s
     if (question.receives)
         return {.may_repeat = false, .was_reached = false, .awaits_nodes = false};
     const bool is_stream =
-        options_.patience > Options{}.patience || (options_.notices && has_answered_);
+        options_.patience > Options{}.patience || (options_.notices && has_answered_) || on_retry;
     return {.may_repeat = question.repeat != Repeat::never && !waiting_.was_cancelled(),
-            .was_reached = has_answered_ || (is_stream && search.lost),
+            .was_reached = has_answered_ || on_retry || (is_stream && search.lost),
             .awaits_nodes = is_stream || question.settles,
             .insists = options_.retry_for.has_value()};
 }
@@ -362,9 +372,12 @@ Result<Connection::Answer> NetworkSession::post(const Question& question, Search
                                options_.signer, {clock_.wall() + options_.clock_behind, nonce});
     connection.set_connect_time(connect_time(question, left));
     const auto send = [&]() -> Result<Connection::Answer> {
+        if (is_abandoned_) return fail(Code::unreachable, "the broker does not answer");
         CMQ_TRY(check_cluster(question, connect_time(question, left)));
         if (!question.receives)
-            return connection.post(form, {answer_time(question, left), {}, question.end});
+            return changing_.on(connection, [&] {
+                return connection.post(form, {answer_time(question, left), {}, question.end});
+            });
         return waiting_.on(connection,
                            [&] { return connection.post(form, limit_of_poll(question)); });
     };
@@ -453,7 +466,7 @@ Result<std::string> NetworkSession::ask(const Question& question, Search& search
         const auto& error = answer.error();
         if (is_answered) refusal = error;
         if (!is_answered && options_.check_broker) CMQ_TRY(options_.check_broker());
-        if (is_over(question.end)) return tl::unexpected(refusal.value_or(error));
+        if (is_over(question.end) || is_abandoned_) return tl::unexpected(refusal.value_or(error));
         // The caller waits for room, as it can split a batch. One that may be stored already gets
         // some time to fit as a whole.
         if (lacks_room(error) &&
@@ -466,7 +479,9 @@ Result<std::string> NetworkSession::ask(const Question& question, Search& search
             if (options_.notices) options_.notices->give_up(RetryNotices::Limit::timeout);
             return answer;
         }
-        if (now + pause > begun + limit) {
+        if (on_retry && !question.receives) {
+            on_retry(error);
+        } else if (now + pause > begun + limit) {
             if (!question.receives) gave_up_at_ = now;
             if (!question.receives && options_.notices) options_.notices->give_up();
             return answer;
@@ -592,7 +607,8 @@ Connection::Limit NetworkSession::limit_of_poll(const Question& question) const 
     const auto asked = until ? held(*until) : longest;
     const auto left = std::min(within(until, longest), within(end, longest));
     if (left + slack < asked) return {left, late_answer_time};
-    return {asked + answer_time(question, 1), {}, end ? End(*end + late_answer_time) : End()};
+    if (!end) return {asked + answer_time(question, 1)};
+    return {asked + answer_time(question, 1) + late_answer_time, {}, *end + late_answer_time};
 }
 
 /// Callers that wait for messages learn about an outage, and decide how long to wait.

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,8 +23,8 @@
 
 namespace cmq::client {
 
-/// One thread and one request at a time; only `cancel` may be called from another thread.
-/// Tests of what uses a Client implement it with a broker in memory.
+/// One thread and one request at a time; only `cancel` and `abandon` may be called from another
+/// thread. Tests of what uses a Client implement it with a broker in memory.
 class Session {
 public:
     enum class Repeat {  // after an unknown outcome
@@ -78,8 +79,11 @@ public:
     /// Ends a receive or `ready` with unknown_outcome, and a search for a leader; requests that
     /// change something continue. Any thread; may be called repeatedly.
     virtual void cancel() = 0;
+    /// As Client::abandon.
+    virtual void abandon() = 0;
 
-    bool skips_faults = false;  // in `call`; see SkippingFaults
+    bool skips_faults = false;                     // in `call`; see SkippingFaults
+    std::function<void(const Error&)> on_retry{};  // see Client::retry_until_abandoned
 };
 
 }  // namespace cmq::client

@@ -88,13 +88,15 @@ Bodies sorted(Bodies bodies) {
 /// Calls arrive in their order, while the caller does something else.
 class SimulatedBroker::Stream final : public client::Pipeline {
 public:
-    explicit Stream(SimulatedBroker& to) : broker_(to) {}
+    Stream(SimulatedBroker& to, Steady deadline) : broker_(to), deadline_(deadline) {}
 
     void ask(const client::Call& call) override {
         const auto answer = answers_.emplace_back(std::make_shared<Answer>());
         rounds_.push_back(broker_.round_trips + 1);
         arrives_ = std::max(arrives_, broker_.time_.steady() + broker_.latency());
         broker_.time_.at(arrives_, [&to = broker_, call, answer] {
+            if (to.is_down() && to.is_silent)
+                return to.time_.after(20s, [answer] { answer->emplace(no_answer()); });
             if (to.is_down()) return void(answer->emplace(no_connection()));
             const auto failovers = to.failovers_;
             const auto text = to.serve(call.action, call.parameters);
@@ -110,7 +112,8 @@ public:
         answers_.pop_front();
         broker_.round_trips = std::max(broker_.round_trips, rounds_.front());
         rounds_.pop_front();
-        broker_.time_.await([&] { return answer->has_value() || (gives_up && gives_up()); });
+        broker_.time_.await([&] { return answer->has_value() || (gives_up && gives_up()); },
+                            deadline_);
         return answer->value_or(no_answer());
     }
 
@@ -118,6 +121,7 @@ private:
     using Answer = std::optional<Result<std::string>>;
 
     SimulatedBroker& broker_;
+    const Steady deadline_;
     std::deque<std::shared_ptr<Answer>> answers_;
     std::deque<std::size_t> rounds_;  // of each answer
     Steady arrives_{};                // the latest call
@@ -139,8 +143,10 @@ public:
             if (answer == throttled) continue;
             if (answer) return answer;
             is_lost = is_lost || answer.error().code == Code::unknown_outcome;
-            if ((is_lost && repeat == Repeat::never) || time_.steady() >= end)
+            const bool is_over = is_abandoned_ || (!on_retry && time_.steady() >= end);
+            if ((is_lost && repeat == Repeat::never) || is_over)
                 return is_lost ? no_answer() : no_connection();
+            if (on_retry) on_retry(answer.error());
         }
     }
 
@@ -162,7 +168,7 @@ public:
         const auto is_cut = [this, cancels = cancels_, failovers = broker_.failovers_] {
             return cancels_ != cancels || broker_.failovers_ != failovers;
         };
-        return exchange([&]() -> Result<std::string> {
+        const auto poll = [&]() -> Result<std::string> {
             while (true) {
                 auto answer = broker_.serve(action, parameters);
                 if (answer != no_message || time_.steady() >= end) return answer;
@@ -172,22 +178,34 @@ public:
                             std::min<Steady>(end, time_.steady() + (due - time_.wall())));
                 if (is_cut()) return no_answer();
             }
-        });
+        };
+        return exchange(poll, is_cut);
     }
 
-    Result<std::unique_ptr<client::Pipeline>> pipeline(client::Calls) const override {
-        return std::unique_ptr<client::Pipeline>(std::make_unique<Stream>(broker_));
+    Result<std::unique_ptr<client::Pipeline>> pipeline(client::Calls calls) const override {
+        const auto deadline = calls == client::Calls::usual ? options_.deadline : std::nullopt;
+        return std::unique_ptr<client::Pipeline>(
+            std::make_unique<Stream>(broker_, deadline.value_or(Steady::max())));
     }
     void set_deadline(Steady) override {}
     Status ready() override { return broker_.is_down() ? Status(no_connection()) : Status(); }
     Result<broker::FormatVersion> format() override { return broker::latest_format; }
     Stamp broker_time() const override { return time_.wall(); }
     void cancel() override { ++cancels_; }
+    void abandon() override { is_abandoned_ = true; }
 
 private:
-    Result<std::string> exchange(const std::function<Result<std::string>()>& serve) {
+    Result<std::string> exchange(const std::function<Result<std::string>()>& serve,
+                                 const std::function<bool()>& is_cut = {}) {
+        if (is_abandoned_) return no_connection();
         ++broker_.round_trips;
         time_.pass(broker_.latency());
+        if (broker_.is_down() && broker_.is_silent) {
+            const bool hangs_up = time_.await([&] { return is_abandoned_ || (is_cut && is_cut()); },
+                                              time_.steady() + options_.answer_time);
+            if (hangs_up) time_.pass(1s);
+            return no_answer();
+        }
         if (broker_.is_down()) return no_connection();
         const auto failovers = broker_.failovers_;
         auto answer = serve();
@@ -200,6 +218,7 @@ private:
     VirtualTime& time_;
     const client::Options options_;
     std::uint64_t cancels_ = 0;
+    bool is_abandoned_ = false;
 };
 
 SimulatedBroker::SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes)
@@ -256,6 +275,17 @@ Bodies SimulatedBroker::dead_letters() {
 
 void SimulatedBroker::set(const broker::AttributeChanges& attributes) {
     CMQ_CHECK(state_.set(attributes).has_value());
+}
+
+void SimulatedBroker::extend(const std::string& handle, int seconds) {
+    serve("ChangeMessageVisibility",
+          {{"receiptHandle", handle}, {"visibilityTimeout", std::to_string(seconds)}});
+}
+
+void SimulatedBroker::release(const std::string& handle, int delay_seconds) {
+    serve("ChangeMessageVisibility", {{"receiptHandle", handle},
+                                      {"visibilityTimeout", "0"},
+                                      {"delaySeconds", std::to_string(delay_seconds)}});
 }
 
 bool SimulatedBroker::is_leased(const std::string& handle) const {

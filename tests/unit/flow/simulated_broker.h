@@ -45,6 +45,9 @@ public:
     Bodies dead_letters();
     /// Changes attributes of "q".
     void set(const broker::AttributeChanges& attributes);
+    // What `cmq extend` and `cmq release --delay` do, without the network.
+    void extend(const std::string& handle, int seconds);
+    void release(const std::string& handle, int delay_seconds);
     /// Whether the lease with this handle has lasted until now.
     bool is_leased(const std::string& handle) const;
     /// Returns the body and the end of each lease that has expired.
@@ -56,6 +59,7 @@ public:
     Bodies stored, deleted;          // in the order in which it happened
     Bodies sent_as_lost;             // again, by a sender that has told its session of the loss
     bool loses_next_delete = false;  // only the answer to that one request
+    bool is_silent = false;          // In an outage, it takes requests and never answers.
     bool has_healthy_peer = false;   // in the list of consumers
     std::size_t received_with_deletes = 0;
     std::size_t empty_receives_with_deletes = 0;
