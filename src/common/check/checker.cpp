@@ -371,14 +371,17 @@ void Checker::add(const RewindAcknowledged& event) {
             bring_back(*from.records.find(sequence), event);
 }
 
-/// Skips delayed messages, whose send time is not recorded, and retried ones, of which a copy may
-/// not be deleted.
+/// Skips retried messages, of which a copy may not be deleted, and those whose time is not
+/// recorded: the send of a delayed one, and a deletion that an unanswered delete may have made.
 void Checker::bring_back(Record& record, const RewindAcknowledged& event) const {
-    if (record.is(Record::delayed) || record.is(Record::retried)) return;
-    const bool sent_since = moment_of(record.ready) >= event.from + options_.clocks_apart;
+    const bool by_send = event.by == RewindBy::send;
+    if (record.is(Record::retried) || record.is(by_send ? Record::delayed : Record::delete_unknown))
+        return;
+    const bool is_selected =
+        moment_of(by_send ? record.ready : record.held) >= event.from + options_.clocks_apart;
     const bool was_deleted =
         record.is(Record::deleted) && moment_of(record.answered) <= event.span.asked;
-    if (!sent_since || !was_deleted) return;
+    if (!is_selected || !was_deleted) return;
     record.clear(Record::deleted);
     record.set(Record::rewound);
 }
@@ -386,19 +389,25 @@ void Checker::bring_back(Record& record, const RewindAcknowledged& event) const 
 /// Whether a rewind may have brought the message back after its delete.
 bool Checker::may_have_returned(const Record& record, Moment until) const {
     if (record.is(Record::rewound)) return true;
-    if (record.is(Record::deleted)) {
-        const auto sent_by = record.is(Record::acknowledged) ? record.sent_by : record.held;
-        return rewound_since(record.held, until, moment_of(sent_by) + options_.clocks_apart);
-    }
+    if (record.is(Record::deleted)) return rewound_since(record.held, until, &record);
     return record.may_be_deleted() && rewound_since(0, until);
 }
 
-/// Whether a rewind that brings back messages sent by `sent_by` may have taken effect between
-/// `from_ms` and `until`.
-bool Checker::rewound_since(std::uint32_t from_ms, Moment until, Moment sent_by) const {
+/// A broker knows only the second of a deletion.
+bool Checker::may_select(const Rewound& rewind, const Record& deleted) const {
+    const auto sent_by = deleted.is(Record::acknowledged) ? deleted.sent_by : deleted.held;
+    const auto latest = rewind.by == RewindBy::send
+                            ? moment_of(sent_by)
+                            : moment_of(deleted.answered) + std::chrono::seconds{1};
+    return rewind.from <= latest + options_.clocks_apart;
+}
+
+/// Whether a rewind may have taken effect between `from_ms` and `until`. With `deleted`, only
+/// rewinds that may select that message count.
+bool Checker::rewound_since(std::uint32_t from_ms, Moment until, const Record* deleted) const {
     return std::ranges::any_of(rewinds_, [&](const Rewound& rewind) {
         return ms_above(rewind.span.answered) >= from_ms && rewind.span.asked <= until &&
-               rewind.from <= sent_by;
+               (deleted == nullptr || may_select(rewind, *deleted));
     });
 }
 

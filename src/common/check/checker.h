@@ -8,7 +8,7 @@
 //     each duplicate is explained                          lapsed lease, lost answer, rewind
 //     sends without an answer that appear are counted      unknown_appeared
 //     a delete is final, and only the latest handle works  undeleted, stale_delete
-//     a rewind brings back what was sent since, no more    unreturned, undeleted
+//     a rewind brings back what it selects, no more        unreturned, undeleted
 //     two leases of a message never overlap                overlap, miscounted
 //     a delay is never cut short, what is ready is given   early, overlooked
 //     a producer's messages come in order                  out_of_order
@@ -94,7 +94,8 @@ private:
     void take_lease(const Received& event, Record& record) const;
     void bring_back(Record& record, const RewindAcknowledged& event) const;
     bool may_have_returned(const Record& record, Moment until) const;
-    bool rewound_since(std::uint32_t from_ms, Moment until, Moment sent_by = Moment::max()) const;
+    bool rewound_since(std::uint32_t from_ms, Moment until, const Record* deleted = nullptr) const;
+    bool may_select(const Rewound& rewind, const Record& deleted) const;
     bool is_old(const Record& record, Moment now) const;
     void judge_lost(Name name, const Record& record, Moment now, Verdict& verdict) const;
     void judge_vanished(Name name, const Record& record, Moment now, Verdict& verdict) const;

@@ -112,18 +112,23 @@ struct Extended {
     std::chrono::milliseconds lease{};
 };
 
-/// Deleted messages that were sent at or after `from` may come back at any moment of `span`.
+/// Which time of a deleted message a rewind compares with its own.
+enum class RewindBy : std::uint8_t { send, deletion };
+
+/// Messages that were sent, or deleted, at or after `from` may come back at any moment of `span`.
 /// Recorded when the rewind is requested, with the latest time at which it may take effect as
 /// `answered`.
 struct Rewound {
     Span span;
     Moment from{};  // below zero: before the history began
+    RewindBy by = RewindBy::send;
 };
 
 /// All of these messages had come back by then.
 struct RewindAcknowledged {
     Span span;
     Moment from{};
+    RewindBy by = RewindBy::send;
 };
 
 /// All messages of the queue were removed, or may have been if the answer is unknown. Recorded at

@@ -118,6 +118,45 @@ TEST_SUITE("unit/check") {
         }
     }
 
+    SCENARIO("a rewind by the time of deletion brings back what was deleted since, no more") {
+        Story story;
+        story.send(first, 100ms, 1ms);
+        story.receive(first, 1, 1, {5'000ms, 5'001ms});
+        story.remove(first, 1, {5'100ms, 5'200ms});
+        const auto rewind_to = [&](Moment from) {
+            story.checker.add(Rewound{{9s, 10s}, from, RewindBy::deletion});
+            story.checker.add(RewindAcknowledged{{9s, 10s}, from, RewindBy::deletion});
+        };
+        const auto comes_back = [&] {
+            story.receive(first, 2, 2, {11s, 12s});
+            story.remove(first, 2, {13s, 14s});
+        };
+        SUBCASE("it never came") {
+            rewind_to(5'100ms);
+            check_only(story.end(), Violation::unreturned);
+        }
+        SUBCASE("it may have been deleted as early as its delete began") {
+            rewind_to(5'101ms);
+            CHECK(story.end().good());
+        }
+        SUBCASE("or by a delete that has no answer") {
+            story.checker.add(DeleteUnknown{first, 1});
+            rewind_to(5'100ms);
+            CHECK(story.end().good());
+        }
+        SUBCASE("it may have been deleted in the second asked for") {
+            rewind_to(6'200ms);
+            comes_back();
+            CHECK(story.end().good());
+            CHECK(story.end().explained.rewind == 1);
+        }
+        SUBCASE("but not in an earlier one") {
+            rewind_to(6'201ms);
+            comes_back();
+            check_only(story.end(), Violation::undeleted);
+        }
+    }
+
     SCENARIO("the broker's clock may differ from the clients'") {
         Story story;
         Checker::Options options;
