@@ -1,6 +1,4 @@
 // `cmq rewind` brings deleted messages back.
-#include <thread>
-
 #include "api/attributes.h"
 #include "api/errors.h"
 #include "base/clock.h"
@@ -10,6 +8,7 @@
 #include "cli/text.h"
 #include "cmd/commands.h"
 #include "config/times.h"
+#include "flow/environment.h"
 #include "wire/sqs_message.h"
 
 namespace cmq::cmd {
@@ -119,7 +118,7 @@ private:
     /// The broker restores a large history in steps, and takes one such rewind at a time.
     Status await_restored(client::Client& client) const {
         constexpr std::chrono::milliseconds interval{50};
-        while (CMQ_TRY(client.queue(queue)).is_restoring) std::this_thread::sleep_for(interval);
+        while (CMQ_TRY(client.queue(queue)).is_restoring) system_scheduler().pause(interval);
         return {};
     }
 

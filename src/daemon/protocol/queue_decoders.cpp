@@ -152,7 +152,8 @@ Decoded<Call> restore_messages(const Fields& fields, broker::Namespace space) {
 
 Decoded<Call> peek_restore(const Fields& fields, broker::Namespace space) {
     const auto place = CMQ_TRY(place_of(fields, space));
-    broker::PeekRestore question{place.queue, CMQ_TRY(deleted_since(fields))};
+    const auto since = CMQ_TRY(deleted_since(fields));
+    broker::PeekRestore question{place.queue, since};
     question.from = static_cast<std::uint64_t>(CMQ_TRY(fields.number("startSequence")).value_or(0));
     return call_of(place.space, broker::Question{question});
 }

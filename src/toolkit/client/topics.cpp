@@ -110,7 +110,8 @@ Result<std::vector<QueueName>> Topics::all(std::string_view search) {
 
 Status Topics::subscribe(std::string_view topic, std::string_view name,
                          const SubscribeOptions& options) {
-    auto parameters = of_subscription(topic, name, CMQ_TRY(for_format(session_, options)));
+    const auto sent = CMQ_TRY(for_format(session_, options));
+    auto parameters = of_subscription(topic, name, sent);
     add_target(parameters, options.to);
     if (options.lifetime.count() != 0)
         parameters.emplace_back("lifetimeSeconds", std::to_string(options.lifetime.count()));
@@ -120,7 +121,8 @@ Status Topics::subscribe(std::string_view topic, std::string_view name,
 
 Status Topics::set_subscription(std::string_view topic, std::string_view name,
                                 const SubscribeOptions& options, broker::LossCheck check) {
-    auto parameters = of_subscription(topic, name, CMQ_TRY(for_format(session_, options)));
+    const auto sent = CMQ_TRY(for_format(session_, options));
+    auto parameters = of_subscription(topic, name, sent);
     if (!options.to.empty() || options.removes_target) add_target(parameters, options.to);
     if (const auto& kept = options.keep_old_secret)
         parameters.emplace_back("keepOldSecretSeconds", std::to_string(kept->count()));

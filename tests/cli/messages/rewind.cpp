@@ -28,9 +28,9 @@ Json look(const Broker& broker, const std::string& to, bool is_partial) {
     return Json::parse(done.out);
 }
 
-/// Returns the output of a script that must succeed.
+/// Returns the output of a script that must succeed. It runs in the broker's `home`.
 std::string output_of(const Broker& broker, const std::string& script) {
-    return good(broker.shell(script)).out;
+    return good(broker.shell("cd '" + broker.home().path().string() + "'\n" + script)).out;
 }
 
 /// Returns the `cmq rewind` command that ends a line of `errors`; empty: there is none.
