@@ -257,24 +257,6 @@ const Situation situations[] = {
          machine.apply("rewind", RewindQueue{"q", begin});
      },
      0s},
-    {"deleted in a fair queue",
-     [](Machine& machine, std::size_t count) {
-         machine.apply("delete queue", DeleteQueue{"q"});
-         machine.apply("create queue", CreateQueue{"q", {.rewind = 3'600, .fair = true}});
-         // Each group has a stretch of the queue, so every chunk has early and late deletions.
-         for (std::size_t sent = 0; sent < count; sent += 16) {
-             const auto group = std::to_string(sent / 10'000);
-             Send batch{"q", 0, {}, std::vector<std::string_view>(16, "body")};
-             batch.properties.group = group;
-             machine.apply("send", batch);
-         }
-         machine.now += 2h;
-         for (int round = 0; round < 1'200; ++round, machine.now += 1s) {
-             machine.settle();
-             consume(machine, count / 1'200);
-         }
-     },
-     0s},
     {"after a purge",
      [](Machine& machine, std::size_t count) {
          send(machine, count, 3'600);

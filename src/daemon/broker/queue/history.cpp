@@ -12,7 +12,7 @@ namespace {
 using std::chrono::seconds;
 
 constexpr std::size_t counted_blocks_max = 256;  // by count_lapsed
-constexpr int previewed_blocks_max = 512;
+constexpr int previewed_blocks_max = 128;        // A page takes less time than a step of a purge.
 /// The least that a block takes off the sweep's budget. In a fair queue few of its messages lapse
 /// together.
 constexpr std::uint32_t swept_block_cost = 16;
