@@ -476,6 +476,31 @@ TEST_SUITE("cli") {
         CHECK(two.count(two.other, "ready") == 32);
     }
 
+    TEST_CASE("a move that runs out of time counts what it has sent, and hides nothing") {
+        const Two two;
+        good(two.here, {"queue", "create", "dead"});
+        good(two.here, {"queue", "set", "orders", "--dead-letter=dead", "--max-receives=1"});
+        good(two.here, {"send", "orders", "--lines"}, numbers(20'000));
+        const auto delay = [](const Broker& broker, const std::string& action) {
+            good(broker, {"chaos", "--delay-next=9999", "--by=150ms", "--action", action});
+        };
+        SUBCASE("with sends under way") { delay(two.other, "SendMessage"); }
+        SUBCASE("with receives under way") { delay(two.here, "ReceiveMessage"); }
+        auto words = drain;
+        words.insert(words.end(), {"--timeout=1500ms", "-o", "json"});
+        const auto cut = two.here.cmq(words);
+        INFO(cut.err);
+        CHECK(cut.status == 5);
+        const std::uint64_t moved = cut.out.empty() ? 0 : Json::parse(cut.out)["moved"].get<int>();
+        CHECK(two.count(two.here, "in_flight") == 0);
+        CHECK(two.count(two.here, "ready") == 20'000 - moved);
+        good(two.here, {"chaos", "--clear"});
+        good(two.other, {"chaos", "--clear"});
+        CHECK(two.count(two.other, "ready") == moved);
+        good(two.here, drain);
+        CHECK(two.count(two.other, "ready") == 20'000);
+    }
+
     TEST_CASE("a message that is too large for the other queue stays, and the error says why") {
         const Two two;
         good(two.other, {"queue", "set", "orders", "--max-message-size", "1KiB"});

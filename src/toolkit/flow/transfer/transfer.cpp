@@ -284,7 +284,14 @@ Transferred transfer_messages(Ends& ends, const Environment& environment, const 
         .deadline = ends.here.deadline.value_or(Steady::max())};
     if (ends.from.attributes.visibility_timeout < short_lease.count())
         rules.hides_for = stream_patience;
-    receiving::Shell shell({&ends.source, 1}, ends.here, ends.connect);
+    // At the deadline the machine stops asking, and the requests under way get as long as a delete
+    // does. A receive that is cut off hides its messages, and a send leaves them in both queues.
+    auto here = ends.here;
+    if (here.deadline) {
+        *here.deadline += here.settle_time;
+        ends.target.set_deadline(*here.deadline);
+    }
+    receiving::Shell shell({&ends.source, 1}, std::move(here), ends.connect);
     Transfer handler(ends, shell, environment, rate, err);
     const auto received = shell.run(environment, {std::move(rules), ends.from, {&handler}});
     auto moved = handler.outcome();
