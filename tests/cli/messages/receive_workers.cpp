@@ -313,11 +313,11 @@ TEST_SUITE("cli") {
         CHECK(good({"receive", "forced", "--wait=20s", "-o", "template={receives}"}).out == "1\n");
     }
 
-    TEST_CASE("a parallel job has the terminal, and adopts no daemon that it starts") {
+    TEST_CASE("a job that prints directly has the terminal, and adopts no daemon that it starts") {
         create_jobs("usual", "1\n", "1");
         auto options = broker().options();
         options.on_terminal = OnTerminal::all;
-        good(run(worker_words("usual", {"--drain", "--parallel=2"}, R"sh(
+        good(run(worker_words("usual", {"--drain", "--parallel=2", "--keep-together=none"}, R"sh(
             daemon=$(sleep 999 > /dev/null & echo $!)
             parent=$(cut -d ' ' -f 4 /proc/$daemon/stat)
             kill $daemon && [ $parent != $$ ] && [ -t 1 ] && [ -t 2 ])sh"),
