@@ -46,8 +46,9 @@ struct Response {
     /// For packets: sent instead of a long body while too many responses are unread.
     std::string instead{};
     std::shared_ptr<const ClientSession> session{};
-    std::string fields{};  // more header fields, each with CR LF before it
-    Excerpts excerpts{};   // for packets: long parts of `body`
+    std::string fields{};              // more header fields, each with CR LF before it
+    std::string_view static_fields{};  // the same, from static storage, which spares an allocation
+    Excerpts excerpts{};               // for packets: long parts of `body`
 };
 
 enum class Speaks { http, packets };

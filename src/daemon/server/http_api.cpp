@@ -24,11 +24,13 @@ std::string_view host_of(std::string_view header) {
 /// so the header's absence means 19.
 void state_format(net::Response& response, broker::FormatVersion in_force) {
     constexpr std::uint64_t unstated = 19;
-    if (in_force.value == unstated) return;
-    constexpr std::string_view name = "\r\nX-Cmq-Format: ";
-    std::array<char, name.size() + 3> field{};
-    auto* digits = std::ranges::copy(name, field.begin()).out;
-    response.fields.assign(field.data(), std::to_chars(digits, field.end(), in_force.value).ptr);
+    static const auto fields = [] {
+        std::array<std::string, broker::latest_format.value + 1> all;
+        for (std::size_t version = 0; version < all.size(); ++version)
+            if (version != unstated) all[version] = "\r\nX-Cmq-Format: " + std::to_string(version);
+        return all;
+    }();
+    response.static_fields = fields.at(in_force.value);
 }
 
 }  // namespace

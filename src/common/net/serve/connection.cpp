@@ -83,7 +83,7 @@ void append_http_head(std::string& bytes, const Pending& pending, std::string_vi
     bytes.append(date);
     bytes.append("\r\nContent-Type: ").append(response.content_type);
     bytes.append("\r\nContent-Length: ").append(std::to_string(response.size()));
-    bytes.append(response.fields);
+    bytes.append(response.static_fields).append(response.fields);
     if (pending.has_alt_svc) bytes.append("\r\nAlt-Svc: ").append(alt_svc);
     if (!pending.keep_alive) bytes.append("\r\nConnection: close");
     if (pending.keep_alive && pending.http_1_0) bytes.append("\r\nConnection: keep-alive");

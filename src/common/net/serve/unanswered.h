@@ -27,6 +27,7 @@ struct Pending {
     struct Ready {
         Ready(Response&& response, Written&& when_written) noexcept
             : content_type(response.content_type),
+              static_fields(response.static_fields),
               fields(std::move(response.fields)),
               body(std::move(response.body)),
               written(std::move(when_written)) {
@@ -36,7 +37,7 @@ struct Pending {
 
         std::size_t size() const { return excerpts ? whole_size(body, *excerpts) : body.size(); }
 
-        std::string_view content_type;
+        std::string_view content_type, static_fields;
         std::string fields, body;
         std::unique_ptr<Excerpts> excerpts;  // null: none
         Written written;
