@@ -64,6 +64,10 @@ std::optional<std::uint64_t> next_deleted_since(const Queue& queue, std::uint64_
 void begin_dating(Store& store, Queue& queue, Stamp now) {
     store.flush.touch(queue);
     queue.floors.undated = queue.floors.rewind;
+    // Queue::lost_until does not know what was given up so far.
+    if (queue.complete_since && queue.tally.undeleted + queue.tally.done < queue.next)
+        queue.complete_since = std::max(*queue.complete_since,
+                                        store.time.born_by(now, seconds(queue.attributes.rewind)));
     for (auto& [number, chunk] : queue.chunks) {
         if (chunk.tally.done == 0) continue;
         store.flush.touch(chunk);

@@ -316,6 +316,10 @@ void finish(Store& store, Queue& queue, Held& held, Ending ending, Fate fate) {
         block.set_receives(sequence, held.receives);
         if (queue.dates_deletions()) date_deletion(store, queue, *chunk, block, sequence);
     } else {
+        if (fate == Fate::deleted && queue.dates_deletions()) {  // Rewind is off.
+            store.flush.touch(queue);
+            queue.lost_until = std::max(queue.lost_until, second_of(store.applied_at) + 1);
+        }
         bury(store, queue, block, block.bit(sequence));
     }
     queue.held.remove(store.flush, held);
