@@ -25,6 +25,8 @@ Customers::Customers(std::uint64_t seed, const VirtualClock& clock, Coverage& co
         // Each kind has priorities and fairness in every other run.
         kind.is_ranked = seed % 2 == 0;
         kind.has_sqs = has_sqs;
+        // A message whose lease lapses is then deleted more than a period after it was sent.
+        if (seed % 4 < 2) kind.rewind_period = std::chrono::seconds{30};
         shops_.emplace_back(std::move(kind), seed, *this);
     }
     for (const auto name : {"spring", "summer", "autumn"}) clerks_.emplace_back(name, *this);

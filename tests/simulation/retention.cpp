@@ -1,4 +1,5 @@
-// What compaction writes where one queue retains a little, beside a busy one that retains nothing.
+// What compaction writes where one queue retains a little, beside a busy one that retains nothing;
+// and when the space of deleted messages returns.
 
 #include <doctest/doctest.h>
 
@@ -61,12 +62,20 @@ public:
         }
     }
 
+    /// Lets time pass, second by second.
+    void live(std::chrono::seconds time) {
+        for (; time > 0s; --time) {
+            clock_.pass(1s);
+            machine_.look_around();
+            machine_.settle();
+        }
+    }
+
+    broker::State::Counts counts() const { return machine_.state().counts(); }
     const std::set<std::string>& deleted() const { return deleted_; }  // and retained
     const VirtualClock& clock() const { return clock_; }
 
-private:
-    void round_trip(const char* queue, const std::vector<std::string_view>& bodies) {
-        REQUIRE(ask(broker::Send{queue, 0, {}, bodies}).outcome);
+    void consume_burst(const char* queue) {
         const auto received = ask(broker::Receive{queue, burst});
         REQUIRE(received.outcome);
         broker::DeleteMessages deletes{queue, {}};
@@ -81,6 +90,12 @@ private:
         machine_.settle();
         REQUIRE(answer);
         return *std::move(answer);
+    }
+
+private:
+    void round_trip(const char* queue, const std::vector<std::string_view>& bodies) {
+        REQUIRE(ask(broker::Send{queue, 0, {}, bodies}).outcome);
+        consume_burst(queue);
     }
 
     VirtualClock clock_;
@@ -127,6 +142,39 @@ TEST_SUITE("simulation") {
         REQUIRE(thinned.finished.size() >= 4);
         CHECK(thinned.bytes * 20 <= whole.bytes);
         CHECK(std::ranges::adjacent_find(thinned.finished) == thinned.finished.end());
+    }
+
+    SCENARIO("history ends on time although an older message waits, and its space returns") {
+        constexpr std::uint64_t bursts = 128, body_bytes = 4'096;
+        constexpr auto messages = bursts * burst, bytes = messages * body_bytes;
+        support::Disk disk;
+        disk.set_capacity(1ULL << 40);
+        Retainer node(disk, with_segments_of(256 << 10));
+        const auto free_bytes = [&disk] { return disk.free_bytes("/").value(); };
+        REQUIRE(node.ask(broker::CreateQueue{"q", {.rewind = 600}}).outcome);
+        REQUIRE(node.ask(broker::Send{"q", 3'600, {}, {"waits"}}).outcome);
+        const std::string body(body_bytes, 'b');
+        for (auto left = bursts; left > 0; --left)
+            REQUIRE(node.ask(broker::Send{"q", 0, {}, std::vector<std::string_view>(burst, body)})
+                        .outcome);
+        node.live(20min);
+        for (auto left = bursts; left > 0; --left) node.consume_burst("q");
+
+        node.live(600s);
+        CHECK(node.counts().added_history == messages);
+        const auto with_history = free_bytes();
+        node.live(2s);
+        CHECK(node.counts().rewindable == 0);
+        CHECK(node.counts().added_history == 0);
+        node.live(10min);
+        CHECK(free_bytes() >= with_history + bytes * 3 / 4);
+        CHECK(node.counts().delayed == 1);
+
+        node.live(20min);
+        REQUIRE(node.ask(broker::RestoreMessages{"q", broker::PeekRewind::oldest}).outcome);
+        const auto left = node.ask(broker::Receive{"q", burst});
+        REQUIRE(left.bodies.size() == 1);
+        CHECK(left.bodies[0].text == "waits");
     }
 
     SCENARIO("a power cut at any step of thinning a sealed segment loses no retained message") {

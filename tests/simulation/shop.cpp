@@ -73,7 +73,7 @@ Shop::Shop(Kind kind, std::uint64_t seed, Counter& counter)
 void Shop::open() {
     broker::CreateQueue create{kind_.queue, {}};
     create.attributes.visibility_timeout = hide.count();
-    if (kind_.rewinds) create.attributes.rewind = 3600;
+    if (kind_.rewinds) create.attributes.rewind = kind_.rewind_period.count();
     if (kind_.is_ranked) create.attributes.priorities = create.attributes.fair = true;
     const auto opened = [this] { open_ = true; };
     if (!kind_.is_fed) return open_by(create, broker::Reason::queue_exists, opened);
@@ -314,13 +314,33 @@ void Shop::release() {
 /// What it brings back may be received before its own answer is.
 void Shop::rewind() {
     const auto asked = counter_.now();
-    const std::chrono::seconds back{1 + draw(60)};
-    checker_.add(check::Rewound{{asked, asked + shop_timeout}, asked - back});
+    const std::chrono::seconds back{1 + draw(std::min(kind_.rewind_period, 60s).count())};
+    const auto to = counter_.wall() - back;
+    const auto by = draw(2) == 0 ? check::RewindBy::send : check::RewindBy::deletion;
+    checker_.add(check::Rewound{{asked, asked + shop_timeout}, asked - back, by});
     counter_.call(
-        Operation::rewind, request_of(broker::RewindQueue{kind_.queue, counter_.wall() - back}),
-        [this, asked, back](const broker::Answer& answer) {
+        Operation::rewind,
+        by == check::RewindBy::send ? request_of(broker::RewindQueue{kind_.queue, to})
+                                    : request_of(broker::RestoreMessages{kind_.queue, to}),
+        [this, asked, back, to, by](const broker::Answer& answer) {
             if (!answer.outcome) return;
-            checker_.add(check::RewindAcknowledged{{asked, counter_.now()}, asked - back});
+            const check::RewindAcknowledged event{{asked, counter_.now()}, asked - back, by};
+            by == check::RewindBy::send ? checker_.add(event) : confirm_restore(to, event);
+        },
+        [] {});
+}
+
+/// A leader ends the added history when a disk is nearly full. So all messages must come back only
+/// if the queue still says that its history is complete.
+void Shop::confirm_restore(Stamp since, const check::RewindAcknowledged& event) {
+    const auto name = std::make_shared<std::string>(kind_.queue);
+    counter_.call(
+        Operation::describe_queue,
+        engine::Look{broker::Query{broker::Namespace{1}, broker::PeekRestore{*name, since}}, name},
+        [this, event](const broker::Answer& answer) {
+            if (!answer.outcome) return;
+            const auto& peeked = std::get<broker::RewindPeeked>(*answer.outcome);
+            if (peeked.complete_since && *peeked.complete_since <= peeked.to) checker_.add(event);
         },
         [] {});
 }

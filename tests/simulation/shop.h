@@ -44,6 +44,7 @@ public:
         bool is_fed = false;     // messages are published to a topic, and come to it from there
         bool is_ranked = false;  // it has priorities, and is fair
         bool has_sqs = false;    // most of its consumers are those of SQS
+        std::chrono::seconds rewind_period{3'600};
     };
     Shop(Kind kind, std::uint64_t seed, Counter& counter);
 
@@ -82,6 +83,7 @@ private:
     void sent(Parcel& parcel, const broker::Answer& answer);
     void send_lost(const std::shared_ptr<Parcel>& parcel);
     void give_up(Parcel& parcel);
+    void confirm_restore(Stamp since, const check::RewindAcknowledged& event);
     void received(const broker::Answer& answer, check::Span span, std::chrono::seconds wait,
                   bool by_sqs);
     void take(const broker::Delivery& delivery, std::string_view body, check::Span span,
