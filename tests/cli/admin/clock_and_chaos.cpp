@@ -209,8 +209,8 @@ TEST_SUITE("cli") {
             good(queue.cmq({"clock", "resume"}));
             CHECK(lines_of(queue.receive({"--wait", "20s"})) == "one\n");
             AND_THEN("what is sent next has the present time") {
-                std::this_thread::sleep_for(
-                    std::chrono::seconds{1});  // A rewind has whole seconds.
+                // Both `before` and the deletion of "one" are rounded to a second.
+                std::this_thread::sleep_for(std::chrono::seconds{2});
                 const auto before = std::to_string(std::time(nullptr));
                 queue.send("two");
                 CHECK(lines_of(queue.receive()) == "two\n");
