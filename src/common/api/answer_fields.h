@@ -280,6 +280,11 @@ void fields(auto& visit, Extends<ConsumerList> auto& list) {
 void peeked_fields(auto& visit, auto& message) {
     visit(11, "blocked", message.is_blocked, Shown::if_set);
     visit(13, "holder", message.holder, Shown::brief);
+    visit({16, Since{19}}, "inFlightSeconds", message.in_flight_for);
+}
+
+void fields(auto& visit, Extends<CancelledHandles> auto& cancelled) {
+    visit(1, "cancelledHandleList", cancelled.handles);
 }
 
 void fields(auto& visit, Extends<TicketCounts> auto& counts) {

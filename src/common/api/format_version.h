@@ -84,6 +84,9 @@
 //         the largest retention of another API leaves `forever`
 //         the rewind period counts from the deletion, also for subscriptions; RestoreMessages,
 //         EndAddedHistory and the question PeekRestore
+//         a received message can be cancelled; the questions CheckCancelled and PeekLongestRunning
+//         a message knows when its lease began; TicketOperation::rerun
+//         a job can fail for good without a dead-letter queue
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

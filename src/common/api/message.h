@@ -100,6 +100,13 @@ struct ReportWanted {
     bool is_redriven = false;
 };
 
+/// How a delivery relates to the other deliveries of its message since the last rewind.
+struct DeliveryAttempt {
+    bool is_redelivery = false;
+    bool is_last = false;          // If the consumer reports a failure, there is no retry.
+    bool follows_timeout = false;  // The previous lease ran out without a word from its consumer.
+};
+
 /// A received message: its receipt handle, its times, and the location of its body.
 struct Delivery {
     MessageId id;
@@ -120,6 +127,7 @@ struct Delivery {
     /// format version 13.
     std::uint32_t salt = 0;
     std::optional<ReportWanted> report{};  // set if the consumer should report a processing result
+    DeliveryAttempt attempt{};
 };
 
 }  // namespace cmq::broker

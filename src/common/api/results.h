@@ -87,6 +87,9 @@ struct TicketCounts {
     /// Whether the CLI has shown a user all results of this batch of jobs since the batch last
     /// changed. Empty until the cluster uses format version 19.
     std::optional<bool> is_read{};
+
+    /// Returns whether the input and all jobs have ended. A halt ends the input.
+    bool has_ended() const { return (is_complete || is_halted) && finished >= jobs; }
 };
 
 struct TicketList {

@@ -153,6 +153,11 @@ struct RewindPeeked {
     std::optional<std::uint64_t> next{};  // PeekRestore has another page, from this sequence on.
 };
 
+/// The receipt handles, in decimal digits, of those deliveries whose messages were cancelled.
+struct CancelledHandles {
+    std::vector<std::string> handles{};
+};
+
 // The API's response encoders compute the structs below from the state machine's answer.
 
 /// One event in a message trace. It concerns one message, or all messages of a queue.

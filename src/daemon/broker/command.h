@@ -270,6 +270,7 @@ struct ChangeVisibility {
     // Since version 12. Both need timeout 0.
     std::string_view reason{};  // why the consumer failed; a dead letter shows the last one
     /// The message becomes a dead letter now. If there is no room for it, it is retried as usual.
+    /// Since version 20, a job with a result fails for good if its queue has no dead-letter queue.
     bool dead_letter = false;
     std::optional<Report> report{};  // needs timeout 0
     /// An expired lease of SQS is not resumed. Since version 17; not together with a report.
@@ -303,11 +304,13 @@ enum class TicketOperation : std::uint8_t {
     restart,
     // Since version 19:
     mark_read,
-    restart_if_read
+    restart_if_read,
+    // Since version 20. It replaces the four operations before it.
+    rerun
 };
-inline constexpr auto ticket_operation_names =
-    std::to_array<std::string_view>({"endInput", "retry", "cancel", "delete", "setHalt",
-                                     "markPrinted", "restart", "markRead", "restartIfRead"});
+inline constexpr auto ticket_operation_names = std::to_array<std::string_view>(
+    {"endInput", "retry", "cancel", "delete", "setHalt", "markPrinted", "restart", "markRead",
+     "restartIfRead", "rerun"});
 /// Ours: acts on a bounded number of a ticket's jobs. The reply is Moved. Since version 17.
 struct ChangeTicket {
     std::string_view queue{}, ticket{};
@@ -322,7 +325,8 @@ struct ChangeTicket {
             return first <= operation && operation <= last;
         };
         using enum TicketOperation;
-        const auto format = is_within(mark_read, restart_if_read)        ? format_19
+        const auto format = operation == rerun                           ? format_20
+                            : is_within(mark_read, restart_if_read)      ? format_19
                             : halt_after || is_within(set_halt, restart) ? outcome_format
                                                                          : successor_format;
         return Traits(format, retries ? Repetition::harmful : Repetition::no_effect, Issuer::client,
@@ -335,10 +339,12 @@ struct CancelMessage {
     std::string_view queue;
     MessageId id;
     std::optional<std::int64_t> delay{};  // s from now; nothing: delete it
+    /// Also deletes a message that was received. Goes without `delay`. Since version 20.
+    bool may_be_running = false;
 
     Traits traits() const {
-        return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, queue, no_payload, Verb::send);
+        return Traits(may_be_running ? format_20 : topic_format, Repetition::harmful,
+                      Issuer::client, Cost::control, Effect::other, queue, no_payload, Verb::send);
     }
 };
 /// Commits or rolls back messages that were sent in transactions: they enter the queue, or are
@@ -830,6 +836,18 @@ struct PeekRestore {
     Stamp since;             // as in RestoreMessages
     std::uint64_t from = 0;  // a sequence
 };
+/// Ours: which of a consumer's deliveries were cancelled (CancelMessage::may_be_running). The
+/// answer is CancelledHandles. Since version 20.
+struct CheckCancelled {
+    std::string_view queue{};
+    std::vector<std::uint64_t> handles{};  // at most selected_max
+    std::vector<std::uint64_t> ids{};      // of their messages
+};
+/// Ours: the message that has been in flight longest. The answer is Peeked, with at most one item.
+/// Since version 20.
+struct PeekLongestRunning {
+    std::string_view queue{};
+};
 /// Ours: the directory of nodes.
 struct ListNodes {};
 /// Ours: recurring messages; in namespace 0 those of all namespaces.
@@ -905,7 +923,7 @@ using AnyQuestion =
                  ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
                  ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
                  RetiredQuestion<30>, DescribeFlow, RetiredQuestion<32>, RetiredQuestion<33>,
-                 PeekRestore>;
+                 PeekRestore, CheckCancelled, PeekLongestRunning>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

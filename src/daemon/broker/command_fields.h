@@ -156,6 +156,7 @@ void command_fields(auto& visit, MaybeConst<Unreceive> auto& v) { visit(v.queue,
 void command_fields(auto& visit, MaybeConst<CancelMessage> auto& v) {
     visit(v.queue, v.id);
     visit.padded(v.delay);
+    visit.since(format_20, v.may_be_running);
 }
 
 void command_fields(auto& visit, MaybeConst<EndTransactions> auto& v) {

@@ -45,6 +45,8 @@ Demand demand_for(const GetSubscription& get) { return {Verb::inspect, get.topic
 Demand demand_for(const MatchSubscriptions& match) { return {Verb::inspect, match.topic}; }
 Demand demand_for(const PeekRewind& look) { return {Verb::inspect, look.queue}; }
 Demand demand_for(const PeekRestore& look) { return {Verb::inspect, look.queue}; }
+Demand demand_for(const PeekLongestRunning& look) { return {Verb::inspect, look.queue}; }
+Demand demand_for(const CheckCancelled& check) { return {Verb::receive, check.queue}; }
 template <int index>
 Demand demand_for(const RetiredQuestion<index>&) {
     return {any_key};

@@ -128,11 +128,13 @@ struct Peeked {
         std::shared_ptr<const ConsumerView> holder{};  // the engine fills it in; null: unknown
         std::uint32_t salt = 0;                        // as in Delivery
         std::string last_error{};                      // as Held::reason
+        std::optional<std::chrono::seconds> in_flight_for{};  // since its latest receive
     };
     std::vector<Item> items;
     std::optional<std::uint64_t> next;       // ask again from here; nothing: that was all
     std::optional<TicketCounts> ticket{};    // for GetResults
     std::vector<std::uint64_t> lost_jobs{};  // for ReadTicket: a repair gave up their results
+    bool hides_bodies = false;  // for PeekLongestRunning: the caller may not see the body
 };
 
 struct Watched {
@@ -157,7 +159,7 @@ using AnyReply =
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
                  KeyChanged, KeysDeclared, AuditPage, Rotated, ShardState, ShardPlan, OutboxList,
                  TargetsProbed, Activity, ShardContents, ConsumerList, ShardFacts, Diagnosis,
-                 TrafficHistory, TicketList, RetiredReply, FlowList>;
+                 TrafficHistory, TicketList, RetiredReply, FlowList, CancelledHandles>;
 struct Reply : LargeVariant<AnyReply> {
     using LargeVariant::LargeVariant;
 };

@@ -222,6 +222,8 @@ Result<Message> message_of(const Json& fields) {
     message.next_visible = CMQ_TRY(time(fields, "nextVisibleTime"));
     message.first_received = CMQ_TRY(time(fields, "firstDequeueTime"));
     if (has(fields, "msgSalt")) message.salt = CMQ_TRY(count(fields, "msgSalt"));
+    message.attempt = {is_true(fields, "redelivered"), is_true(fields, "lastAttempt"),
+                       is_true(fields, "followsTimeout")};
     message.wants_report = has(fields, "maxOutputSize");
     if (!message.wants_report) return message;
     message.output_bytes_max = CMQ_TRY(count(fields, "maxOutputSize"));
@@ -437,6 +439,12 @@ void fields(JsonReader& visit, TopicDetails& topic) {
 void fields(JsonReader& visit, QueueList& list) { queue_list_fields(visit, list); }
 void fields(JsonReader& visit, SubscriptionList& list) { subscription_list_fields(visit, list); }
 void fields(JsonReader& visit, PeekedMessage& message) { peeked_fields(visit, message); }
+void fields(JsonReader& visit, RunningJob& job) {
+    visit("msgId", job.id);
+    visit("inFlightSeconds", job.in_flight_for);
+    visit("holder", job.holder, Shown::brief);
+    visit("inputBase64", job.input);
+}
 void fields(JsonReader& visit, PlannedShard& plan) { shard_plan_fields(visit, plan); }
 void fields(JsonReader& visit, Rotation& rotation) { rotation_fields(visit, rotation); }
 void fields(JsonReader& visit, std::vector<Schedule>& list) { visit("scheduleList", list); }
@@ -624,6 +632,18 @@ Result<LeaseOutcome> decode_released(std::string_view answer) {
 
 Result<broker::ConsumerList> decode_consumers(std::string_view answer) {
     return listed_in<broker::ConsumerList>(CMQ_TRY(fields_of(answer)));
+}
+
+Result<broker::CancelledHandles> decode_cancelled(std::string_view answer) {
+    return listed_in<broker::CancelledHandles>(CMQ_TRY(fields_of(answer)));
+}
+
+Result<std::optional<RunningJob>> decode_running(std::string_view answer) {
+    const auto fields = CMQ_TRY(fields_of(answer));
+    if (!has(fields, "msgId")) return std::optional<RunningJob>();
+    auto job = CMQ_TRY(listed_in<RunningJob>(fields));
+    if (job.input) job.input = CMQ_TRY(base64_decode(*job.input));
+    return std::optional(std::move(job));
 }
 
 Result<RewindPeeked> decode_rewind_peeked(std::string_view answer) {

@@ -56,6 +56,8 @@ Result<std::uint64_t> decode_count(std::string_view answer, const char* name);
 Result<std::vector<TrackEvent>> decode_track(std::string_view answer);
 Result<broker::TicketList> decode_tickets(std::string_view answer);
 Result<broker::ConsumerList> decode_consumers(std::string_view answer);
+Result<broker::CancelledHandles> decode_cancelled(std::string_view answer);
+Result<std::optional<RunningJob>> decode_running(std::string_view answer);
 Result<RewindPeeked> decode_rewind_peeked(std::string_view answer);
 Result<ClusterDetails> decode_cluster(std::string_view answer);
 Result<PlannedShard> decode_shard_plan(std::string_view answer);

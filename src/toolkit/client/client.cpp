@@ -273,6 +273,40 @@ Status Client::cancel_message(std::string_view queue, const std::string& id,
     return decode_done(answer);
 }
 
+Status Client::cancel_running(std::string_view queue, const std::string& id) {
+    auto parameters = of_queue(queue);
+    parameters.emplace_back("msgId", id);
+    parameters.emplace_back("running", "true");
+    return decode_done(CMQ_TRY(session_->call("CancelMessage", parameters)));
+}
+
+Result<std::vector<std::string>> Client::cancelled_handles(std::string_view queue,
+                                                           std::span<const Receipt> receipts) {
+    std::vector<std::string> all;
+    if (CMQ_TRY(format()) < broker::format_20) return all;
+    while (!receipts.empty()) {
+        const auto page =
+            receipts.first(std::min<std::size_t>(receipts.size(), broker::selected_max));
+        receipts = receipts.subspan(page.size());
+        auto parameters = of_queue(queue);
+        for (std::size_t at = 0; at < page.size(); ++at) {
+            parameters.emplace_back("msgId." + std::to_string(at), page[at].id);
+            parameters.emplace_back("receiptHandle." + std::to_string(at), page[at].handle);
+        }
+        const auto answer =
+            CMQ_TRY(session_->call("CheckCancelled", parameters, Repeat::elsewhere));
+        const auto cancelled = CMQ_TRY(decode_cancelled(answer));
+        all.insert(all.end(), cancelled.handles.begin(), cancelled.handles.end());
+    }
+    return all;
+}
+
+Result<std::optional<RunningJob>> Client::longest_running(std::string_view queue) {
+    if (CMQ_TRY(format()) < broker::format_20) return std::optional<RunningJob>();
+    return decode_running(
+        CMQ_TRY(session_->call("PeekLongestRunning", of_queue(queue), Repeat::elsewhere)));
+}
+
 Result<Moved> Client::move_messages(std::string_view queue, std::string_view to, std::uint64_t from,
                                     std::uint32_t count, Oversize oversize) {
     auto parameters = of_queue(queue);
@@ -469,6 +503,11 @@ Status Ticket::send(std::span<const std::string> bodies, SendOptions options) {
 
 Status Ticket::end_input(std::uint64_t jobs) {
     CMQ_TRY(change("endInput", jobs));
+    return {};
+}
+
+Status Ticket::rerun() {
+    CMQ_TRY(change("rerun", 0));
     return {};
 }
 

@@ -72,6 +72,11 @@ struct Selected {
     std::string id{};
 };
 
+/// A message as a receive delivered it.
+struct Receipt {
+    std::string id{}, handle{};
+};
+
 /// Makes a delete also receive, without waiting. If nothing comes, the queue may still have
 /// messages: Client::receive finds out, and reports any error. Messages in an answer that is lost
 /// stay hidden until their visibility timeout ends.
@@ -147,7 +152,8 @@ public:
                                     std::chrono::seconds hide_for);
     /// Makes a received message visible again after `delay`; nothing: after the queue's retry
     /// delay. The outcome is empty if the broker's answer was lost.
-    /// errors  invalid: `failure.dead_letter`, but the queue has no dead-letter queue.
+    /// errors  invalid: `failure.dead_letter`, but the queue has no dead-letter queue. In format 20
+    ///         a job with a result needs none, and fails for good.
     Result<LeaseOutcome> release(std::string_view queue, std::string_view handle,
                                  std::optional<std::chrono::seconds> delay,
                                  const Failure& failure = {});
@@ -158,6 +164,16 @@ public:
     /// now instead. errors  invalid: it was received, or never existed.
     Status cancel_message(std::string_view queue, const std::string& id,
                           std::optional<std::chrono::seconds> delay);
+    /// Deletes a message even if it was received; its consumer learns of it from
+    /// `cancelled_handles`. Needs format 20.
+    Status cancel_running(std::string_view queue, const std::string& id);
+    /// Returns the handles of those `receipts` whose messages `cancel_running` has deleted. Before
+    /// format 20 there are none, and the broker is not asked.
+    Result<std::vector<std::string>> cancelled_handles(std::string_view queue,
+                                                       std::span<const Receipt> receipts);
+    /// Returns the message that has been in flight longest; nothing if none is, and before
+    /// format 20.
+    Result<std::optional<RunningJob>> longest_running(std::string_view queue);
     enum class Decision { commit = 1, roll_back = 2 };
     /// 1 to 16 ids of messages that were sent in transactions. Returns those that do not wait for a
     /// decision, and why.
@@ -276,6 +292,8 @@ public:
     Status end_input(std::uint64_t jobs);
     /// Queues some of the jobs behind `after` again that have ended without success.
     Result<Moved> retry(std::uint64_t after, std::int64_t halt);
+    /// Deletes the ticket if it has ended (TicketCounts::has_ended). Needs format 20.
+    Status rerun();
     /// Who has printed all results.
     enum class PrintedBy : std::uint8_t { sender, anybody };
     Status mark_printed(std::uint64_t jobs, PrintedBy by);

@@ -65,6 +65,15 @@ struct Message : KnownMessage {
     std::uint64_t attempts_max = 0;      // then it fails for good; 0: its queue decides
     std::uint64_t job = 0;               // its position under its ticket, from 1; 0: not known
     bool is_redriven = false;  // It has rejoined its ticket, for which no sender may be waiting.
+    broker::DeliveryAttempt attempt{};  // A broker of 0.6.0 sets none of its flags.
+};
+
+/// A message in flight, as a queue's senders may see it.
+struct RunningJob {
+    std::string id{};
+    std::optional<std::chrono::seconds> in_flight_for{};
+    std::optional<broker::ConsumerView> holder{};  // unknown after a restart or a new leader
+    std::optional<std::string> input{};            // if the key may peek, or owns the job's ticket
 };
 
 /// The answer to a send.
@@ -165,6 +174,7 @@ struct PeekedMessage : KnownMessage {
     std::optional<Stamp> visible;  // when it becomes visible; nothing: it is visible, or deleted
     bool is_blocked = false;       // it is ready, but waits for another message
     std::optional<broker::ConsumerView> holder{};
+    std::optional<std::chrono::seconds> in_flight_for{};  // since its latest receive
 };
 struct Peeked {
     std::vector<PeekedMessage> messages;

@@ -402,6 +402,24 @@ bool is_last_attempt(Core& core, const Queue& queue, const Held& held, std::uint
            (of_queue > 0 && receives - held.earlier >= of_queue);
 }
 
+bool has_pending_result(Core& core, const Queue& queue, const Held& held) {
+    return pending_entry(core, queue, held).has_value();
+}
+
+bool is_own_job(Core& core, const Context& context, const Queue& queue, const Held& held) {
+    const auto entry = pending_entry(core, queue, held);
+    return entry && may_name_ticket(core, context, queue, entry->ticket);
+}
+
+LeaseOutcome fail_job(Core& core, Queue& queue, Held& held) {
+    const bool was_full = !has_room(queue, 1);
+    core.track(queue, held.stored.id, Happening::dropped, "the job's last attempt failed");
+    conclude_job(core, queue, held, JobOutcome::failed);
+    finish(core.store, queue, held, Ending::final_answer, Fate::deleted);
+    if (was_full) core.feed(queue);
+    return LeaseOutcome{outcomes::failed};
+}
+
 std::optional<LeaseOutcome> fail_if_exhausted(Core& core, Queue& queue, Held& held) {
     if (const auto entry = pending_entry(core, queue, held);
         entry && !entry->result().run &&
@@ -414,12 +432,7 @@ std::optional<LeaseOutcome> fail_if_exhausted(Core& core, Queue& queue, Held& he
     if (core.format >= format_19 && !queue.attributes.dead_letters.empty() &&
         dead_letter(core, queue, held, core.clock))
         return dead_letter_outcome(core, queue);
-    const bool was_full = !has_room(queue, 1);
-    core.track(queue, held.stored.id, Happening::dropped, "the job's last attempt failed");
-    conclude_job(core, queue, held, JobOutcome::failed);
-    finish(core.store, queue, held, Ending::final_answer, Fate::deleted);
-    if (was_full) core.feed(queue);
-    return LeaseOutcome{outcomes::failed};
+    return fail_job(core, queue, held);
 }
 
 void note_dead_letter(Core& core, const Queue& queue, const Held& held, const Queue& to) {

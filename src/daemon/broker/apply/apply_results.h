@@ -49,6 +49,10 @@ void note_report(Core& core, const Context& context, const Queue& queue, const H
 void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome);
 /// Returns whether delivery number `receives` is the last attempt that job `held` is allowed.
 bool is_last_attempt(Core& core, const Queue& queue, const Held& held, std::uint32_t receives);
+/// Returns whether `held` is a job whose result is still awaited.
+bool has_pending_result(Core& core, const Queue& queue, const Held& held);
+/// Ends the job `held` as failed, and drops its message.
+LeaseOutcome fail_job(Core& core, Queue& queue, Held& held);
 /// Ends a failed job if it has used up its attempts, and returns the outcome; otherwise returns
 /// nothing. The job is dead-lettered if there is room for it, or else dropped.
 std::optional<LeaseOutcome> fail_if_exhausted(Core& core, Queue& queue, Held& held);
@@ -90,6 +94,8 @@ Outcome on(Core& core, const Context& context, const DeleteResults& command);
 Outcome on(Core& core, const Context& context, const ChangeTicket& command);
 Outcome on(Core& core, const Context& context, const ReadTicket& question);
 Outcome on(Core& core, const Context& context, const ListTickets& question);
+/// Returns whether `held` is a job of a ticket that the caller may use by its name.
+bool is_own_job(Core& core, const Context& context, const Queue& queue, const Held& held);
 Outcome read_results(Core& core, Namespace space, const GetResults& question, Stamp now);
 
 }  // namespace cmq::broker

@@ -200,6 +200,7 @@ void set_rewind_period(Core& core, Queue& waiting, std::int64_t period) {
         waiting.complete_since = history_after_raise(core.store, waiting, core.clock);
     }
     waiting.attributes.rewind = period;
+    sweep(core.store, waiting, core.clock, core.due_at_once());  // or the floor cannot be lowered
     lower_rewind_floor(core.store, waiting, core.clock);
     waiting.due.rewind = period > 0 ? core.clock : never;
 }

@@ -532,7 +532,10 @@ Peeked::Item look_at(const Queue& queue, const Block& block, std::uint64_t seque
     item.phase = held->second.phase == HeldPhase::leased ? Phase::in_flight : Phase::delayed;
     item.until = held->second.until;
     item.is_blocked = false;
-    if (item.phase == Phase::in_flight) item.holder_id = held->second.holder;
+    if (item.phase != Phase::in_flight) return item;
+    item.holder_id = held->second.holder;
+    if (const auto since = held->second.last_received())
+        item.in_flight_for = std::chrono::floor<std::chrono::seconds>(now - *since);
     return item;
 }
 
@@ -628,6 +631,43 @@ Outcome on(Core& core, Namespace space, Stamp now, const Peek& question) {
         return peek_page(core, queue, view_at(core.store, queue, now).floors, rest, now);
     };
     return page_with_outboxes(core, **found, question.from, read);
+}
+
+/// Leases are numbered in the order in which they begin.
+Outcome on(Core& core, const Context& context, const PeekLongestRunning& question) {
+    auto& queue = *CMQ_TRY(core.look_up(context.space, question.queue));
+    const auto floor = view_at(core.store, queue, context.now).floors.retention;
+    for (const auto& [lease, held] : queue.held.by_lease()) {
+        const auto sequence = held->sequence();
+        if (held->phase != HeldPhase::leased || held->until <= context.now || sequence < floor)
+            continue;
+        const auto& block = core.store.blocks.get(queue.id(), sequence / block_messages);
+        Peeked page{{look_at(queue, block, sequence, false, context.now)}, {}};
+        page.hides_bodies = !permits(rights_of(core, context), Verb::browse, queue.name) &&
+                            !is_own_job(core, context, queue, *held);
+        return page;
+    }
+    return Peeked{};
+}
+
+/// A consumer that has lost its lease may still be running the job, so every earlier lease of a
+/// cancelled message counts. A lease that holds belongs to another copy with the same id.
+Outcome on(Core& core, Namespace space, Stamp now, const CheckCancelled& question) {
+    auto& queue = *CMQ_TRY(core.look_up(space, question.queue));
+    if (question.handles.size() > selected_max || question.ids.size() != question.handles.size())
+        return refuse(Reason::out_of_range, "msgId");
+    CancelledHandles cancelled;
+    for (std::size_t at = 0; at < question.handles.size(); ++at) {
+        const auto handle = question.handles[at];
+        const auto lease = queue.handles->lease(handle);
+        if (!lease || find_leased(queue, handle, now)) continue;
+        const auto covers = [&](const CancelledRun& run) {
+            return run.id.value == question.ids[at] && *lease < run.next_lease;
+        };
+        if (std::ranges::any_of(queue.cancelled_runs, covers))
+            cancelled.handles.push_back(std::to_string(handle));
+    }
+    return cancelled;
 }
 
 /// The messages of `block` that clients know by one of `ids`, which are sorted.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <utility>
+#include <vector>
 
 #include "broker/queue/history.h"
 
@@ -65,6 +66,20 @@ void raise_rewind_floor(Store& store, Queue& queue, std::uint64_t target) {
             store, queue, queue.floors.rewind, target,
             [&](Chunk& chunk, const Tally part) { queue.recount(chunk, {.done = part.done}, {}); });
     queue.floors.rewind = target;
+}
+
+/// Lets the added history that a rewind from `from` has restored count for the quota again. Blocks
+/// beyond a bounded number follow when they are next changed, at the latest after one period.
+void settle_added_history(Store& store, Queue& queue, std::uint64_t from) {
+    constexpr std::size_t blocks_max = 32;
+    std::vector<std::uint64_t> numbers;
+    auto at = queue.chunks.lower_bound(from / chunk_messages);
+    for (; at != queue.chunks.end() && numbers.size() < blocks_max; ++at)
+        for (const auto& [place, oldest] : at->second.added_blocks)
+            if (const auto number = at->second.first_block() + place;
+                number >= from / block_messages && numbers.size() < blocks_max)
+                numbers.push_back(number);
+    for (const auto number : numbers) settle(store, queue, store.blocks.get(queue.id(), number));
 }
 
 /// Sets Due::rewind after the rewind floor has moved, and lets added history lapse.
@@ -194,6 +209,7 @@ std::uint64_t rewind_to(Store& store, Queue& queue, std::uint64_t from) {
     queue.cursor = std::min(queue.cursor, from);
     queue.swept.settled = std::min(queue.swept.settled, from);
     if (queue.groups) queue.swept.regroup_from = std::min(queue.swept.regroup_from, from);
+    settle_added_history(store, queue, from);
     return revived;
 }
 

@@ -43,6 +43,12 @@ public:
     bool is_busy() const { return phase != HeldPhase::returned && !is_postponed() && !sqs_lease; }
     /// Whether those behind it must wait, where order is kept.
     bool holds_up_others() const { return phase != HeldPhase::returned || receives > earlier; }
+    bool is_redelivered() const { return receives - earlier > 1; }
+    /// Returns the time of its latest receive; nothing for a redelivery from before version 20.
+    std::optional<Stamp> last_received() const {
+        if (!is_redelivered()) return first_received;
+        return received_again != Stamp{} ? std::optional(received_again) : std::nullopt;
+    }
     /// Not for FIFO queues; see Groups::next.
     LinePosition position() const {
         return requeued ? *requeued : LinePosition::original(eligible, sequence());
@@ -64,6 +70,8 @@ public:
     std::uint32_t receives = 0;           // ever
     std::uint32_t earlier = 0;            // of them, before the last rewind
     std::optional<Stamp> first_received;  // since the last rewind
+    /// When its latest receive was, unless that was the first; otherwise 0. Since version 20.
+    Stamp received_again;
     Stored stored;
     /// Why it failed last. Since version 12; before version 18 only with a dead-letter queue.
     std::unique_ptr<const std::string> reason;

@@ -134,6 +134,13 @@ struct TicketJobs {
     }
 };
 
+/// A message that was cancelled after it had been received. Since version 20.
+struct CancelledRun {
+    MessageId id;
+    std::uint64_t next_lease = 0;  // A later lease belongs to a retry, which has the same id.
+};
+inline constexpr std::size_t cancelled_runs_max = 1'000;
+
 class Queue final : public Record {
 public:
     Queue(Key key_, Totals& totals_) : Record(Table::queue, key_), held(totals_), totals(totals_) {}
@@ -192,6 +199,7 @@ public:
     std::uint64_t failed_attempts = 0;  // since outcome_format; see count_failed_attempt
     Stamp last_failure;
     Stamp failures_from;  // when that format came into force, if the queue is older; otherwise 0
+    std::vector<CancelledRun> cancelled_runs;  // the latest ones, oldest first; see CheckCancelled
 
     // Not in the row.
     QueueRole role = QueueRole::queue;

@@ -48,6 +48,8 @@ auto members(is<broker::Watch> auto& q) {
 }
 auto members(is<broker::PeekRewind> auto& q) { return std::tie(q.queue, q.to); }
 auto members(is<broker::PeekRestore> auto& q) { return std::tie(q.queue, q.since, q.from); }
+auto members(is<broker::CheckCancelled> auto& q) { return std::tie(q.queue, q.handles, q.ids); }
+auto members(is<broker::PeekLongestRunning> auto& q) { return std::tie(q.queue); }
 auto members(is<broker::GetTraffic> auto& q) { return std::tie(q.queue); }
 auto members(is<broker::GetTopic> auto& q) { return std::tie(q.topic); }
 auto members(is<broker::GetSubscription> auto& q) { return std::tie(q.topic, q.name); }
@@ -88,6 +90,9 @@ auto members(is<broker::Origin> auto& r) {
 auto members(is<broker::Delivery> auto& r) {
     return std::tie(r.id, r.handle, r.body, r.enqueued, r.next_visible, r.first_received,
                     r.receives, r.origin, r.copy, r.salt, r.report);
+}
+auto members(is<broker::DeliveryAttempt> auto& r) {
+    return std::tie(r.is_redelivery, r.is_last, r.follows_timeout);
 }
 auto members(is<broker::QueueCreated> auto& r) { return std::tie(r.id); }
 auto members(is<broker::Sent> auto& r) {
@@ -253,6 +258,7 @@ public:
     void put(const broker::Delivery& delivery) {
         put_members(delivery);
         if (delivery.report) put(delivery.report->job);
+        if (version_ >= AnswerVersion{19}) put(delivery.attempt);
     }
     void put(const broker::Query& query) {
         put_members(query);
@@ -375,6 +381,7 @@ public:
     void get(broker::Delivery& delivery) {
         get_members(delivery);
         if (delivery.report) get(delivery.report->job);
+        if (version_ >= AnswerVersion{19}) get(delivery.attempt);
     }
     void get(broker::Query& query) {
         get_members(query);
