@@ -1,10 +1,10 @@
 // Who receives from a queue or subscription.
 
-import {h} from './dom.js';
-import {ApiError} from './errors.js';
-import {clientAddress, count, counted} from './format.js';
-import {pagedTable} from './table.js';
-import {badge, card, moment, none, number} from './widgets.js';
+import { h } from "./dom.js";
+import { ApiError } from "./errors.js";
+import { clientAddress, count, counted } from "./format.js";
+import { pagedTable } from "./table.js";
+import { badge, card, moment, none, number } from "./widgets.js";
 
 /** @import { Column } from "./table.js" */
 /** @import { Context, Holder } from "./types.js" */
@@ -13,15 +13,11 @@ import {badge, card, moment, none, number} from './widgets.js';
 /** @typedef {{consumerList: Consumer[], unattributedMsgNum: number} | ApiError} Consumers */
 
 /** @param {Holder} holder */
-export const holderName = ({consumerName, address}) => consumerName || clientAddress(address);
+export const holderName = ({ consumerName, address }) => consumerName || clientAddress(address);
 
 /** @param {Holder} holder */
-export const holderText = ({
-    consumerName,
-    address,
-    keyId,
-    program
-}) => [consumerName, clientAddress(address), keyId, program].filter(Boolean).join(' · ');
+export const holderText = ({ consumerName, address, keyId, program }) =>
+  [consumerName, clientAddress(address), keyId, program].filter(Boolean).join(" · ");
 
 /**
  * Returns a refusal rather than throwing it, so that the rest of the page still works.
@@ -30,46 +26,45 @@ export const holderText = ({
  * @param {AbortSignal} signal
  * @returns {Promise<Consumers>}
  */
-export async function loadConsumers({api}, queueName, signal) {
-    try {
-        return await api.read('ListConsumers', {queueName}, signal);
-    } catch (error) {
-        if (error instanceof ApiError) return error;
-        throw error;
-    }
+export async function loadConsumers({ api }, queueName, signal) {
+  try {
+    return await api.read("ListConsumers", { queueName }, signal);
+  } catch (error) {
+    if (error instanceof ApiError) return error;
+    throw error;
+  }
 }
 
 /** @param {Consumers} consumers @param {number} now */
 export function consumerCard(consumers, now) {
-    if (consumers instanceof ApiError)
-        return card('Consumers', {note: `Unknown. ${consumers.message}`});
-    const {consumerList: all, unattributedMsgNum: others} = consumers;
-    /** @type {Column<Consumer>[]} */
-    const columns = [
-        {title: 'Name', class: 'clipped', sortBy: holderName, cell: (c) => c.consumerName || none},
-        {title: 'Address', class: 'mono', cell: (c) => clientAddress(c.address)},
-        {title: 'Key', class: 'mono wide', cell: (c) => c.keyId},
-        {
-            title: 'Program',
-            class: 'wide clipped',
-            cell: ({program}) => h('span', {title: program}, program || none),
-        },
-        {
-            title: 'Holds',
-            class: 'number',
-            sortBy: (c) => c.heldMsgNum,
-            cell: (c) => number(c.heldMsgNum),
-        },
-        {
-            title: 'Last seen',
-            cell: (c) =>
-                (c.waitingNum > 0 ? badge('waiting', 'good') : moment(c.lastSeenTimeMs, now)),
-        },
-    ];
-    const note = [
-        all.length > 0 ? count(all.length) : 'None seen recently',
-        others > 0 && ` · the holder of ${counted(others, 'message')} is unknown`,
-    ];
-    const rows = all.length > 0 && pagedTable('Consumers', columns, all, holderText);
-    return card('Consumers', {note}, rows);
+  if (consumers instanceof ApiError)
+    return card("Consumers", { note: `Unknown. ${consumers.message}` });
+  const { consumerList: all, unattributedMsgNum: others } = consumers;
+  /** @type {Column<Consumer>[]} */
+  const columns = [
+    { title: "Name", class: "clipped", sortBy: holderName, cell: (c) => c.consumerName || none },
+    { title: "Address", class: "mono", cell: (c) => clientAddress(c.address) },
+    { title: "Key", class: "mono wide", cell: (c) => c.keyId },
+    {
+      title: "Program",
+      class: "wide clipped",
+      cell: ({ program }) => h("span", { title: program }, program || none),
+    },
+    {
+      title: "Holds",
+      class: "number",
+      sortBy: (c) => c.heldMsgNum,
+      cell: (c) => number(c.heldMsgNum),
+    },
+    {
+      title: "Last seen",
+      cell: (c) => (c.waitingNum > 0 ? badge("waiting", "good") : moment(c.lastSeenTimeMs, now)),
+    },
+  ];
+  const note = [
+    all.length > 0 ? count(all.length) : "None seen recently",
+    others > 0 && ` · the holder of ${counted(others, "message")} is unknown`,
+  ];
+  const rows = all.length > 0 && pagedTable("Consumers", columns, all, holderText);
+  return card("Consumers", { note }, rows);
 }
