@@ -9,6 +9,7 @@
 #include <sstream>
 
 #include "broker/repair/audit.h"
+#include "broker/shards/owners.h"
 #include "broker/shards/shard_view.h"
 #include "broker_in_memory.h"
 #include "model.h"
@@ -54,6 +55,9 @@ enum class Order : std::uint8_t { plain, ranked };
 
 /// `with_sqs`: most consumers are those of SQS, and so are the redrive policies. It needs the same.
 enum class Clients : std::uint8_t { cmq, with_sqs };
+
+/// What a run with history has besides.
+enum class Extra : std::uint8_t { none, jobs, quota };
 
 class Comparison {
 public:
@@ -141,6 +145,27 @@ public:
         return difference_;
     }
 
+    /// The same with rewinds by the time of deletion, and with a subscription. An older format is
+    /// raised on the way, and the queues end in another shard. Erases from `unseen` what happened.
+    std::string differs_with_history(int steps, Extra extra, std::set<std::string>& unseen) {
+        has_history_ = true;
+        has_results_ = extra == Extra::jobs;
+        has_quota_ = extra == Extra::quota;
+        unseen_ = &unseen;
+        if (has_quota_) run(SetNamespace{"1", {}, {.stored_bytes = 4'000}});
+        for (const auto* name : all_names) run(SetQueueAttributes{name, {.rewind = 20}});
+        run(CreateTopic{"news", {}, FilterType::tags});
+        run(Subscribe{.topic = "news", .name = "pulled", .attributes = {.max_messages = 60}});
+        differs(steps / 4);
+        if (state_->format() < latest_format) run(RaiseFormat{latest_format, {}});
+        change_backlog({.rewind = 20});
+        differs(steps / 4);
+        if (!has_quota_) restore_in_steps(all_names.at(random_.below(all_names.size())));
+        differs(steps / 4);
+        if (!is_split_) split();
+        return differs(steps / 4);
+    }
+
     /// Two rewinds, the second less far, over blocks that nothing touched in between.
     std::string differs_after_two_rewinds() {
         const std::vector<std::string_view> bodies(16, "body");
@@ -164,6 +189,7 @@ private:
     static constexpr std::array names{"first", "second", "third"};
     static constexpr std::uint64_t schedule_id_ = names.size() + 3;  // numbered as queues are
     static constexpr auto in_groups = "in-groups", retried = "retried";
+    static constexpr std::array all_names{names[0], names[1], names[2], in_groups, retried};
     static constexpr auto ticket = "0123456789abcdef0123456789abcdef";
 
     static Options options_of(std::uint64_t seed) {
@@ -200,6 +226,7 @@ private:
         std::vector<std::string> all;
         for (const auto& [name, queue] : model_.queues()) all.push_back(name);
         for (const auto& name : all) run(SetQueueAttributes{name, {}});
+        std::erase(all, model_backlog);
         settle();
         const auto usage = usage_in(*state_, now_);
         compare("stored bytes", std::to_string(usage.stored_bytes),
@@ -214,6 +241,8 @@ private:
                                                    : retried;
         if (is_steered_ && random_.below(10) == 0)
             return void(run(SetQueueAttributes{name, some_steering()}));
+        if (has_history_ && random_.below(3) == 0)
+            return on_history(random_.below(5) == 0 ? model_backlog : name);
         if (is_named_ && random_.below(24) == 0) return on_dead_letters();
         if (has_results_ && random_.below(4) == 0) return on_jobs(name);
         const auto chance = random_.below(24);
@@ -232,7 +261,7 @@ private:
     Action some_action(const char* name, std::uint64_t chance) {
         switch (chance) {
             case 3:
-                if (random_.below(3) == 0 && has_more_) return run_schedule();
+                if (random_.below(3) == 0 && has_more_ && !is_split_) return run_schedule();
                 if (random_.below(3) == 0 && has_more_) return cancel(name);
                 if (random_.below(2) == 0 && has_more_) return redrive_all();
                 return CreateQueue{name, ordered(name, {})};
@@ -470,6 +499,191 @@ private:
         run(RewindQueue{name, now_ - std::chrono::seconds(random_.below(back + 1))});
     }
 
+    void see(const char* event) { unseen_->erase(event); }
+
+    /// A command on the topic leaves what is due in the backlog to a tick, unlike the model.
+    void touch_backlog() { run(Unreceive{model_backlog, {}}); }
+
+    void change_backlog(const SubscriptionChanges& changes) {
+        touch_backlog();
+        run(SetSubscription{.topic = "news", .name = "pulled", .attributes = changes});
+        touch_backlog();
+    }
+
+    void on_history(const char* name) {
+        const auto kind = random_.below(24);
+        if (kind < 4) return pass_time();
+        if (kind < 12) return consume_some(name);
+        if (kind < 17 && name == model_backlog) return on_backlog();
+        if (state_->format() < format_20) return;
+        if (kind == 17) return end_added_history();
+        restore(name, random_.below(6) == 0 ? PeekRewind::oldest : some_past());
+        if (is_restoring(name)) settle();
+    }
+
+    /// Leaves some messages in flight or to a retry, so that deletions are out of order.
+    void consume_some(const char* name) {
+        for (auto batches = 1 + random_.below(4); batches > 0; --batches) {
+            auto handles = handles_in(run(Receive{name, 12}));
+            std::erase_if(handles, [this](auto) { return random_.below(6) == 0; });
+            if (!handles.empty()) run(DeleteMessages{name, handles});
+            now_ += std::chrono::milliseconds(random_.pick({0, 0, 1, 400, 1'000}));
+        }
+    }
+
+    void on_backlog() {
+        const auto kind = random_.below(16);
+        if (kind == 0) return void(run(ClearQueue{model_backlog}));
+        if (kind == 1) return void(run(RewindQueue{model_backlog, some_past()}));
+        if (kind == 2) return change_backlog({.retention = random_.pick({120, 660})});
+        if (kind <= 4 && state_->format() >= format_20)
+            return change_backlog({.rewind = random_.pick({0, 5, 20, 20, 120})});
+        touch_backlog();
+        for (auto left = 1 + random_.below(4); left > 0; --left)
+            run(Publish{"news", {}, {}, std::vector<std::string_view>(1 + random_.below(16), "x")});
+    }
+
+    /// Which queues still have deleted messages is the same as in the model only after a sweep.
+    /// Without one, deletions wait until it makes no difference for the second in which they count.
+    void end_added_history() {
+        const bool sweeps = random_.below(2) == 0;
+        sweeps ? compare_usage() : settle();
+        const auto added = count_added();
+        if (sweeps && state_->counts().added_history != added)
+            note("the count of added history differs", Tick{});
+        if (added > 0) see("ended");
+        run(EndAddedHistory{});
+        if (!sweeps) now_ += 10s;
+        compare_usage();
+        if (state_->counts().added_history != count_added()) note("added history is left", Tick{});
+    }
+
+    std::size_t count_added() const {
+        std::size_t count = 0;
+        for (const auto& [name, queue] : model_.queues())
+            for (const auto& message : queue.messages) count += queue.is_added(message) ? 1 : 0;
+        return count;
+    }
+
+    void restore(const char* name, Stamp since) {
+        if (model_.queues().contains(name)) {
+            auto queue = model_.queues().at(name);
+            (void)queue.pass(now_);
+            const auto restored = queue.deleted_since(since).value_or(std::vector<std::uint64_t>{});
+            for (const auto& message : queue.messages) {
+                if (message.phase != ModelMessage::Phase::done || restored.empty()) continue;
+                if (!std::ranges::binary_search(restored, message.sequence)) {
+                    if (message.sequence > restored.front()) see("skipped");
+                } else if (queue.is_added(message)) {
+                    see(name == model_backlog ? "of a subscription" : "old");
+                    if (is_split_) see("after a split");
+                }
+            }
+        }
+        run(RestoreMessages{name, since});
+    }
+
+    bool is_restoring(std::string_view name) {
+        const auto view = ask(name, GetQueue{name}, now_);
+        return view && std::get<QueueView>(*view).is_restoring;
+    }
+
+    /// Sends a block's worth of messages, and removes all but two: the model is slow with many.
+    void send_sparse_block(const char* name) {
+        const auto& messages = model_.queues().at(name).messages;
+        for (const auto* group : {"a", "b", "c", "d"})
+            run(Send{name, 0, {}, std::vector<std::string_view>(16, "x"), {}, {.group = group}});
+        std::vector<Selected> most;
+        for (auto at = messages.end() - 64; at != messages.end(); ++at)
+            most.push_back({Sequence{at->sequence}, at->id});
+        for (int left = 2; left > 0; --left)
+            most.erase(most.begin() + static_cast<std::ptrdiff_t>(random_.below(most.size())));
+        run(DeleteSelected{name, most});
+    }
+
+    /// Restores a history of so many blocks that it takes several ticks. The model restores it at
+    /// once, and nothing that happens between the ticks may make a difference.
+    void restore_in_steps(const char* name) {
+        run(CreateQueue{name, ordered(name, {.fifo = name == in_groups})});
+        run(ClearQueue{name});
+        settle();
+        run(SetQueueAttributes{name,
+                               {.visibility_timeout = 100, .retention = 3'600, .rewind = 20}});
+        for (int left = 110; left > 0; --left) send_sparse_block(name);
+        now_ += random_.pick({0s, 18s, 60s});
+        const auto begin = now_;
+        for (int left = 8; left > 0; --left) consume_some(name);
+        settle();
+        restore(name, random_.pick({begin, begin + (now_ - begin) / 3, PeekRewind::oldest}));
+        for (int left = 100; left > 0 && is_restoring(name); --left) {
+            see("in steps");
+            between_steps(name);
+            run(Tick{});
+        }
+        if (is_restoring(name)) note("a restore does not end", Tick{});
+        settle();
+        consume(name);
+        run(ClearQueue{name});
+        settle();
+    }
+
+    void between_steps(const char* name) {
+        const auto kind = random_.below(8);
+        if (kind <= 1) run(DeleteMessages{name, some_handles()});
+        if (kind == 2) send(name);
+        if (kind == 3) now_ += random_.pick({1s, 30s});
+        if (kind == 4) run(SetQueueAttributes{name, {.rewind = random_.pick({0, 1, 400})}});
+        if (kind == 5) {
+            run(EndAddedHistory{});
+            now_ += 10s;
+        }
+        if (kind == 6 && !is_split_) split();
+        if (kind == 7) complete_flush();
+    }
+
+    /// Goes on as a new shard, which starts from a checkpoint and takes all but the schedule.
+    void split() {
+        constexpr ShardId child{8};  // Ids must rise.
+        run(SetNode{node_id(1, 1), "one:1", "http://one:2", "a"});
+        run(SetScale{3});
+        ChangeLayout plan{state_->shard().version()};
+        plan.shards[child] = {ShardStage::planned, {}, first_shard};
+        run(std::move(plan));
+        BeginSplit begin{child, {}, {owned_name(space_for(model_backlog), model_backlog)}};
+        for (const auto* name : all_names) begin.names.push_back(owned_name(Namespace{1}, name));
+        std::ranges::sort(begin.names);
+        run(std::move(begin));
+        if (cut_) complete_flush();
+        complete_flush();
+        state_ = std::make_unique<State>(7, rows_, options_);
+        REQUIRE(state_->load());
+        run(BecomeShard{child});
+        run(TrimShard{child});
+        is_split_ = true;
+    }
+
+    /// The dry run must count what the model would restore, and own up to every gap.
+    void compare_restore(const ModelQueue& queue, const Action& action) {
+        const auto since = random_.below(4) == 0 ? PeekRewind::oldest : some_past();
+        const auto answer = ask(queue.name, PeekRestore{queue.name, since}, queue.clock);
+        const auto found = queue.deleted_since(since);
+        const auto to = since == PeekRewind::oldest
+                            ? queue.clock - std::chrono::seconds(queue.attributes.rewind)
+                            : since;
+        compare("peek restore", describe(answer),
+                describe(found ? Outcome{RewindPeeked{to, found->size()}}
+                               : Outcome{tl::unexpected(found.error())}),
+                action);
+        const auto complete =
+            answer ? std::get<RewindPeeked>(*answer).complete_since : std::nullopt;
+        if (!complete) return;
+        if (queue.lost_until > to && *complete <= to) note("a gap is not reported", action);
+        const auto expired = queue.clock - std::chrono::seconds(queue.attributes.retention);
+        if (*complete > std::max({to, queue.lost_until, queue.modified, queue.cleared, expired}))
+            note("a gap is reported that cannot exist", action);
+        see(*complete > to ? "incomplete" : "complete");
+    }
+
     void pass_time() {
         const auto most = random_.pick<std::uint64_t>({10, 900, 5'000, 40'000});
         auto step = std::chrono::milliseconds(random_.below(most));
@@ -534,13 +748,23 @@ private:
         return handles;
     }
 
+    static Namespace space_for(std::string_view name) {
+        return space_of(Namespace{1}, name == model_backlog ? Kind::subscription : Kind::queue);
+    }
+    Outcome ask(std::string_view name, const Question& question, Stamp now) {
+        return state_->ask(Query{space_for(name), question}, now);
+    }
+
     /// What it delivered, if anything.
     std::vector<Delivery> run(const Action& action) {
         if (has_quota_ && !bodies_of(action).empty()) compare_usage();
         const bool is_operators = std::holds_alternative<SetNamespace>(action);
         const auto caller = is_operators ? std::string_view(owner_caller()) : std::string_view();
         std::string bytes;
-        encode(Command{Namespace{1}, action, caller}, bytes);
+        const bool is_for_topic = std::holds_alternative<Publish>(action) ||
+                                  std::holds_alternative<SetSubscription>(action);
+        encode(Command{is_for_topic ? Namespace{1} : space_for(queue_of(action)), action, caller},
+               bytes);
         ++index_;
         const auto outcome = apply(*state_, bytes, now_, index_);
         if (cut_) since_cut_.push_back({bytes, now_, index_});
@@ -592,6 +816,8 @@ private:
         const auto found = model_.queues().find(std::string(name));
         // A create of what exists does not touch it, so that nothing that is due happens there.
         if (found == model_.queues().end() || std::holds_alternative<CreateQueue>(action)) return;
+        if (std::holds_alternative<SetSubscription>(action)) return;  // See change_backlog.
+        if (has_history_ && is_restoring(name)) return;
         auto queue = found->second;
         (void)queue.pass(now_);
         compare("ready", std::to_string(state_->ready(queue.id)), std::to_string(queue.ready()),
@@ -599,7 +825,7 @@ private:
         compare_ledger(found->second, action);
         const auto results =
             is_named_ ? Question{ReadTicket{name, "friday"}} : Question{GetResults{name, ticket}};
-        if (has_results_)
+        if (has_results_ && name != model_backlog)
             compare("results", describe(state_->ask(Query{Namespace{1}, results}, now_)),
                     describe(found->second.results()), action);
         for (const auto& job : queue.jobs)
@@ -608,13 +834,13 @@ private:
         const auto ahead = name == retried || has_results_ ? 0 : random_.below(20'000);
         const auto later = now_ + std::chrono::milliseconds(ahead);
         (void)queue.pass(later);
-        compare("view", describe(state_->ask(Query{Namespace{1}, GetQueue{name}}, later)),
-                describe(queue.view(later)), action);
+        compare("view", describe(ask(name, GetQueue{name}, later)), describe(queue.view(later)),
+                action);
         if (random_.below(10) == 0) compare("peek", peek_all(name, later), peeked(queue), action);
         if (random_.below(10) == 0) {
             const auto some = some_message(queue);
             const PeekRewind look{name, some};
-            compare("peek rewind", describe(state_->ask(Query{Namespace{1}, look}, later)),
+            compare("peek rewind", describe(ask(name, look, later)),
                     describe(queue.peek_rewind(some, later)), action);
         }
         if (random_.below(10) == 0) {
@@ -623,9 +849,11 @@ private:
             std::erase_if(wanted.messages, [id](const ModelMessage& message) {
                 return message.id != id || message.phase == ModelMessage::Phase::done;
             });
-            const Query find{Namespace{1}, FindMessages{name, {id}}};
-            compare("find", describe(state_->ask(find, later)), peeked(wanted), action);
+            compare("find", describe(ask(name, FindMessages{name, {id}}, later)), peeked(wanted),
+                    action);
         }
+        if (has_history_ && queue.has_format_20 && random_.below(4) == 0)
+            compare_restore(queue, action);
         for (const auto& message : queue.messages) {
             if (!state_->live(message.body.index))
                 note("a body that is wanted is not live", action);
@@ -645,7 +873,7 @@ private:
         std::optional<std::uint64_t> from = 0;
         while (from) {
             const auto count = static_cast<std::uint32_t>(1 + random_.below(100));
-            const auto page = state_->ask(Query{Namespace{1}, Peek{name, {}, *from, count}}, now);
+            const auto page = ask(name, Peek{name, {}, *from, count}, now);
             const auto& peeked = std::get<Peeked>(*page);
             all.items.insert(all.items.end(), peeked.items.begin(), peeked.items.end());
             from = peeked.next;
@@ -667,7 +895,8 @@ private:
             if (item.phase != Phase::ready) item.until = message.until;
             if (message.phase == ModelMessage::Phase::done) {
                 item.phase = Phase::deleted;
-                item.until = message.born + std::chrono::seconds(queue.attributes.rewind);
+                item.until = std::max(message.born, message.deleted) +
+                             std::chrono::seconds(queue.attributes.rewind);
             }
             if (!message.origin.empty())
                 item.origin = std::make_shared<const Origin>(
@@ -681,8 +910,12 @@ private:
                  const Action& action) {
         if (unseen_)
             std::erase_if(*unseen_, [&is](const auto& text) { return is.find(text) != is.npos; });
-        if (is != should)
-            note(std::string(what) + "\n  is     " + is + "\n  should " + should, action);
+        if (is == should) return;
+        const auto same = std::ranges::mismatch(is, should).in1 - is.begin();
+        const auto from = static_cast<std::size_t>(std::max<std::ptrdiff_t>(same - 100, 0));
+        note(std::string(what) + "\n  is     " + is.substr(from, 300) + "\n  should " +
+                 should.substr(from, 300),
+             action);
     }
     void note(const std::string& what, const Action& action) {
         if (!difference_.empty()) return;
@@ -696,12 +929,21 @@ private:
     // state over its rows must be the state at the cut, and catch up by the commands since.
     void look_at_flush() {
         if (!cut_) {
-            if (random_.below(40) != 0) return;
-            cut_ = state_->hash();
-            state_->begin_flush();
+            if (random_.below(40) == 0) begin_flush();
             return;
         }
-        if (random_.below(4) != 0 || state_->take_rows(1 + random_.below(60), taken_)) return;
+        if (random_.below(4) == 0 && !state_->take_rows(1 + random_.below(60), taken_)) end_flush();
+    }
+    void complete_flush() {
+        if (!cut_) begin_flush();
+        while (state_->take_rows(60, taken_)) continue;
+        end_flush();
+    }
+    void begin_flush() {
+        cut_ = state_->hash();
+        state_->begin_flush();
+    }
+    void end_flush() {
         rows_.write(taken_);
         taken_.clear();
         state_->end_flush();
@@ -733,7 +975,7 @@ private:
         const auto all = state.counts();
         std::string line;
         for (const auto count : {all.queues, all.ready, all.in_flight, all.delayed, all.rewindable,
-                                 all.held_in_memory})
+                                 all.added_history, all.held_in_memory})
             line += ' ' + std::to_string(count);
         return line;
     }
@@ -762,6 +1004,7 @@ private:
     bool has_more_ = false;  // than version 2 knows
     bool has_quota_ = false;
     bool has_results_ = false, is_named_ = false;
+    bool has_history_ = false, is_split_ = false;
     std::size_t collected_ = 0;
     std::set<std::string>* unseen_ = nullptr;
     int over_quota_ = 0;  // refused sends

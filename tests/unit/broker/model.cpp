@@ -137,6 +137,8 @@ struct QueueOf {
     template <class Command>
     std::string_view operator()(const Command& command) const {
         if constexpr (requires { command.queue; }) return command.queue;
+        if constexpr (std::is_same_v<Command, Publish> || std::is_same_v<Command, SetSubscription>)
+            return model_backlog;
         return {};
     }
 };
@@ -374,8 +376,7 @@ LeaseOutcome ModelQueue::come_back(ModelMessage& message, Stamp at,
         if (has_format_19 && !attributes.dead_letters.empty())
             return {outcomes::dead_lettered, 0, attributes.dead_letters};
         conclude(message, JobOutcome::failed);
-        message.phase = Phase::done;
-        message.until = at;
+        mark_deleted(message);
         ++ledger[Ending::final_answer];
         return {outcomes::failed};
     }
@@ -405,11 +406,8 @@ std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
     if (spent > 0) spent -= std::min(spent, (now - clock).count() * attributes.rate);
     clock = now;
     std::vector<ModelMessage> dead;
-    const auto before = present();
-    std::erase_if(messages, [&](const auto& message) {
-        return message.born + seconds(attributes.retention) <= now;
-    });
-    ledger[Ending::expired] += before - present();
+    ledger[Ending::expired] += remove_if(
+        [&](const auto& message) { return message.born + seconds(attributes.retention) <= now; });
     while (true) {
         ModelMessage* first = nullptr;
         for (auto& message : messages) {
@@ -430,15 +428,70 @@ std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
         dead.emplace_back(*first).ends_job = conclude(*first, JobOutcome::failed);
         messages.erase(messages.begin() + (first - messages.data()));
     }
-    std::erase_if(messages, [&](const auto& message) {
-        return message.phase == Phase::done && !rewindable(message, now);
-    });
+    age_history();
     std::erase_if(dedup, [now](const auto& entry) { return entry.second.expires <= now; });
     return dead;
 }
 
 bool ModelQueue::rewindable(const ModelMessage& message, Stamp now) const {
     return message.born + seconds(attributes.rewind) > now;
+}
+
+bool ModelQueue::is_added(const ModelMessage& message) const {
+    return message.phase == Phase::done && (message.is_old || name == model_backlog);
+}
+
+/// The caller then calls age_history, which removes the message if the queue does not keep it.
+void ModelQueue::mark_deleted(ModelMessage& message) {
+    message.phase = Phase::done;
+    message.is_old = false;
+    message.deleted = std::chrono::floor<seconds>(has_format_20 ? clock : message.born);
+    if (attributes.rewind > 0) message.deleted = std::max(message.deleted, horizon);
+    message.missed_before = has_format_20 ? message.deleted + seconds(1) : message.born;
+}
+
+std::size_t ModelQueue::remove_if(const std::function<bool(const ModelMessage&)>& is_gone) {
+    const auto before = present();
+    std::erase_if(messages, [&](const ModelMessage& message) {
+        if (!is_gone(message)) return false;
+        if (message.phase == Phase::done) lost_until = std::max(lost_until, message.missed_before);
+        return true;
+    });
+    return before - present();
+}
+
+void ModelQueue::age_history() {
+    const bool adds_history = has_format_20 && attributes.rewind > 0;
+    if (adds_history) horizon = std::max(horizon, rewindable_from(clock));
+    for (auto& message : messages) message.is_old |= !rewindable(message, clock);
+    remove_if([&](const ModelMessage& message) {
+        return is_added(message) && (!adds_history || message.deleted < horizon);
+    });
+}
+
+void ModelQueue::end_added_history() {
+    horizon = std::max<Stamp>(horizon, std::chrono::floor<seconds>(clock)) + seconds(1);
+    age_history();
+}
+
+void ModelQueue::restore(ModelMessage& message) {
+    message.phase = Phase::fresh;
+    message.eligible = message.born;
+    message.requeued.reset();
+    message.first_received.reset();
+    ++ledger.restored;
+    is_regrouping = attributes.fifo || is_ranked(attributes);
+}
+
+tl::expected<std::vector<std::uint64_t>, Refusal> ModelQueue::deleted_since(Stamp since) const {
+    if (attributes.rewind == 0) return refusal(Reason::cannot_rewind);
+    if (since == PeekRewind::oldest) since = rewindable_from(clock);
+    if (since > clock || since < rewindable_from(clock)) return refusal(Reason::rewind_time);
+    std::vector<std::uint64_t> found;
+    for (const auto& message : messages)
+        if (message.phase == Phase::done && message.deleted + seconds(1) > since)
+            found.push_back(message.sequence);
+    return found;
 }
 
 ModelMessage* ModelQueue::leased(std::uint64_t handle) {
@@ -639,8 +692,41 @@ void Model::raise_format(FormatVersion to) {
         if (format_ < ledger_format) queue.ledger = {.entered = queue.present()};
         queue.has_outcomes = to >= outcome_format;
         queue.has_format_19 = to >= format_19;
+        queue.has_format_20 = to >= format_20;
     }
     format_ = to;
+}
+
+std::optional<Outcome> Model::apply_to_all(const Action& action, Stamp now, const Outcome& actual) {
+    if (const auto* create = std::get_if<CreateQueue>(&action)) return on(*create, now);
+    if (const auto* run = std::get_if<RunSchedule>(&action)) return on(*run, now, index_);
+    if (!queue_of(action).empty()) return std::nullopt;
+    if (std::holds_alternative<Tick>(action))
+        for (auto& [name, queue] : queues_) {
+            pass(queue, now);
+            queue.cancel_halted();
+            queue.is_regrouping = false;
+        }
+    if (std::holds_alternative<EndAddedHistory>(action))
+        for (auto& [name, queue] : queues_) {
+            pass(queue, now);
+            if (queue.count(ModelMessage::Phase::done) > 0) queue.end_added_history();
+        }
+    if (const auto* raise = std::get_if<RaiseFormat>(&action)) raise_format(raise->to);
+    if (const auto* set = std::get_if<SetNamespace>(&action); set && set->quotas.stored_bytes)
+        bytes_max_ = static_cast<std::uint64_t>(*set->quotas.stored_bytes);
+    if (const auto* command = std::get_if<Subscribe>(&action)) subscribe(*command, now);
+    if (std::holds_alternative<CreateTopic>(action)) ++next_queue_;
+    if (const auto* become = std::get_if<BecomeShard>(&action)) {
+        next_message_ = become->shard.value << shard_shift | counter_in(next_message_);
+        next_queue_ |= become->shard.value << shard_shift;
+    }
+    return actual ? actual : Outcome{Done{}};  // None of these may be refused.
+}
+
+void Model::subscribe(const Subscribe& command, Stamp now) {
+    (void)on(CreateQueue{model_backlog, {.retention = topic_retention}}, now);
+    queues_.at(model_backlog).attributes.max_messages = command.attributes.max_messages.value();
 }
 
 Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outcome& actual) {
@@ -649,24 +735,7 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
         std::holds_alternative<EditMessage>(action) ||
         std::holds_alternative<ChangeVisibility>(action))
         next_message_ += bodies_of(action).size();
-    if (const auto* create = std::get_if<CreateQueue>(&action)) return on(*create, now);
-    if (std::holds_alternative<Tick>(action))
-        for (auto& [name, queue] : queues_) {
-            pass(queue, now);
-            queue.cancel_halted();
-            queue.is_regrouping = false;
-        }
-    if (std::holds_alternative<FoundCluster>(action) || std::holds_alternative<Tick>(action))
-        return Done{};
-    if (const auto* raise = std::get_if<RaiseFormat>(&action)) {
-        raise_format(raise->to);
-        return Done{};
-    }
-    if (const auto* set = std::get_if<SetNamespace>(&action); set && set->quotas.stored_bytes) {
-        bytes_max_ = static_cast<std::uint64_t>(*set->quotas.stored_bytes);
-        return actual;
-    }
-    if (const auto* run = std::get_if<RunSchedule>(&action)) return on(*run, now, index);
+    if (auto outcome = apply_to_all(action, now, actual)) return *std::move(outcome);
     const auto found = queues_.find(std::string(queue_of(action)));
     if (found == queues_.end()) return refusal(Reason::queue_missing);
     if (std::holds_alternative<AddSchedule>(action)) {
@@ -679,27 +748,34 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
     if (const auto* jobs = std::get_if<ChangeTicket>(&action)) return on(queue, *jobs, now);
     if (const auto* edit = std::get_if<EditMessage>(&action)) return on(queue, *edit);
     if (const auto* move = std::get_if<MoveMessages>(&action)) return on(queue, *move, now);
-    if (const auto* some = std::get_if<DeleteSelected>(&action)) return on(queue, *some, now);
+    if (const auto* some = std::get_if<DeleteSelected>(&action)) return on(queue, *some);
     if (const auto* some = std::get_if<ReleaseSelected>(&action)) return on(queue, *some, now);
     if (const auto* some = std::get_if<RedriveSelected>(&action)) return on(queue, *some, now);
     if (const auto* set = std::get_if<SetQueueAttributes>(&action)) return on(queue, *set, now);
     if (const auto* send = std::get_if<Send>(&action)) return on(queue, *send, now, index);
     if (const auto* receive = std::get_if<Receive>(&action)) return on(queue, *receive, actual);
     if (const auto* remove = std::get_if<DeleteMessages>(&action))
-        return on(queue, *remove, now, actual);
+        return on(queue, *remove, actual);
     if (const auto* change = std::get_if<ChangeVisibility>(&action)) {
         return on(queue, *change, now);
     }
     if (const auto* back = std::get_if<Unreceive>(&action)) return on(queue, *back);
     if (const auto* rewind_ = std::get_if<RewindQueue>(&action)) return on(queue, *rewind_, now);
+    if (const auto* restore = std::get_if<RestoreMessages>(&action)) return on(queue, *restore);
+    if (const auto* publish = std::get_if<Publish>(&action)) return on(queue, *publish, now);
+    if (const auto* set = std::get_if<SetSubscription>(&action)) {
+        const AttributeChanges changes{.retention = set->attributes.retention,
+                                       .rewind = set->attributes.rewind};
+        CMQ_TRY(on(queue, SetQueueAttributes{queue.name, changes}, now));
+    }
     if (const auto* collected = std::get_if<DeleteResults>(&action)) {
         const auto is_taken = [&](const auto& job) { return job.place < collected->through; };
         if (std::erase_if(queue.jobs, is_taken) > 0 || !queue.has_outcomes) queue.ticket.renew(now);
         if (collected->closes && queue.jobs.empty()) queue.drop_ticket();
     }
     if (std::holds_alternative<ClearQueue>(action)) {
-        queue.ledger[Ending::purged] += queue.present();
-        queue.messages.clear();
+        queue.ledger[Ending::purged] += queue.remove_if([](const auto&) { return true; });
+        queue.cleared = now;
         if (format_ >= FormatVersion{2}) queue.dedup.clear();
     }
     if (std::holds_alternative<DeleteQueue>(action)) queues_.erase(found);
@@ -709,7 +785,8 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
 std::uint64_t Model::stored_bytes() const {
     std::uint64_t bytes = 0;
     for (const auto& [name, queue] : queues_)
-        for (const auto& message : queue.messages) bytes += message.bytes;
+        for (const auto& message : queue.messages)
+            if (!queue.is_added(message)) bytes += message.bytes;
     for (const auto& [name, queue] : queues_)
         for (const auto& job : queue.jobs) bytes += job.bytes + (job.input ? job.input->bytes : 0);
     return bytes;
@@ -725,6 +802,7 @@ Outcome Model::on(const CreateQueue& command, Stamp now) {
     queue.name = command.queue;
     queue.has_outcomes = format_ >= outcome_format;
     queue.has_format_19 = format_ >= format_19;
+    queue.has_format_20 = format_ >= format_20;
     queue.attributes = *attributes;
     queue.created = queue.modified = now;
     return QueueCreated{queue.id};
@@ -750,6 +828,8 @@ Outcome Model::on(ModelQueue& queue, const SetQueueAttributes& command, Stamp no
     };
     if (format_ >= ledger_format && std::ranges::any_of(queue.messages, is_cut_off))
         return refusal(Reason::delay_out_of_range);
+    if (queue.has_format_20 && queue.attributes.rewind > 0 && attributes->rewind == 0)
+        queue.end_added_history();
     queue.attributes = *attributes;
     queue.spent = std::min(queue.spent, burst_of(*attributes));
     if (const auto length = command.attributes.pause) queue.paused_until = now + seconds(*length);
@@ -788,11 +868,10 @@ Outcome Model::on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index
     auto bytes = bytes_max_ == UINT64_MAX ? 0 : stored_bytes();
     for (const auto body : send.bodies) bytes += body.size();
     if (bytes > bytes_max_) return refusal(Reason::queue_full);
-    const Sent sent{MessageId{(7ULL << 53) | next_message_}, static_cast<std::uint32_t>(count),
-                    false};
+    const Sent sent{MessageId{next_message_}, static_cast<std::uint32_t>(count), false};
     for (std::uint32_t i = 0; i < sent.count; ++i) {
-        ModelMessage message{queue.next++, MessageId{(7ULL << 53) | next_message_++},
-                             BodyAt{index, i}, now, now + seconds(send.delay)};
+        ModelMessage message{queue.next++, MessageId{next_message_++}, BodyAt{index, i}, now,
+                             now + seconds(send.delay)};
         if (send.delay > 0) message.phase = ModelMessage::Phase::delayed;
         message.group = send.properties.group;
         message.until = message.eligible;
@@ -805,6 +884,20 @@ Outcome Model::on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index
     }
     if (format_ < FormatVersion{2}) content.clear();
     if (!dedup_id.empty()) queue.dedup[dedup_id] = {sent, now + seconds(dedup_seconds), content};
+    return sent;
+}
+
+/// A full backlog drops its oldest message, and the history before that one.
+Outcome Model::on(ModelQueue& queue, const Publish& publish, Stamp now) {
+    const auto sent = CMQ_TRY(on(queue, Send{queue.name, 0, {}, publish.bodies}, now, index_));
+    while (std::cmp_greater(queue.present(), queue.attributes.max_messages)) {
+        const auto oldest = std::ranges::find_if(queue.messages, [](const auto& message) {
+                                return message.phase != ModelMessage::Phase::done;
+                            })->sequence;
+        queue.ledger[Ending::backlog_limit] +=
+            queue.remove_if([oldest](const auto& message) { return message.sequence <= oldest; });
+        queue.cleared = now;
+    }
     return sent;
 }
 
@@ -870,8 +963,7 @@ Outcome Model::on(ModelQueue& queue, const Receive& receive, const Outcome& actu
     return Received{deliveries};
 }
 
-Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, Stamp now,
-                  const Outcome& actual) {
+Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, const Outcome& actual) {
     const bool has_failed = command.report && command.report->run.status != 0;
     Deleted deleted;
     for (const auto handle : command.handles) {
@@ -883,12 +975,11 @@ Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, Stamp now,
         }
         if (message == nullptr) {
             deleted.failed.push_back(handle);
-        } else if (queue.rewindable(*message, now)) {
-            message->phase = ModelMessage::Phase::done;
         } else {
-            queue.messages.erase(queue.messages.begin() + (message - queue.messages.data()));
+            queue.mark_deleted(*message);
         }
     }
+    queue.age_history();
     queue.ledger[Ending::deleted] += command.handles.size() - deleted.failed.size();
     if (!actual) return deleted;
     const auto& given = std::get<Deleted>(*actual).outcomes;
@@ -969,7 +1060,8 @@ Outcome ModelQueue::peek_rewind(MessageId to, Stamp now) const {
     if (found == messages.end()) return refusal(Reason::message_missing);
     if (found->born < rewindable_from(now)) return refusal(Reason::rewind_time);
     const auto from_then = [&](const auto& message) {
-        return message.phase == Phase::done && message.born >= found->born;
+        return message.phase == Phase::done && rewindable(message, now) &&
+               message.born >= found->born;
     };
     return RewindPeeked{found->born, static_cast<std::uint64_t>(std::count_if(
                                          messages.begin(), messages.end(), from_then))};
@@ -1112,20 +1204,21 @@ Outcome Model::on(ModelQueue& queue, const ChangeTicket& command, Stamp now) {
     return changed;
 }
 
-Outcome Model::on(ModelQueue& queue, const DeleteSelected& command, Stamp now) {
+Outcome Model::on(ModelQueue& queue, const DeleteSelected& command) {
     Moved deleted;
     for (const auto& selected : command.messages) {
         const auto found = find_selected(queue, selected);
         if (found == queue.messages.end() || (command.consumes && !found->ready())) continue;
         queue.note_run(*found);
         queue.conclude(*found, command.consumes ? JobOutcome::succeeded : JobOutcome::cancelled);
-        if (command.consumes && queue.rewindable(*found, now))
-            found->phase = ModelMessage::Phase::done;
+        if (command.consumes)
+            queue.mark_deleted(*found);
         else
             queue.messages.erase(found);
         ++deleted.count;
         ++queue.ledger[Ending::deleted];
     }
+    queue.age_history();
     return deleted;
 }
 
@@ -1188,15 +1281,16 @@ Outcome Model::on(ModelQueue& queue, const RewindQueue& command, Stamp now) {
     if (command.to > now || command.to < queue.rewindable_from(now)) {
         return refusal(Reason::rewind_time);
     }
-    for (auto& message : queue.messages) {
-        if (message.phase != ModelMessage::Phase::done || message.born < command.to) continue;
-        message.phase = ModelMessage::Phase::fresh;
-        message.eligible = message.born;
-        message.requeued.reset();
-        ++queue.ledger.restored;
-        message.first_received.reset();
-        queue.is_regrouping = queue.attributes.fifo || is_ranked(queue.attributes);
-    }
+    for (auto& message : queue.messages)
+        if (message.phase == ModelMessage::Phase::done && queue.rewindable(message, now) &&
+            message.born >= command.to)
+            queue.restore(message);
+    return Done{};
+}
+
+Outcome Model::on(ModelQueue& queue, const RestoreMessages& command) {
+    for (const auto sequence : CMQ_TRY(queue.deleted_since(command.since)))
+        queue.restore(queue.at(sequence));
     return Done{};
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -18,6 +19,8 @@ namespace cmq::broker::test {
 
 /// A comparison uses no older handles, so the model forgets how their leases ended.
 inline constexpr std::size_t recent_handles_max = 60;
+/// The backlog of the only subscription, "pulled" of the topic "news".
+inline constexpr auto model_backlog = "news.pulled";
 
 struct ModelMessage {
     enum class Phase { fresh, delayed, leased, returned, done };
@@ -47,6 +50,9 @@ struct ModelMessage {
     std::uint64_t lease = 0;
     std::vector<WorkerId> workers{};  // of its latest receives
     bool ends_job = false;            // It is becoming the dead letter of a job.
+    Stamp deleted{};                  // the second in which it counts as deleted
+    bool is_old = false;    // A rewind period has passed since its send, while it was deleted.
+    Stamp missed_before{};  // Once it is lost, a restore from an earlier time is incomplete.
 
     Position position() const { return requeued.value_or(Position{eligible, sequence, 0}); }
     bool ready() const { return phase == Phase::fresh || phase == Phase::returned; }
@@ -101,7 +107,10 @@ struct ModelQueue {
     std::uint64_t jobs_sent = 0;  // 0: there is no ticket
     ModelTicket ticket;
     bool has_outcomes = false;  // That format is in force.
-    bool has_format_19 = false;
+    bool has_format_19 = false, has_format_20 = false;
+    Stamp horizon{};     // Added history that was deleted before this second is lost.
+    Stamp lost_until{};  // A restore from any earlier time misses a deleted message.
+    Stamp cleared{};     // by a purge, or by the limit of a backlog
     std::deque<std::pair<std::uint64_t, LeaseOutcome>> lease_outcomes;  // of the latest handles
 
     ModelJob* pending(const ModelMessage& message);
@@ -144,6 +153,16 @@ struct ModelQueue {
     std::map<std::string, std::deque<const ModelMessage*>> free_groups() const;
     bool rewindable(const ModelMessage& message, Stamp now) const;
     Stamp rewindable_from(Stamp now) const;  // the earliest time to which one may ask to rewind
+    /// Whether `message` is added history: deleted, and kept only since format 20.
+    bool is_added(const ModelMessage& message) const;
+    void mark_deleted(ModelMessage& message);
+    /// Removes the messages that `is_gone` selects. Returns how many of them were not deleted.
+    std::size_t remove_if(const std::function<bool(const ModelMessage&)>& is_gone);
+    void age_history();
+    void end_added_history();
+    void restore(ModelMessage& message);
+    /// Returns the sequences of the messages that RestoreMessages brings back.
+    tl::expected<std::vector<std::uint64_t>, Refusal> deleted_since(Stamp since) const;
     ModelMessage* leased(std::uint64_t handle);
     ModelMessage* received(std::uint64_t handle);  // last, even if that lease has ended
     ModelMessage* received_earlier(std::uint64_t handle);
@@ -169,6 +188,11 @@ private:
     void bury(ModelQueue& queue, std::vector<ModelMessage> dead, Stamp now);
     void bury(ModelQueue& queue, const ModelMessage& message, Stamp now);  // and removes it
     void raise_format(FormatVersion to);
+    /// Returns nothing for a command that concerns one queue, other than by creating it.
+    std::optional<Outcome> apply_to_all(const Action& action, Stamp now, const Outcome& actual);
+    void subscribe(const Subscribe& command, Stamp now);
+    Outcome on(ModelQueue& queue, const Publish& publish, Stamp now);
+    Outcome on(ModelQueue& queue, const RestoreMessages& command);
     void remove_dead_letter(const ModelQueue& queue, const ModelJob& job, Moved& answer);
     Moved retry_jobs(ModelQueue& queue, const ChangeTicket& command);
     /// Returns the sequences of the messages that it has leased, at least one.
@@ -176,7 +200,7 @@ private:
     Outcome on(ModelQueue& queue, const CancelMessage& command, Stamp now);
     Outcome on(ModelQueue& queue, const ChangeTicket& command, Stamp now);
     Outcome on(ModelQueue& queue, const MoveMessages& command, Stamp now);
-    Outcome on(ModelQueue& queue, const DeleteSelected& command, Stamp now);
+    Outcome on(ModelQueue& queue, const DeleteSelected& command);
     Outcome on(ModelQueue& queue, const ReleaseSelected& command, Stamp now);
     Outcome on(ModelQueue& queue, const EditMessage& edit);
     Outcome on(ModelQueue& queue, const RedriveSelected& command, Stamp now);
@@ -185,7 +209,7 @@ private:
     Outcome on(ModelQueue& queue, const SetQueueAttributes& command, Stamp now);
     Outcome on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index);
     Outcome on(ModelQueue& queue, const Receive& receive, const Outcome& actual);
-    Outcome on(ModelQueue& queue, const DeleteMessages& command, Stamp now, const Outcome& actual);
+    Outcome on(ModelQueue& queue, const DeleteMessages& command, const Outcome& actual);
     Outcome on(ModelQueue& queue, const ChangeVisibility& change, Stamp now);
     Outcome on(ModelQueue& queue, const Unreceive& command);
     Outcome on(ModelQueue& queue, const RewindQueue& command, Stamp now);
@@ -194,7 +218,7 @@ private:
     LogIndex index_;  // of the command that is being applied
     std::map<std::string, ModelQueue> queues_;
     std::uint64_t next_queue_ = 1;
-    std::uint64_t next_message_ = 1;
+    std::uint64_t next_message_ = (7ULL << 53) | 1;
     FormatVersion format_ = oldest_format;
     std::uint64_t bytes_max_ = UINT64_MAX;
     struct Schedule {

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "comparison.h"
+#include "tests/simulation/settings.h"
 
 namespace cmq::broker::test {
 
@@ -61,6 +62,25 @@ TEST_SUITE("unit/broker") {
                       .differs_with_named_tickets(2'000, unseen) == "");
         }
         for (const auto& text : unseen) FAIL_CHECK("no answer had " << text);
+    }
+
+    TEST_CASE("random rewinds restore what the model restores, through an upgrade and a split") {
+        std::set<std::string> unseen{"old",   "skipped",  "of a subscription", "after a split",
+                                     "ended", "in steps", "complete",          "incomplete"};
+        simulation::for_seeds(8, [&unseen](std::uint64_t seed) {
+            CAPTURE(seed);
+            // Every eighth run works around the end of a chunk, which takes long to reach.
+            Comparison comparison(6 * seed + (seed % 8 == 0 ? 2 : 1), Planted::none,
+                                  seed % 3 == 0 ? Order::plain : Order::ranked,
+                                  seed % 5 == 0 ? Clients::with_sqs : Clients::cmq,
+                                  seed % 7 < 3 ? format_19 : latest_format);
+            const auto extra = seed % 11 == 3   ? Extra::jobs
+                               : seed % 11 == 6 ? Extra::quota
+                                                : Extra::none;
+            CHECK(comparison.differs_with_history(1'200, extra, unseen) == "");
+        });
+        if (simulation::setting("SEED", 0) != 0) return;
+        for (const auto& event : unseen) FAIL_CHECK("no run had the case " << event);
     }
 
     TEST_CASE("remembering only the last rewind would be noticed") {

@@ -49,7 +49,7 @@ struct Replicas {
         if (seed % 4 == 2) n.max_age = 300, n.dead_letters = "dead";
         run(CreateQueue{"n", n});
         run(CreateTopic{"t", {}, FilterType::tags});
-        run(Subscribe{.topic = "t", .name = "pull"});
+        run(Subscribe{.topic = "t", .name = "pull", .attributes = {.rewind = 100}});
         run(Subscribe{.topic = "t",
                       .name = "web",
                       .to = {Protocol::http, "http://web/", {}},
@@ -206,6 +206,14 @@ struct Replicas {
                 std::get<Deleted>(*outcome).failed.end())
                 alive.erase(of_handle[{name, h}]);
     }
+    void rewind(const char* name) {
+        const auto to = now - std::chrono::seconds(random.below(random.pick({90U, 800U})));
+        const auto kind = random.below(8);
+        if (kind == 0) run(EndAddedHistory{}, {});
+        if (kind == 1) run(RestoreMessages{"t.pull", to}, space_of(space, Kind::subscription));
+        if (kind >= 2 && kind < 5) run(RestoreMessages{name, to});
+        if (kind >= 5) run(RewindQueue{name, to});
+    }
     void check_places() {
         std::map<std::uint64_t, int> places;
         for (const auto* name : names)
@@ -280,8 +288,7 @@ struct Replicas {
         } else if (chance == 19) {
             run(Unreceive{name, {handle(name), handle(name)}});
         } else if (chance == 20) {
-            if (random.below(3) == 0 || seed % 7 == 0)
-                run(RewindQueue{name, now - std::chrono::seconds(random.below(800))});
+            if (random.below(2) == 0 || seed % 7 == 0) rewind(name);
         } else if (chance == 21) {
             const auto* from = random.pick({"dead", "deadf", "dead", "n", "f"});
             const auto* to = random.pick({"", "", "f", "n", "deadf"});
