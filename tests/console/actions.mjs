@@ -126,18 +126,6 @@ const queueCases = [
     effect: [peek("tape") + " | xargs", "1 2 3 4"],
   },
   {
-    name: "rewind a subscription",
-    given:
-      "cmq topic create reel; cmq subscribe reel s; seq 2 | cmq publish reel --lines; " +
-      "cmq receive reel.s --count 2",
-    at: "/queues/reel.s",
-    press: "Rewind",
-    fill: { "Rewind to": "oldest" },
-    says: "2 messages would come back",
-    confirm: "Rewind",
-    effect: [peek("reel.s") + " | xargs", "1 2"],
-  },
-  {
     name: "purge",
     at: "/queues/tape",
     press: "Purge",
@@ -206,6 +194,16 @@ const topicCases = [
     fill: { Body: "goal", Tags: "ball" },
     confirm: "Publish",
     effect: [peek("news.sport", "{tags} {body}"), "ball goal"],
+  },
+  {
+    name: "rewind a subscription",
+    given: "cmq receive news.sport",
+    at: "/queues/news.sport",
+    press: "Rewind",
+    fill: { "Rewind to": "oldest" },
+    says: "1 message would come back",
+    confirm: "Rewind",
+    effect: [peek("news.sport"), "goal"],
   },
   {
     name: "purge a backlog",
@@ -405,6 +403,15 @@ const repairCases = [
     press: "Release selected",
     confirm: "Release",
     effect: [peek("inbox", "{phase}"), "ready"],
+  },
+  {
+    name: "stop a running job",
+    given: "cmq queue create stuck; cmq send stuck hangs; cmq receive stuck --no-ack",
+    at: "/queues/stuck",
+    before: (tab) => tab.field("Select all on this page").check(),
+    press: "Stop selected",
+    confirm: "Stop",
+    effect: ["cmq export stuck | wc -l", "0"],
   },
   {
     name: "commit",
