@@ -344,8 +344,8 @@ private:
         const auto jobs = count_of(name, &ModelQueue::jobs_sent);
         const bool has_read = state_->format() >= format_19;
         const auto mark = has_read ? random_.pick({mark_printed, mark_read}) : mark_printed;
-        const auto rerun = has_read ? random_.pick({restart, restart_if_read}) : restart;
-        for (const auto operation : {end_input, mark, end_input, rerun})
+        const auto again = has_read ? random_.pick({restart, restart_if_read}) : restart;
+        for (const auto operation : {end_input, mark, end_input, again})
             if (random_.below(3) != 0 && (has_outcomes() || operation == end_input))
                 run(ChangeTicket{name, "friday", operation,
                                  jobs == 0 || random_.below(8) == 0 ? jobs + 1 : jobs});

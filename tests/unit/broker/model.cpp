@@ -693,6 +693,9 @@ void Model::raise_format(FormatVersion to) {
         queue.has_outcomes = to >= outcome_format;
         queue.has_format_19 = to >= format_19;
         queue.has_format_20 = to >= format_20;
+        // An older format does not always record the gap that a raise of the period leaves.
+        queue.lost_until =
+            std::min(queue.lost_until, queue.clock - seconds(queue.attributes.rewind));
     }
     format_ = to;
 }
@@ -1168,6 +1171,8 @@ Outcome Model::on(ModelQueue& queue, const ChangeTicket& command, Stamp now) {
     switch (command.operation) {
         case retry:
             return retry_jobs(queue, command);
+        case rerun:
+            return refusal(Reason::out_of_range);  // It is not modelled, so a comparison fails.
         case set_halt:
             ticket.count(command.halt_after, ticket.failed);
             break;
