@@ -347,15 +347,21 @@ Record messages_record(const std::string& queue, const std::string& id) {
 }
 
 struct Cancel final : Command {
-    Cancel() : Command("cancel", "Cancel or reschedule a message before it is received") {}
+    Cancel() : Command("cancel", "Cancel or reschedule a message, or stop a running job") {}
     std::string queue, id;
     std::optional<std::chrono::seconds> delay;
+    bool may_be_running = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "Deletes the message or, with --delay, changes the delivery time of a delayed message. "
-            "A message that has already been received cannot be cancelled (exit status 7). Dead "
-            "letters and redriven messages cannot be cancelled either; receive them instead.");
+            "Without --running, success proves that nobody got the message: one that has been "
+            "received is refused (exit status 7). Dead letters and redriven messages cannot be "
+            "cancelled before they are received.");
+        arguments.about(
+            "With --running, cmq receive ends the job's program within about five seconds, as "
+            "--job-timeout does. A run with several messages goes on, and other consumers are not "
+            "interrupted.");
         arguments.about(
             "A key that has only the send right can cancel only delayed messages; for other "
             "messages, the exit status is 6. The audit log records each change.");
@@ -364,6 +370,8 @@ struct Cancel final : Command {
         arguments.option("--delay", delay,
                          "do not delete the message, but deliver it this long from now",
                          seconds_within(broker::delay));
+        arguments.flag("--running", may_be_running,
+                       "also cancel a message that was received, and stop its job");
         arguments.output({Format::plain, Format::json}, keys_of(messages_record({}, {})));
         arguments.connects_to_namespace();
         arguments.example("cmq cancel orders $(cmq send orders --delay 1h reminder)",
@@ -372,16 +380,29 @@ struct Cancel final : Command {
                           "deliver a delayed message in ten minutes instead of an hour");
     }
 
+    /// Returns what else to try for a message that does not wait in the queue.
+    std::string remedy(client::Client& client) const {
+        const auto details = client.queue(queue);
+        const auto words = queue + ' ' + id;
+        std::string text;
+        if (details && details->undecided > 0)
+            text += ". To take back an undecided transaction: cmq transaction rollback " + words;
+        if (!may_be_running && !delay && (!details || details->undeleted() > 0))
+            text += ". To cancel it although it was received: cmq cancel --running " + words;
+        return text;
+    }
+
     Status run(Context& context) override {
+        if (may_be_running && delay)
+            return fail(Code::invalid, "--running cannot be used with --delay");
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         if (const auto parsed = amazon::parse_message_id(id)) id = parsed->digits();
-        auto done = client.cancel_message(queue, id, delay);
+        if (may_be_running) CMQ_TRY(client.require_format(broker::format_20, "--running"));
+        auto done = may_be_running ? client.cancel_running(queue, id)
+                                   : client.cancel_message(queue, id, delay);
         if (!done && done.error().cause == Error::Cause::missing)
-            if (const auto details = client.queue(queue); details && details->undecided > 0)
-                done.error().message +=
-                    ". To take back an undecided transaction: cmq transaction rollback " + queue +
-                    ' ' + id;
+            done.error().message += remedy(client);
         CMQ_TRY(explain(client, delay ? "change a message of" : "cancel a message of", queue,
                         std::move(done)));
         print(context.out, (delay ? "rescheduled " : "cancelled ") + id, messages_record(queue, id),

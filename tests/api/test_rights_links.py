@@ -339,11 +339,36 @@ def test_tickets_belong_to_their_keys(operator, batch):
     assert page["inputEnded"] and [(one["line"], one["inputBase64"]) for one in page["resultList"]] == [(2, "Yg==")]
 
 
+def test_a_running_job_is_shown_and_cancelled_by_rights(operator):
+    queue = {"queueName": "stuck"}
+    operator.must("CreateQueue", results="true", visibilityTimeout=3600, **queue)
+    own, other, peeker = (operator.new_key(right) for right in ("send:stuck", "send:stuck", "peek:stuck"))
+    assert "msgId" not in own.must("PeekLongestRunning", **queue)
+    assert send_jobs(own, "ab", ticket="night", **queue).error is None
+    first, second = (operator.must("ReceiveMessage", **queue) for _ in range(2))
+    shown = [key.must("PeekLongestRunning", **queue) for key in (own, other, peeker)]
+    assert [one.get("inputBase64") for one in shown] == ["YQ==", None, "YQ=="]
+    assert all(one["msgId"] == first["msgId"] and one["inFlightSeconds"] >= 0 for one in shown)
+    assert shown[1]["holder"]["keyId"] == operator.id
+
+    cancel = {"msgId": first["msgId"], **queue}
+    refused(own.cmq("CancelMessage", running="true", **cancel), "receive:stuck")
+    assert operator.cmq("CancelMessage", **cancel).error == 11070
+    operator.must("CancelMessage", running="true", **cancel)
+    assert own.must("PeekLongestRunning", **queue)["msgId"] == second["msgId"]
+    operator.must("DeleteMessage", receiptHandle=second["receiptHandle"], **queue)
+    receipts = {f"{name}__{at}": one[name] for at, one in enumerate((first, second))
+                for name in ("msgId", "receiptHandle")}
+    assert operator.must("CheckCancelled", **receipts, **queue)["cancelledHandleList"] == [first["receiptHandle"]]
+    page = own.must("ReadTicket", ticket="night", **queue)
+    assert [one["outcome"] for one in page["resultList"]] == ["cancelled", "succeeded"]
+
+
 def test_a_parent_key_reaches_the_tickets_of_its_temporary_keys(operator, batch):
     parent, ticket = operator.new_key("send:batch"), {"ticket": "ci", "queueName": "batch"}
     child, sibling = (parent.new_key(ttlSeconds=3600) for _ in range(2))
     assert send_jobs(child, "a", **ticket).error is None
-    for operation in ("markPrinted", "restart", "markRead", "restartIfRead"):
+    for operation in ("markPrinted", "restart", "markRead", "restartIfRead", "rerun"):
         refused(sibling.cmq("ChangeTicket", operation=operation, **ticket), "manage:batch")
     refused(send_jobs(sibling, "a", haltAfter=1, **ticket), "manage:batch")
     assert send_jobs(parent, "ab", **ticket).error is None

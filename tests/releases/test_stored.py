@@ -36,7 +36,8 @@ DEFAULT_MAX_QUERIES = 15
 LOSSY_FORMAT = 10  # that of e75e2e40, see `repaired`
 
 # These keys differ between two runs of one release.
-VOLATILE = {"requestId", "delay", "failure", "failedAttempts", "nextAttemptTime", "lastUseTimeMs", "unchangedSeconds"}
+VOLATILE = {"requestId", "delay", "failure", "failedAttempts", "nextAttemptTime", "lastUseTimeMs", "unchangedSeconds",
+            "inFlightSeconds"}
 # These keys of commands had other names up to 0.6.0.
 RENAMED = {"active": "ready", "inactive": "in_flight", "rewindable": "deleted", "visible": "next_visible"}
 

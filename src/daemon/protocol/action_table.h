@@ -65,7 +65,7 @@ Decoder start_rotation, finish_rotation, set_scale, plan_shard, match_subscripti
     diagnose, describe_activity, describe_flow;
 Decoder describe_node, get_traffic;
 Decoder cancel_split, remove_shard;
-Decoder restore_messages, peek_restore;
+Decoder restore_messages, peek_restore, check_cancelled, peek_longest_running;
 Decoder list_consumers, get_results, delete_results, read_ticket, list_tickets, change_ticket;
 }  // namespace decoders
 
@@ -77,7 +77,7 @@ Encoder listed;
 Encoder tenants;
 Encoder nothing, queue_id, message_id, message_ids, message, topic_id, topic_list, subscription_id,
     messages, next_visible_time, peeked, route, deleted_count, released_count, watched, node_facts,
-    activity, results;
+    activity, results, running_job;
 }  // namespace encoders
 
 namespace actions {
@@ -120,6 +120,8 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"MatchSubscriptions", in::match_subscriptions, out::listed},
     {"ChangeMessageVisibility", in::change_message_visibility, out::next_visible_time},
     {"CancelMessage", in::cancel_message, out::next_visible_time},
+    {"CheckCancelled", in::check_cancelled, out::listed},
+    {"PeekLongestRunning", in::peek_longest_running, out::running_job},
     {"MoveMessages", in::move_messages, out::listed},
     {"FindMessages", in::find_messages, out::peeked},
     {"DeleteMessagesById", in::delete_by_id, out::deleted_count},

@@ -146,6 +146,9 @@ void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const br
             .count("maxAttempts", wanted->attempts_max);
     if (delivery.report && delivery.report->job > 0) json.count("jobNumber", delivery.report->job);
     if (delivery.report && delivery.report->is_redriven) json.truth("redriven", true);
+    if (delivery.attempt.is_redelivery) json.truth("redelivered", true);
+    if (delivery.attempt.is_last) json.truth("lastAttempt", true);
+    if (delivery.attempt.follows_timeout) json.truth("followsTimeout", true);
 }
 
 /// Names the end of the present phase by what happens then.
@@ -404,6 +407,16 @@ void peeked(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&
         write_peeked(json, reply_.items[at], answer.bodies[at], options);
     json.end_list();
     JsonFields(json).write(reply_);
+}
+
+void running_job(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
+    const auto& page = reply<broker::Peeked>(answer);
+    if (page.items.empty()) return;
+    json.digits("msgId", page.items[0].id.value);
+    JsonFields listed(json);
+    peeked_fields(listed, page.items[0]);
+    if (!page.hides_bodies && !answer.bodies[0].is_damaged())
+        json.text("inputBase64", base64_encode(answer.bodies[0].text));
 }
 
 void results(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {

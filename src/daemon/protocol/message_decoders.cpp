@@ -289,7 +289,24 @@ Decoded<Call> cancel_message(const Fields& fields, broker::Namespace space) {
         CMQ_TRY(fields.required("delaySeconds"));
         command.delay = CMQ_TRY(delay_of(fields, broker::delay));
     }
+    command.may_be_running = CMQ_TRY(truth(fields, "running")).value_or(false);
+    if (command.may_be_running && command.delay) return refuse(Row::out_of_range, "delaySeconds");
     return call_of(space, broker::Action{command});
+}
+
+Decoded<Call> check_cancelled(const Fields& fields, broker::Namespace space) {
+    const auto place = CMQ_TRY(place_of(fields, space));
+    broker::CheckCancelled question{place.queue};
+    question.ids = CMQ_TRY(number_list(fields, "msgId"));
+    const auto handles = CMQ_TRY(fields.list("receiptHandle"));
+    if (handles.size() != question.ids.size()) return refuse(Row::out_of_range, "receiptHandle");
+    std::ranges::transform(handles, std::back_inserter(question.handles), handle_of);
+    return call_of(place.space, broker::Question{std::move(question)});
+}
+
+Decoded<Call> peek_longest_running(const Fields& fields, broker::Namespace space) {
+    const auto place = CMQ_TRY(place_of(fields, space));
+    return call_of(place.space, broker::Question{broker::PeekLongestRunning{place.queue}});
 }
 
 Decoded<Call> find_messages(const Fields& fields, broker::Namespace space) {

@@ -55,6 +55,10 @@ TEST_SUITE("cli") {
         own.prepare("cmq queue create q --results on; cmq schedule add tick --to q x --every 1h");
         own.check("seq 3 | cmq send q --lines; cmq delete q --match '/ == 2'", 0, "deleted");
         own.check("cmq cancel q $(cmq send q x --delay 1h)", 0, "cancelled");
+        own.prepare("cmq queue create r; cmq send r x; cmq receive r --no-ack");
+        const std::string running = " r $(cmq queue peek r -o 'template={id}')";
+        own.check("cmq cancel" + running + " 2>&1", 7, "cmq cancel --running r");
+        own.check("cmq cancel --running" + running, 0, "cancelled");
         own.check("cmq edit q $(cmq send q x) y", 0, "edited");
         own.check("cmq transaction rollback q $(cmq send q x --transaction)", 0, "rolled");
         own.prepare("for t in a b; do cmq send q x --results --ticket $t --detach; done");

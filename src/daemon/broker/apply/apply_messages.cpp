@@ -28,6 +28,12 @@ Delivery delivery(Store& store, const Queue& queue, const Held& held) {
                     block.extent(sequence)->copy};
 }
 
+DeliveryAttempt attempt_of(Core& core, const Queue& queue, const Held& held) {
+    const bool is_again = held.is_redelivered();
+    return {is_again, is_last_attempt(core, queue, held, held.receives),
+            is_again && held.reason && *held.reason == lease_ends::timeout};
+}
+
 /// Attempts to receive are remembered with the sends that had a dedupId. No key of those is as
 /// long.
 std::string id_of_attempt(std::uint64_t attempt) {
@@ -170,9 +176,10 @@ void note_release(Core& core, const Context& context, Queue& queue, Held& held,
 LeaseOutcome release_lease(Core& core, const Context& context, Queue& queue, Held& held,
                            const ChangeVisibility& change) {
     note_release(core, context, queue, held, change);
+    const bool fails_job = change.dead_letter && queue.attributes.dead_letters.empty();
     if (const auto lease = held.lease;
-        change.dead_letter && dead_letter(core, queue, held, context.now)) {
-        auto outcome = dead_letter_outcome(core, queue);
+        fails_job || (change.dead_letter && dead_letter(core, queue, held, context.now))) {
+        auto outcome = fails_job ? fail_job(core, queue, held) : dead_letter_outcome(core, queue);
         record_lease_end(core, queue, lease, lease_ends::release, outcome);
         return outcome;
     }
@@ -243,10 +250,13 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
             context.now + seconds(std::max(hides_for, needs_time ? visibility_timeout.least : 0));
         if (held->until != until) extend(core.store, queue, *held, until);
         held->holder = receive.holder;
+        if (!is_repeated && held->is_redelivered() && core.format >= format_20)
+            held->received_again = context.now;
         if (!is_repeated && (held->workers || receive.worker.id != WorkerId{}))
             note_worker(*held, receive.worker.id);
         received.deliveries.push_back(delivery(core.store, queue, *held));
         received.deliveries.back().report = report_wanted(core, queue, *held);
+        received.deliveries.back().attempt = attempt_of(core, queue, *held);
         // Working off a backlog is load, too. Newer messages still count from their sends.
         const auto sent_in = Arrivals::period_of(received.deliveries.back().enqueued);
         if (sent_in + 1 < Arrivals::period_of(context.now)) queue.arrivals.add(1, context.now);
@@ -316,7 +326,8 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     if (change.reason.size() > reason_bytes_max || (change.timeout > 0 && !change.reason.empty()))
         return refuse(Reason::out_of_range, "reason");
     if (change.dead_letter && change.timeout > 0) return refuse(Reason::out_of_range, "deadLetter");
-    if (change.dead_letter && queue.attributes.dead_letters.empty())
+    if (change.dead_letter && queue.attributes.dead_letters.empty() &&
+        !(core.format >= format_20 && has_pending_result(core, queue, *held)))
         return refuse(Reason::dead_letters, "the queue has no dead-letter queue");
     if (outlasts_retention(core, queue, *held, change))
         return refuse(Reason::delay_out_of_range, "retention");

@@ -252,6 +252,32 @@ std::optional<Refusal> check_may_cancel_ready(const Core& core, const Context& c
     return refusal;
 }
 
+/// Returns the message `id` if it was received. One that was retried or moved here is stored under
+/// another id, so only its lease leads to it.
+Held* find_received_by_id(Core& core, Queue& queue, MessageId id) {
+    if (const auto sequence = find_message(core.store, queue, queue.floors, id);
+        sequence && !is_over(core.store, queue, *sequence)) {
+        auto* held = queue.held.find(*sequence);
+        const auto& block = core.store.blocks.get(queue.id(), *sequence / block_messages);
+        if (!held && block.receives(*sequence) > 0) held = take_ready(core.store, queue, *sequence);
+        return held && held->receives > 0 ? held : nullptr;
+    }
+    for (const auto& [lease, held] : queue.held.by_lease())
+        if (held->stored.id == id && held->sequence() >= queue.floors.retention) return held;
+    return nullptr;
+}
+
+/// Deletes a message that was received, and remembers that for its consumers (CheckCancelled).
+void cancel_run(Core& core, const Context& context, Queue& queue, Held& held) {
+    audit_messages(core, context, "CancelMessage", queue,
+                   "msgId=" + std::to_string(held.stored.id.value) + " running=true");
+    core.store.flush.touch(queue);
+    auto& runs = queue.cancelled_runs;
+    if (runs.size() == cancelled_runs_max) runs.erase(runs.begin());
+    runs.push_back({held.stored.id, queue.next_lease});
+    cancel_held_job(core, queue, held);
+}
+
 /// Returns the way to the queue that `command` names; null: it names none.
 tl::expected<Queue*, Refusal> named_target(Core& core, Queue& queue, const MoveMessages& command) {
     if (command.to.empty()) return nullptr;
@@ -512,6 +538,14 @@ Outcome on(Core& core, const Context& context, const CancelMessage& command) {
     auto& queue = **reached;
     if (auto refusal = check_delay(core, command.delay.value_or(0)))
         return tl::unexpected(std::move(*refusal));
+    if (command.may_be_running && command.delay) return refuse(Reason::out_of_range, "running");
+    if (auto* received =
+            command.may_be_running ? find_received_by_id(core, queue, command.id) : nullptr) {
+        if (auto refusal = check_may_cancel_ready(core, context, queue))
+            return tl::unexpected(std::move(*refusal));
+        cancel_run(core, context, queue, *received);
+        return Done{};
+    }
     const auto sequence = find_message(core.store, queue, queue.floors, command.id);
     auto* held = sequence ? queue.held.find(*sequence) : nullptr;
     const bool is_ready = sequence && !held && !is_over(core.store, queue, *sequence);

@@ -130,13 +130,18 @@ TicketCounts describe_ticket(Core& core, Queue& queue, const Queue& ticket, Stam
 /// Notes that a command has printed all results, if it has and no more will come.
 Moved mark_as_printed(Core& core, Queue& queue, Queue& ticket, const ChangeTicket& command) {
     const auto counts = describe_ticket(core, queue, ticket, core.clock);
-    if (command.after != counts.jobs || counts.finished < counts.jobs ||
-        !(counts.is_complete || counts.is_halted))
-        return {};
+    if (command.after != counts.jobs || !counts.has_ended()) return {};
     core.store.flush.touch(ticket);
     auto& control = ticket.jobs.control;
     (command.operation == TicketOperation::mark_read ? control.is_read : control.is_printed) = true;
     return {1};
+}
+
+bool may_start_afresh(Core& core, Queue& queue, const Queue& ticket, TicketOperation operation) {
+    if (operation == TicketOperation::rerun)
+        return describe_ticket(core, queue, ticket, core.clock).has_ended();
+    const auto& control = ticket.jobs.control;
+    return control.is_printed || (control.is_read && operation == TicketOperation::restart_if_read);
 }
 
 /// Needs a ticket without unfinished jobs.
@@ -256,18 +261,15 @@ Outcome on(Core& core, const Context& context, const ChangeTicket& command) {
     using enum TicketOperation;
     auto& queue = *CMQ_TRY(core.reach(context, command.queue));
     const auto operation = command.operation;
-    if (operation > restart_if_read) return refuse(Reason::out_of_range, "operation");
+    if (operation > rerun) return refuse(Reason::out_of_range, "operation");
     if (operation != retry && command.halt_after.has_value() != (operation == set_halt))
         return refuse(Reason::out_of_range, "haltAfter");
     if ((operation <= retry || operation >= mark_printed) && !is_ticket_name(command.ticket))
         return refuse(Reason::out_of_range, "ticket: only a named ticket keeps its inputs");
     auto* ticket = CMQ_TRY(open_ticket(core, context, queue, command.ticket));
     if (operation == end_input) return complete_ticket(core, context, queue, ticket, command);
-    if (operation == restart || operation == restart_if_read) {
-        if (!ticket) return Moved{};
-        const auto& control = ticket->jobs.control;
-        if (!control.is_printed && !(control.is_read && operation == restart_if_read))
-            return Moved{};
+    if (operation == rerun || operation == restart || operation == restart_if_read) {
+        if (!ticket || !may_start_afresh(core, queue, *ticket, operation)) return Moved{};
         delete_ticket(core, queue, *ticket);
         return Moved{1};
     }

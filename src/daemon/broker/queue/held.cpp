@@ -18,6 +18,8 @@ Tally Held::tally() const {
 std::string Held::encoded() const {
     std::string bytes;
     Encoder out(bytes);
+    if (received_again != Stamp{})
+        out.u8(byte_of(format_20)).zigzag(milliseconds_of(received_again));
     if (workers) FieldWriter{out.u8(byte_of(outcome_format))}.put(*workers);
     if (errors || requeued) {  // A row without them follows.
         out.u8(byte_of(ledger_format)).u8(errors ? 1 : 0);
@@ -48,6 +50,10 @@ std::string Held::encoded() const {
 bool Held::decode(std::string_view bytes) {
     Decoder in(bytes);
     auto version = in.u8();
+    if (version == byte_of(format_20)) {
+        received_again = stamp_of(in.zigzag());
+        version = in.u8();
+    }
     if (version == byte_of(outcome_format)) {
         workers = std::make_unique<std::vector<WorkerId>>();
         FieldReader{in}.get(*workers);

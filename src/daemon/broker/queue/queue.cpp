@@ -17,6 +17,8 @@ auto members(MaybeConst<TicketControl> auto& v) {
                     v.is_printed, v.parent);
 }
 
+auto members(MaybeConst<CancelledRun> auto& v) { return std::tie(v.id, v.next_lease); }
+
 void TicketControl::encode(Encoder& out) const { FieldWriter{out}.put(*this); }
 
 void Departures::add(Stamp born, std::uint64_t next, Stamp now) {
@@ -112,8 +114,9 @@ std::string Queue::encoded() const {
     Encoder out(bytes);
     const bool has_failures =
         failed_attempts > 0 || last_failure != Stamp{} || failures_from != Stamp{};
+    const bool is_of_format_20 = dates_deletions() || !cancelled_runs.empty();
     const auto version =
-        std::max(version_of(attributes), dates_deletions()                 ? format_20
+        std::max(version_of(attributes), is_of_format_20                   ? format_20
                                          : jobs.control.is_read            ? format_19
                                          : jobs.control != TicketControl{} ? outcome_format
                                          : has_failures || complete_since  ? outcome_format
@@ -154,6 +157,7 @@ std::string Queue::encoded() const {
     if (version >= outcome_format) FieldWriter{out}.put(complete_since);
     if (version >= format_19) out.u8(jobs.control.is_read ? 1 : 0);
     if (version >= format_20) encode_history(out);
+    if (version >= format_20) FieldWriter{out}.put(cancelled_runs);
     return bytes;
 }
 
@@ -216,6 +220,7 @@ bool Queue::decode(std::string_view bytes) {
     if (version >= outcome_format.value) FieldReader{in}.get(complete_since);
     if (version >= format_19.value) jobs.control.is_read = in.u8() != 0;
     if (version >= format_20.value) decode_history(in);
+    if (version >= format_20.value) FieldReader{in}.get(cancelled_runs);
     make_groups();
     return can_read_row(version, std::max(format_20, queue_table.newest())) && in.done();
 }

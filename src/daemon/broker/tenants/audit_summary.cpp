@@ -212,7 +212,8 @@ struct Summarize {
     Summary operator()(const ChangeTicket& command) const {
         using enum TicketOperation;
         const auto operation = command.operation;
-        const bool restarts = operation == restart || operation == restart_if_read;
+        const bool restarts =
+            operation == rerun || operation == restart || operation == restart_if_read;
         if (operation == end_input || operation == mark_printed || operation == mark_read ||
             (restarts && std::get<Moved>(reply).count == 0))
             return std::nullopt;

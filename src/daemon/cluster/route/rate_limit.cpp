@@ -60,7 +60,8 @@ void RateLimit::Account::advance(Steady now) {
 std::optional<RateLimit::Need> RateLimit::need_of(const Call& call) {
     if (std::holds_alternative<broker::QueryTrack>(call.what)) return {};  // its API has paid
     if (const auto* query = std::get_if<broker::Query>(&call.what)) {
-        if (query->is_follow_up) return {};
+        // Workers check for cancels as routinely as they renew leases, which is free.
+        if (query->is_follow_up || holds<broker::CheckCancelled>(query->question)) return {};
         return Need{payer_of(call, query->space), {}};
     }
     if (const auto* test = std::get_if<broker::TestSubscription>(&call.what))

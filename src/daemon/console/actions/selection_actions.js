@@ -1,11 +1,11 @@
-// Actions on chosen messages: redrive, release, deliver now, delete, commit and roll back.
+// Actions on chosen messages: redrive, release, deliver now, stop, delete, commit and roll back.
 
 import { command } from "./command.js";
 import { openAction } from "./dialog.js";
-import { explain } from "./errors.js";
+import { ApiError, explain } from "./errors.js";
 import { count, counted } from "./format.js";
 import { isUncommitted, redriveEffect, redriveNotice } from "./message_actions.js";
-import { copyId } from "./names.js";
+import { copyId, splitSubscription } from "./names.js";
 import { button } from "./widgets.js";
 
 /** @import { Api } from "./api.js" */
@@ -22,6 +22,8 @@ import { button } from "./widgets.js";
  * @property {(queue: string, messages: Message[]) => string} command
  * @property {(api: Api, queue: string, messages: Message[]) => Promise<string>} run
  */
+
+const notCancellable = 11070;
 
 /** @param {string} queueName @param {Message[]} messages */
 export const selectionParams = (queueName, messages) => ({
@@ -116,6 +118,32 @@ const operations = [
     text: "What is rolled back is deleted for good, whatever its producer decides later.",
     isDestructive: true,
     ...deciding("rollback"),
+  },
+  {
+    label: "Stop",
+    text:
+      "The message is removed for good, and a job's outcome is cancelled. cmq receive ends its " +
+      "program within about five seconds, unless that run has several messages.",
+    isDestructive: true,
+    applies: (rights, queue, { phase }) =>
+      phase === "inflight" &&
+      !splitSubscription(queue) &&
+      rights.may("send", queue) &&
+      (rights.may("receive", queue) || rights.may("manage", queue)),
+    command: (queue, messages) =>
+      messages.map(({ msgId }) => command("cancel", [queue, msgId], { "--running": true })).join("\n"),
+    async run(api, queueName, messages) {
+      if (!api.hasFormat20()) throw new Error("Stopping a job needs format 20: upgrade all nodes.");
+      let stopped = 0;
+      for (const { msgId } of messages)
+        try {
+          await api.change("CancelMessage", { queueName, msgId, running: true });
+          stopped += 1;
+        } catch (error) {
+          if (!(error instanceof ApiError) || error.number !== notCancellable) throw error;
+        }
+      return `Cancelled ${counted(stopped, "message")}.${goneRemark(messages.length - stopped)}`;
+    },
   },
   {
     label: "Delete",

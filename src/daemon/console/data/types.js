@@ -143,6 +143,7 @@
  * @property {number} [msgCopy]
  * @property {boolean} [blocked]
  * @property {Holder} [holder]
+ * @property {number} [inFlightSeconds]
  */
 
 /** @typedef {{consumerName: string, address: string, keyId: string, program: string}} Holder */

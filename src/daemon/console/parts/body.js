@@ -2,7 +2,7 @@
 
 import { holderText } from "./consumers.js";
 import { h } from "./dom.js";
-import { bytes, time, visible } from "./format.js";
+import { bytes, span, time, visible } from "./format.js";
 import { queueHref } from "./router.js";
 import { badge, facts, link } from "./widgets.js";
 
@@ -135,6 +135,7 @@ export function messageDetails(message) {
     facts([
       ["Sent", time(message.enqueueTime * 1000)],
       ["Held by", message.holder && holderText(message.holder)],
+      ["In flight for", message.inFlightSeconds !== undefined && span(message.inFlightSeconds)],
       ["Blocked by", message.blocked && "an earlier message of its group"],
       [message.phase === "undecided" ? "Next query" : "Ready at", visibleTime && time(visibleTime * 1000)],
       ["Rewindable until", rewindableUntil && time(rewindableUntil * 1000)],
