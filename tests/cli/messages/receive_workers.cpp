@@ -517,36 +517,6 @@ TEST_SUITE("cli") {
               "failed\nfailed\nfailed\nfailed\ncancelled\ncancelled\n");
     }
 
-    TEST_CASE("doctor's remedy finds the job that kills its worker among its neighbours") {
-        const Broker own;
-        good(own.cmq({"queue", "create", "dead"}));
-        good(own.cmq({"queue", "create", "q", "--dead-letter=dead", "--max-receives=1"}));
-        good(own.cmq({"send", "q", "--lines"}, "a\nhuge\nb\nc\n"));
-        const auto work = [&](const char* parallel, const std::string& script) {
-            const auto ended =
-                run(worker_words("q", {"--until-empty", parallel}, script), own.options());
-            good(own.cmq({"clock", "advance", "1m"}));
-            return ended.status;
-        };
-        const auto dead = [&] {
-            return good(own.cmq({"queue", "peek", "dead", "-o", "template={body}"})).out;
-        };
-        work("--parallel=4",
-             "echo >> begun; retry '[ $(wc -l < begun) = 4 ]'; ! grep -q huge || kill -9 $PPID; "
-             "await never");
-        REQUIRE(count(dead(), "\n") == 4);
-        const auto advice = own.cmq({"doctor"}).out;
-        CHECK_MESSAGE(has(advice, "cmq queue redrive dead"), advice);
-        CHECK_MESSAGE(has(advice, "--parallel 1"), advice);
-        CHECK_MESSAGE(has(advice, "once the cause is fixed"), advice);
-
-        good(own.cmq({"queue", "redrive", "dead"}));
-        const std::string job = "! grep -q huge || kill -9 $PPID";
-        CHECK(work("--parallel=1", job) != 0);
-        CHECK(work("--parallel=1", job) == 0);
-        CHECK(dead() == "huge\n");
-    }
-
     TEST_CASE("with --attempts 1 a broken worker backs off") { check_back_off(broker()); }
 
     TEST_CASE(

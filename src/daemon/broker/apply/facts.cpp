@@ -180,8 +180,6 @@ private:
         if (facts.ready > 0)
             facts.waited = age_of(std::max(
                 {ready_since(queue, floors.retention), open_since(queue), queue.ready_from}));
-        if (facts.ready > 0)
-            facts.has_timed_out_letter = has_timed_out_letter(queue, floors.retention);
         if (facts.messages > 0 && facts.type != Type::transactions)
             add_expiry(queue, floors.retention, facts);
         if (tally.leased + tally.retrying + tally.returned == 0) return;
@@ -203,19 +201,6 @@ private:
             facts.blocks_group =
                 queue.attributes.fifo && Groups::behind(core_.store, queue, at->first).has_value();
         }
-    }
-
-    /// Looks at the first 64 messages, for as long as they are dead letters.
-    bool has_timed_out_letter(Queue& queue, std::uint64_t floor) {
-        auto next = next_fresh(core_.store, queue, std::max(queue.cursor, floor), queue.next);
-        for (auto left = block_messages; next && left > 0; --left, ++steps_) {
-            const auto origin =
-                core_.store.blocks.get(queue.id(), *next / block_messages).origin(*next);
-            if (!origin) return false;
-            if (origin->reason == lease_ends::timeout) return true;
-            next = next_fresh(core_.store, queue, *next + 1, queue.next);
-        }
-        return false;
     }
 
     /// Returns the seconds after which a message is dropped; a dead letter is not.
