@@ -55,7 +55,8 @@ struct Taking : Command {
     std::optional<milliseconds> wait, idle;
     std::optional<std::chrono::seconds> hides_for;
     bool drains = false, follows = false, keeps = false, is_base64 = false, has_nuls = false;
-    bool empties = false;
+    bool empties = false, awaits_reader = false, ignores_reader = false;
+    bool has_abandoned_broker = false;  // set by take_messages
     JobRules rules;
     std::optional<std::string> together, runtime;
     std::uint32_t parallel = 1;
@@ -100,6 +101,10 @@ struct Taking : Command {
                        "with --replace, read the body as a row of CSV, as cmq send --csv sends it");
         arguments.flag("--base64", is_base64, "decode bodies that were sent with --base64");
         arguments.flag("--null", has_nuls, "end each body with NUL instead of a newline");
+        arguments.flag("--await-reader", awaits_reader,
+                       "delete a message only once it was read from the pipe (the default)");
+        arguments.flag("--no-await-reader", ignores_reader,
+                       "delete a message once it is written, even if it is never read");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson, Format::raw},
                          receiving::message_keys());
         arguments.connects_to_namespace();
@@ -127,7 +132,9 @@ struct Taking : Command {
         reserve_open_files(parallel, rules, context.err);
         auto options = CMQ_TRY(consumer_options(context));
         const auto output = monitor_standard_output();
-        if (output->is_pipe()) options.job_output = output.get();
+        options.rules.awaits_reader =
+            output->is_pipe() && !ignores_reader && !rules.lambda && rules.output_to.empty();
+        if (options.rules.awaits_reader) options.job_output = output.get();
         auto consumer = CMQ_TRY(Consumer::open(std::move(options)));
         const Interrupt interrupt([&consumer] { consumer.cancel(); },
                                   has_program() ? -1 : STDOUT_FILENO,
@@ -142,8 +149,9 @@ struct Taking : Command {
                           : consumer.print(environment, *output, printer(context, std::move(form)));
         const bool is_cut_short = interrupt.happened() || (!consumed && output->is_reader_gone());
         if (is_cut_short && output->is_pipe()) offer_rewind(context, consumer, progress);
-        if (!interrupt.happened()) return consumed;
-        context.status = exit_code::interrupted;
+        has_abandoned_broker = consumer.has_abandoned_broker();
+        if (!interrupt.happened() && !is_quietly_empty(context, consumed)) return consumed;
+        context.status = interrupt.happened() ? exit_code::interrupted : exit_code::empty;
         return {};
     }
 
@@ -155,6 +163,19 @@ struct Taking : Command {
 
 private:
     std::string event_option() const { return runtime ? "--runtime" : "--lambda-event"; }
+
+    /// An empty queue is no news for a worker or a drain, and cron would mail the line.
+    bool is_quietly_empty(const Context& context, const Status& consumed) const {
+        return !consumed && consumed.error().code == Code::empty && (has_program() || drains) &&
+               context.reader_of_err() != Reader::terminal;
+    }
+
+    /// Unread messages that are kept are not lost, so only --follow waits for them without a limit.
+    ReaderWait::Mode reader_mode() const {
+        if (ignores_reader) return ReaderWait::Mode::never;
+        return keeps && !follows && !awaits_reader ? ReaderWait::Mode::until_stalled
+                                                   : ReaderWait::Mode::always;
+    }
 
     /// Deleted messages may have been lost in the buffers of a pipeline.
     void offer_rewind(const Context& context, Consumer& consumer, Progress& progress) const {
@@ -209,6 +230,7 @@ private:
         options.end = chosen_end(options.timeout.has_value());
         options.hides_for = hides_for;
         options.keeps = keeps;
+        options.reader = reader_mode();
         options.coding = is_base64 ? Coding::base64 : Coding::none;
         options.program = program;
         options.parallel = parallel;
@@ -243,9 +265,12 @@ private:
         if (drains && wait) return fail(Code::invalid, "--drain does not wait; leave out --wait");
         if (rules.is_output_exact && has_program() && rules.output_to.empty())
             return fail(Code::invalid, "with a program, --exact needs --output-to");
-        if (rules.awaits_reader && (keeps || rules.lambda || !rules.output_to.empty()))
+        if (awaits_reader && ignores_reader)
+            return fail(Code::invalid, "give only one of --await-reader and --no-await-reader");
+        if ((awaits_reader || ignores_reader) && (rules.lambda || !rules.output_to.empty()))
             return fail(Code::invalid,
-                        "--await-reader cannot be used with --no-ack, --output-to or a function");
+                        "--output-to and functions never wait for a reader; leave out "
+                        "--await-reader and --no-await-reader");
         if (has_program()) return check_program(context);
         if (rules.lambda) return fail(Code::invalid, event_option() + " needs a program after --");
         if (parallel > 1) return fail(Code::invalid, "--parallel needs a program after --");
@@ -339,8 +364,6 @@ struct Receive final : Taking {
         arguments.flag("--exact", rules.is_output_exact,
                        "print bodies byte for byte, without a newline; with --output-to, keep the "
                        "final newline of text");
-        arguments.flag("--await-reader", rules.awaits_reader,
-                       "also wait for a caller that has not read the output yet");
     }
 
     static void describe_rules(Arguments& arguments) {
@@ -384,19 +407,18 @@ struct Receive final : Taking {
             "seconds later SIGKILL. The run counts as a failure. A dead letter shows why its last "
             "run failed: the exit status, the signal or the timeout.");
         arguments.about(
-            "cmq waits for a reader that is late or has stalled, and says so. The exception is a "
-            "caller that holds the pipe itself and has read nothing, as it may be waiting for cmq "
-            "to exit. Without --follow or --await-reader, cmq then deletes the printed messages "
-            "when it finishes, and warns. For the output of a program, see "
-            "cmq-scripting-reference(7).");
+            "cmq waits for a reader that is late or has stalled, and says so. That also holds for "
+            "the output of a program. A caller that reads only after cmq exits must redirect the "
+            "output to a file, or pass --no-await-reader. With --no-ack, cmq stops waiting after "
+            "ten seconds without a read, unless --follow or --await-reader is given.");
     }
 
     static void describe_headings(Arguments& arguments) {
         arguments.heading("Receiving", {"--count", "--wait", "--follow", "--drain", "--until-empty",
                                         "--until-idle", "--retry-for"});
         arguments.heading("Redelivery", {"--no-ack", "--visibility-timeout"});
-        arguments.heading("Printing",
-                          {"--output", "--null", "--base64", "--exact", "--await-reader"});
+        arguments.heading("Printing", {"--output", "--null", "--base64", "--exact",
+                                       "--await-reader", "--no-await-reader"});
         arguments.heading("Running a program",
                           {"--parallel", "--job-timeout", "--dead-letter-exit", "--name", "--arg",
                            "--replace", "--colsep", "--csv"});
@@ -514,9 +536,9 @@ struct Subscribe : Taking {
         show_subscription_defaults(arguments);
         describe_output(arguments);
         arguments.retries("forever");
-        arguments.heading(
-            "Printing or running a program (without NAME)",
-            {"--output", "--null", "--base64", "--arg", "--replace", "--colsep", "--csv"});
+        arguments.heading("Printing or running a program (without NAME)",
+                          {"--output", "--null", "--base64", "--await-reader", "--no-await-reader",
+                           "--arg", "--replace", "--colsep", "--csv"});
         arguments.example("cmq subscribe news --tag sport",
                           "print messages tagged sport as they are published");
         arguments.example("cmq subscribe news audit --to queue:audit",
@@ -558,6 +580,9 @@ struct Subscribe : Taking {
         // The subscription expires by itself, so its deletion is not worth a long wait.
         if (std::exchange(connection.retry_for, {}))
             if (auto brief = client::Client::open(connection)) client = *std::move(brief);
+        if (has_abandoned_broker || context.status == exit_code::interrupted)
+            client.set_deadline(Steady::clock::now() +
+                                std::chrono::seconds{has_abandoned_broker ? 0 : 3});
         if (const auto ended = live_->end(client); taken && !ended)
             context.err << "cmq: " << ended.error().message << '\n';
         return taken;
@@ -607,6 +632,10 @@ private:
                 "with a NAME nothing is printed: leave out the program, --arg, -o, --null and "
                 "--base64; cmq receive " +
                     topic + '.' + *name + " accepts these options");
+        if (awaits_reader || ignores_reader)
+            return fail(
+                Code::invalid,
+                "with a NAME nothing is printed: leave out --await-reader and --no-await-reader");
         if (options.to.empty() && is_pushed(options))
             return fail(Code::invalid,
                         "--parallel, --retry, --content and --secret-file need --to and an "

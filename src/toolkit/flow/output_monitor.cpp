@@ -11,8 +11,6 @@
 
 #include "cli/interrupt.h"
 #include "cli/output.h"
-#include "cli/print.h"
-#include "flow/process/process_tree.h"
 
 namespace cmq::cmd {
 namespace {
@@ -30,11 +28,6 @@ public:
     bool is_reader_gone() const override {
         pollfd watched{STDOUT_FILENO, 0, 0};
         return ::poll(&watched, 1, 0) > 0 && (watched.revents & (POLLERR | POLLHUP)) != 0;
-    }
-    bool may_reader_await_exit() const override {
-        struct stat about {};
-        return (::fstat(STDOUT_FILENO, &about) == 0 && S_ISSOCK(about.st_mode)) ||
-               !has_concurrent_reader(STDOUT_FILENO);
     }
     bool is_interrupted() const override { return Interrupt::is_noted(); }
     bool reader_goes_within(std::chrono::microseconds time) override {
@@ -73,7 +66,6 @@ void TimeLimit::note_wait(Steady from, Steady to) {
 std::uint64_t ReaderWait::taken_bytes() {
     const auto written = output_.written_bytes(), unread = output_.unread_bytes();
     const auto without_reads = unread_ + written - written_;
-    const auto taken_before = taken_;
     if (unread < without_reads || unread_ == 0) moved_ = clock_.steady();
     consumed_ += without_reads - std::min(without_reads, unread);
     if (written > written_) marks_.push_back({written, consumed_ + unread});
@@ -84,14 +76,11 @@ std::uint64_t ReaderWait::taken_bytes() {
     for (; !marks_.empty() && (marks_[0].consumed <= consumed_ || marks_[0].written <= taken_);
          marks_.pop_front())
         taken_ = std::max(taken_, marks_[0].written);
-    if (taken_ > taken_before) awaits_exit_ = false;
-    return taken_;
+    return mode_ == Mode::never ? written : taken_;
 }
 
 bool ReaderWait::until(const std::function<bool()>& is_done) {
     constexpr std::chrono::microseconds pause_first{50}, pause_most{5'000};
-    constexpr std::chrono::milliseconds between_scans{1'000};
-    auto next_scan = clock_.steady() + between_scans / (exception_ == Exception::always ? 10 : 1);
     auto looked = clock_.steady();
     for (auto pause = pause_first; !is_done(); pause = std::min(2 * pause, pause_most)) {
         if (output_.reader_goes_within(pause)) return is_done();
@@ -100,15 +89,8 @@ bool ReaderWait::until(const std::function<bool()>& is_done) {
         if (const auto from = std::exchange(looked, now); !has_stalled())
             deadline_.note_wait(from, now);
         if (is_urged() && now >= moved_ + reader_grace) return is_done();
-        const bool is_suspect =
-            taken_ == 0 || (exception_ == Exception::also_after_stall && has_stalled());
-        if (exception_ != Exception::never && is_suspect && now >= next_scan) {
-            awaits_exit_ = output_.may_reader_await_exit() && !output_.is_reader_gone();
-            taken_bytes();  // It may have begun during the scan.
-            if (awaits_exit_) return false;
-            next_scan = clock_.steady() + between_scans;
-        }
-        if (!awaits_exit_) say_why();
+        if (has_given_up()) return is_done();
+        say_why();
     }
     return true;
 }
@@ -137,21 +119,17 @@ void ReaderWait::say_why() {
     if (clock_.steady() < moved_ + (has_begun ? reader_stall : std::chrono::seconds{3}) ||
         std::exchange(has_said_why_, true))
         return;
+    if (mode_ == Mode::never) reason_ = "its pipe is full";
     if (reason_.empty())
         reason_ = std::string("a ") + noun_ + " is deleted only after " +
                   (written_ > 0 ? "it" : "its output") + " was read";
-    progress_.say_news(has_begun
-                           ? "the reader of standard output has stalled; waiting, because " +
-                                 reason_ + ". A caller must read to the end, or close the pipe"
-                           : "nothing reads standard output; waiting, because " + reason_);
-}
-
-bool ReaderWait::gives_up_on(std::uint64_t count) {
-    if (count == 0 || !awaits_exit_ || is_urged() || output_.is_reader_gone()) return false;
-    progress_.say("warning: " + counted(count, noun_) + (count == 1 ? " was" : " were") +
-                  " deleted unread, because the caller may read standard output only after cmq "
-                  "exits; to wait for it, use --await-reader");
-    return true;
+    progress_.say_news(
+        (has_begun ? "the reader of standard output has stalled; waiting, because "
+                   : "nothing reads standard output; waiting, because ") +
+        reason_ +
+        (mode_ == Mode::never
+             ? ". Read the output, or redirect it to a file"
+             : ". Read the output, redirect it to a file, or pass --no-await-reader"));
 }
 
 }  // namespace cmq::cmd

@@ -22,9 +22,6 @@ public:
     /// Returns whether standard output is a pipe or a socket, where bytes wait for a reader.
     virtual bool is_pipe() const = 0;
     virtual bool is_reader_gone() const = 0;
-    /// Returns whether the reader of our stdout might be waiting for us to exit before it reads.
-    /// Returns false if the reader is known to be a stage of a shell pipeline. Takes milliseconds.
-    virtual bool may_reader_await_exit() const = 0;
     /// Returns whether a stop signal came, or the reader of standard output has closed its end.
     virtual bool is_interrupted() const = 0;
     /// Sleeps for `time`, but returns true at once if the reader of standard output closes its end.
@@ -65,28 +62,29 @@ private:
 };
 
 /// Waits until printed messages have been read from standard output, so that they can be deleted,
-/// and tells the user why it waits. A timeout never counts as a read. Unread messages are deleted
-/// in one case only: to avoid deadlock with a parent process that waits for cmq to exit first.
+/// and tells the user why it waits. A timeout never counts as a read.
 class ReaderWait {
 public:
-    /// The cases in which cmq stops waiting for its output to be read, if the reading process seems
-    /// to be waiting for cmq to exit. `until_first_read` means only while nothing has been read.
-    enum class Exception : std::uint8_t { never, until_first_read, also_after_stall, always };
+    enum class Mode : std::uint8_t {
+        always,
+        until_stalled,  // It gives up after ten seconds without a read; for output that is kept.
+        never           // Bytes count as read once they are written.
+    };
 
     /// The references must outlive this object. `noun` names the printed items in notices.
     ReaderWait(OutputMonitor& output, const Clock& clock, Progress& progress, const char* noun,
-               Exception exception, TimeLimit& deadline)
+               Mode mode, TimeLimit& deadline)
         : output_(output),
           clock_(clock),
           progress_(progress),
           noun_(noun),
-          exception_(exception),
+          mode_(mode),
           deadline_(deadline) {}
 
     /// Returns how many bytes of our stdout the process at the other end has certainly read.
     std::uint64_t taken_bytes();
-    /// Waits until `is_done`. Returns false if the reader of stdout closes the pipe or seems to be
-    /// waiting for cmq to exit. After a signal or --timeout, also returns false if reading stalls.
+    /// Waits until `is_done`. Returns false if the reader of stdout closes the pipe, or the mode
+    /// gives it up. After a signal or --timeout, also returns false if reading stalls.
     bool until(const std::function<bool()>& is_done);
     /// Waits until all bytes now in the output pipe are read, whoever wrote them; false on failure.
     bool until_read();
@@ -97,13 +95,10 @@ public:
     void assume_begun() { has_begun_ = true; }
     /// Sets the text after "waiting, because" in the notice that standard output is not being read.
     void explain(std::string reason) { reason_ = std::move(reason); }
-    bool awaits_exit() const { return awaits_exit_; }
+    bool has_given_up() const { return mode_ == Mode::until_stalled && has_stalled(); }
     bool is_absent() const { return has_said_why_ && taken_ == 0; }
     bool is_late() const { return clock_.steady() >= deadline_.at(); }
     bool is_urged() const { return output_.is_interrupted() || is_late(); }
-    /// Returns whether to delete `count` printed but unread messages, and warns if so. That avoids
-    /// a deadlock when the reader of standard output seems to be waiting for cmq to exit.
-    bool gives_up_on(std::uint64_t count);
 
 private:
     bool has_stalled() const;
@@ -113,7 +108,7 @@ private:
     const Clock& clock_;
     Progress& progress_;
     const char* noun_;
-    Exception exception_;
+    Mode mode_;
     TimeLimit& deadline_;
     std::string reason_;
     Steady moved_{};                          // when the pipe was last read from, or was empty
@@ -126,7 +121,7 @@ private:
     };
     std::deque<Mark> marks_;
     std::uint64_t taken_ = 0;
-    bool has_begun_ = false, awaits_exit_ = false, has_said_why_ = false;
+    bool has_begun_ = false, has_said_why_ = false;
 };
 
 }  // namespace cmq::cmd

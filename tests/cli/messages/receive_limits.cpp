@@ -264,7 +264,8 @@ TEST_SUITE("cli") {
 
     SCENARIO("--drain under a rate limit ends although its reader begins only then") {
         const LimitedBroker broker(300, 50);
-        Process drain({cmq_binary(), "receive", "q", "--drain"}, broker.options());
+        Process drain({cmq_binary(), "receive", "q", "--drain", "--no-await-reader"},
+                      broker.options());
         broker.await_counts(0, 0);
         const auto drained = drain.finish();
         CHECK_MESSAGE(drained.status == 0, drained.err);

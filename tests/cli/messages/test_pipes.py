@@ -4,7 +4,6 @@ import itertools
 import os
 import re
 import select
-import shutil
 import signal
 import subprocess
 import sys
@@ -13,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from needs import need, need_tools
+from needs import need_tools
 from waiting import TIMEOUT, wait_until
 
 pytestmark = pytest.mark.concurrent(at_most=16)
@@ -118,17 +117,19 @@ def test_caller_stalls_after_its_first_read(file_broker):
     ids=["python", "shell", "shell-with-a-child"])
 def test_caller_reads_after_the_exit(file_broker, script):
     run = Run(file_broker, messages=200)
-    run.start(script)
+    run.start(script.replace("--drain", "--drain --no-await-reader"))
     assert run.ends(0) == lines(200)
-    assert re.search("200 messages were deleted unread.*--await-reader", run.errors())
+    assert not run.errors()
     run.leaves(0)
 
 
+@pytest.mark.parametrize("option", ["", "--await-reader"], ids=["default", "named"])
 @pytest.mark.parametrize("program", ["", "-- cat"], ids=["printing", "worker"])
-def test_await_reader_waits_for_the_caller(file_broker, program):
+def test_caller_is_awaited(file_broker, option, program):
     run = Run(file_broker, messages=3)
-    run.start(f'exec "$CMQ" receive $Q --drain --await-reader {program}')
+    run.start(f'exec "$CMQ" receive $Q --drain {option} {program}')
     run.says(ABSENT)
+    run.says("--no-await-reader")
     run.process.send_signal(signal.SIGINT)
     run.ends(130)
     run.leaves(3)
@@ -163,7 +164,7 @@ def test_later_output_of_others_need_not_be_read(file_broker):
 
 
 @pytest.mark.parametrize("option, rest, said, left", [
-    ("--await-reader", "cat; true", "not printed", 3), ("", "cat; true", "may be lost", 2),
+    ("", "cat; true", "not printed", 3), ("--no-await-reader", "cat; true", "may be lost", 2),
     ("", "exit 3", "3 of 3 messages failed", 0)], ids=["awaited", "not-awaited", "failing"])
 def test_output_closes_during_a_job(file_broker, option, rest, said, left):
     run = Run(file_broker, messages=3)
@@ -200,25 +201,35 @@ def test_unread_results_stay_in_the_broker(file_broker, order):
     assert run.cmq("results", run.queue, ticket, "-o", "template={job}", stdin=b"") == lines(300, first=3)
 
 
-@pytest.mark.parametrize("options", ["", "--await-reader", "--await-reader --ticket named"],
+@pytest.mark.parametrize("options", ["--no-await-reader", "", "--await-reader --ticket named"],
                          ids=["not-awaited", "awaited", "named"])
 def test_caller_reads_results_late(file_broker, options):
     run = Run(file_broker)
     run.start(f'exec "$CMQ" send $Q --lines --results {options} -o "template={{job}}" < <(seq 3)')
     run.work(3)
-    run.says(ABSENT if options else "3 results were deleted unread")
+    if options == "--no-await-reader":
+        run.process.wait(TIMEOUT)
+    else:
+        run.says(ABSENT)
     assert ("waiting, because of --await-reader" in run.errors()) == ("named" in options)
     assert run.process.communicate(timeout=TIMEOUT)[0] == lines(3)
     assert run.process.returncode == 0
     assert bool(run.cmq("results", run.queue)) == ("named" in options)
 
 
-def test_worker_does_not_wait_for_its_caller(file_broker):
+@pytest.mark.parametrize("words, output", [("--no-await-reader -- cat", b"123"), ("-- true", b"")],
+                         ids=["told-so", "quiet"])
+def test_worker_does_not_wait_for_its_caller(file_broker, words, output):
     run = Run(file_broker, messages=3)
-    run.start('exec "$CMQ" receive $Q --drain -- cat')
-    assert run.ends(0) == b"123"
-    run.says("3 jobs deleted with unread output")
+    run.start(f'echo a header; exec "$CMQ" receive $Q --drain {words}')
+    assert run.ends(0) == b"a header\n" + output
     run.leaves(0)
+
+
+def test_program_keeps_a_file(file_broker):
+    run = Run(file_broker, messages=1)
+    run.start('"$CMQ" receive $Q -- test -f /dev/stdout > output')
+    run.ends(0)
 
 
 @pytest.mark.parametrize("program, status, left", [
@@ -275,7 +286,8 @@ def test_exact_prints_what_was_sent(file_broker, coding):
             assert plain.stdout == 2 * (body + b"\n") and plain.stderr.count(b"--exact") == is_binary
 
 
-@pytest.mark.parametrize("options", ["--exact --null", "--exact -o json", "--await-reader --no-ack"])
+@pytest.mark.parametrize("options", ["--exact --null", "--exact -o json", "--await-reader --no-await-reader",
+                                     "--no-await-reader --output-to $Q-dead -- cat"])
 def test_contradictions_are_refused(file_broker, options):
     run = Run(file_broker)
     run.start(f'"$CMQ" receive $Q {options}')
@@ -292,25 +304,33 @@ def test_node_reads_from_a_socket(file_broker, reader):
     run.start(f'''node -e "const child = child_process.spawn(process.env.CMQ, ['receive', '$Q', '--drain'],
         {{stdio: [0, 'pipe', 2]}}).on('exit', status => process.exitCode = status); {reader}"''')
     if "gate" in reader:
-        run.says("20 messages were deleted unread")
+        run.says(ABSENT)
         run.open_gate()
     assert run.ends(0) == lines(20)
     run.leaves(0)
 
 
-@pytest.mark.parametrize("reader", ["| read -ru 3 3< gate", ""], ids=["waits-for-a-sibling", "is-warned"])
-def test_user_is_not_root(file_broker, reader):
-    need(os.geteuid() == 0, "root")
-    run = Run(file_broker, messages=20)
-    for name, value in (run.cmq.environment | run.variables).items():
-        if name.startswith("CMQ") and os.path.isfile(value):
-            run.variables[name] = run.folder / name
-            run.cmq.execute("cp", value, run.folder / name)  # Our own write could cause ETXTBSY.
-    run.variables["HOME"] = run.folder
-    for path in run.folder, *run.folder.iterdir():
-        shutil.chown(path, 65534)
-    run.start(f'"$CMQ" receive $Q --drain {reader}', user=65534)
-    run.says(ABSENT if reader else "20 messages were deleted unread")
-    run.open_gate()
-    run.ends(1 if reader else 0)
-    run.leaves(20 if reader else 0)
+def test_timeout_hides_nothing(file_broker):
+    run = Run(file_broker, messages=50_000)
+    run.start('"$CMQ" receive $Q --follow --timeout 300ms > output')
+    run.ends(5)
+    assert "reader" not in run.errors()
+    run.leaves(50_000 - (run.folder / "output").read_bytes().count(b"\n"))
+
+
+def test_purge_before_the_delete_is_no_error(file_broker):
+    run = Run(file_broker, messages=1)
+    run.start('exec "$CMQ" receive $Q')
+    run.says(ABSENT)
+    run.cmq("queue", "purge", run.queue, "--yes")
+    assert run.read_line() == b"1\n"
+    run.ends(0)
+    assert "again" not in run.errors()
+
+
+@pytest.mark.parametrize("words, is_quiet", [("--drain", True), ("-- cat", True), ("", False)])
+def test_empty_queue_is_no_news_for_cron(file_broker, words, is_quiet):
+    run = Run(file_broker)
+    run.start(f'"$CMQ" receive $Q {words}')
+    run.ends(4)
+    assert (not run.errors()) == is_quiet

@@ -11,6 +11,7 @@
 #include <sstream>
 
 #include "tests/simulation/settings.h"
+#include "tests/unit/flow/machine_invariants.h"
 #include "tests/unit/flow/simulated_broker.h"
 #include "tests/unit/flow/simulated_output.h"
 
@@ -24,13 +25,18 @@ struct Job {
     Duration takes{};
     int status = 0;
     int ends_on = SIGTERM;  // with status 0; it ignores other signals
+    /// What the program does with the handle of its message as it begins.
+    std::function<void(const std::string& handle)> acts{};
 };
 
 class SimulatedChild final : public cmd::Child {
 public:
     /// on_end  is told whether the job did its work
     SimulatedChild(VirtualTime& time, Job job, std::function<void(bool)> on_end)
-        : time_(time), end_(time.steady() + job.takes), job_(job), on_end_(std::move(on_end)) {}
+        : time_(time),
+          end_(time.steady() + job.takes),
+          job_(std::move(job)),
+          on_end_(std::move(on_end)) {}
 
     std::optional<cmd::ChildEnd> wait_until(Steady until) override {
         time_.pass(std::min(until, end_) - time_.steady());
@@ -72,6 +78,9 @@ struct ConsumerRun {
         broker.on_delete = [this](const std::string& body) {
             if (std::ranges::count(handled(), body) == 0) note(body + " was deleted too early");
         };
+        options.after_step = [this](const auto& state, const auto& actions) {
+            if (const auto broken = broken_invariant(state, actions); !broken.empty()) note(broken);
+        };
         options.connect = [this](client::Options with) -> Result<client::Client> {
             return broker.connect(std::move(with));
         };
@@ -91,11 +100,16 @@ struct ConsumerRun {
     std::optional<Code> run() {
         const auto ended = consume();
         stop.on_signal = {};
-        if (broker.view().attributes.fifo) check_order();
+        if (broker.view().attributes.fifo && !may_lose_leases) check_order();
         CHECK_MESSAGE(problems.empty(), problems, errors.str());
         if (ended) return {};
         errors << ended.error().message;
         return ended.error().code;
+    }
+
+    void set_timeout(std::chrono::milliseconds timeout) {
+        options.timeout = timeout;
+        options.broker.deadline = time.steady() + timeout;
     }
 
     const Bodies& taken() const { return options.program.empty() ? output.lines : started; }
@@ -132,12 +146,13 @@ private:
 
     Result<std::unique_ptr<cmd::Child>> start(const std::string& body, const std::string& handle) {
         started.push_back(body);
-        if (broker.view().attributes.fifo && running.contains(group_of(body)))
+        if (!may_lose_leases && broker.view().attributes.fifo && running.contains(group_of(body)))
             note(body + " began while another job of its group ran");
         const auto place = running.insert(group_of(body));
         most_at_once = std::max(most_at_once, running.size());
         if (running.size() > options.parallel) note("too many programs ran at once");
         const auto job = job_for(body);
+        if (job.acts) job.acts(handle);
         const auto on_end = [this, body, handle, place](bool is_done) {
             running.erase(place);
             if (!may_lose_leases && !broker.is_leased(handle))
@@ -278,6 +293,77 @@ void run_at_random(std::uint64_t seed) {
     if (is_stopped || has_failures || loses_reader) return;
     CHECK(it.taken().size() == std::min<std::size_t>(wanted, setup.messages));
     CHECK(error.has_value() == (setup.messages == 0 && !empties));
+}
+
+/// What costs a consumer its leases or its time, in one run of run_with_lost_leases.
+struct Troubles {
+    bool has_outage = false, is_cut_short = false, has_delays = false;
+};
+
+Troubles draw_troubles(ConsumerRun& it, VirtualTime& draw, Duration span) {
+    Troubles troubles{draw.one_in(3), it.options.end.is_never() || draw.one_in(4)};
+    const auto longer_than_lease = [&draw] { return 7s + draw.up_to(10s); };
+    for (auto count = draw.below(3); count > 0; --count)
+        it.time.after(draw.up_to(span), [&it, time = longer_than_lease()] {
+            // The last requests of a consumer that must end get only a moment.
+            const auto deadline = it.options.broker.deadline.value_or(Steady::max());
+            if (!it.stop.is_raised() && it.time.steady() < deadline) it.time.suspend(time);
+        });
+    it.broker.is_silent = draw.one_in(3);
+    if (troubles.has_outage) {
+        it.time.after(draw.up_to(span),
+                      [&it, time = longer_than_lease()] { it.broker.fail_over(time); });
+        if (draw.one_in(2)) it.options.broker.retry_for = 1min;
+    }
+    if (troubles.is_cut_short && draw.one_in(2)) {
+        it.set_timeout(std::chrono::ceil<std::chrono::milliseconds>(draw.up_to(span)));
+    } else if (troubles.is_cut_short) {
+        it.stop.raise_after(draw.up_to(span));
+    }
+    return troubles;
+}
+
+/// Draws a run with suspensions, long outages, deadlines, and programs that release or extend their
+/// own messages. ConsumerRun checks that no message is deleted unread, or before its job succeeded.
+void run_with_lost_leases(std::uint64_t seed) {
+    INFO("SEED=", seed);
+    VirtualTime draw(~seed);
+    const bool has_programs = draw.one_in(2);
+    const QueueSetup setup{1 + draw.below(has_programs || draw.one_in(2) ? 25 : 500),
+                           draw.one_in(5)};
+    ConsumerRun it(setup, seed);
+    it.may_lose_leases = true;
+    auto& end = it.options.end;
+    end = std::array{End::when_drained(0), End::when_drained(0), End::never(), End::when_empty(0s),
+                     End::after(1 + draw.below(setup.messages), {})}[draw.below(5)];
+    const bool has_reader = !has_programs && draw.one_in(2);
+    auto troubles = draw_troubles(it, draw, has_programs ? 8s : has_reader ? 1s : 100ms);
+    if (has_reader) it.output.pipe_to_reader(2ms + draw.up_to(20ms));
+    const bool has_failures = draw.one_in(2);
+    const auto act = [&](const std::string& handle) {
+        const auto delay = static_cast<int>(draw.below(3));
+        if (draw.one_in(2)) return it.broker.extend(handle, 10 + delay);
+        troubles.has_delays |= delay > 0;
+        it.broker.release(handle, delay);
+    };
+    if (has_programs)
+        it.execute(1 + draw.below(3), [&](const std::string&) {
+            Job job{draw.up_to(1s), has_failures && draw.one_in(4) ? 1 : 0};
+            if (draw.one_in(6)) job.acts = act;
+            return job;
+        });
+
+    const auto error = it.run();
+    INFO(it.errors.str(), it.broker.history());
+    const auto left = it.broker.view();
+    const std::set<std::string> taken(it.taken().begin(), it.taken().end());
+    if (!troubles.has_outage) CHECK(left.in_flight == 0);
+    if (!end.are_ready) return;
+    CHECK(taken.size() == it.taken().size());
+    if (!has_failures && !troubles.has_delays && !troubles.has_outage) CHECK(left.delayed == 0);
+    const bool is_undisturbed = !troubles.has_outage && !troubles.is_cut_short;
+    if (!setup.fifo && (is_undisturbed || (!error && !it.stop.is_raised())))
+        CHECK(taken.size() == setup.messages);
 }
 
 }  // namespace
@@ -709,15 +795,80 @@ TEST_SUITE("unit/flow") {
         CHECK(it.time.elapsed() < 5s);
     }
 
-    SCENARIO("--until-empty does not wait for messages whose reader waits for its end") {
-        ConsumerRun it({5});
-        it.options.end = End::when_empty(0s);
+    SCENARIO("a reader that waits for the exit is awaited, unless the options say otherwise") {
+        ConsumerRun it({.messages = 5, .lease = 30});
+        it.options.end = End::when_drained(0);
         it.output.pipe_to_reader(1h);
-        it.output.is_read_by_caller = true;
-        it.broker.on_delete = [](const std::string&) {};
+        WHEN("they do not") {
+            it.stop.raise_after(1min);
+            CHECK(it.run().has_value());
+            CHECK(it.time.elapsed() > 1min);
+            CHECK(it.broker.view().ready == 5);
+        }
+        WHEN("--no-await-reader is given") {
+            it.options.reader = cmd::ReaderWait::Mode::never;
+            it.broker.on_delete = [](const std::string&) {};
+            CHECK(!it.run());
+            CHECK(it.broker.deleted == numbered_bodies(5));
+        }
+        WHEN("--no-ack is given") {
+            it.options.keeps = true;
+            it.options.reader = cmd::ReaderWait::Mode::until_stalled;
+            CHECK(!it.run());
+            CHECK(std::chrono::floor<std::chrono::seconds>(it.time.elapsed()) == 10s);
+            CHECK(it.broker.view().in_flight == 5);
+        }
+    }
+
+    SCENARIO("a drain runs each job once, although a suspension brings the failed ones back") {
+        ConsumerRun it({20});
+        it.options.end = End::when_drained(0);
+        it.may_lose_leases = true;
+        it.execute(1, [&](const std::string&) { return Job{1s, it.started.size() <= 5 ? 1 : 0}; });
+        it.time.after(10s, [&] { it.time.suspend(1min); });
+        CHECK((it.run() == Code::partial));
+        CHECK(it.started == numbered_bodies(20));
+        CHECK(it.broker.deleted.size() == 15);
+        CHECK(it.broker.view().ready == 5);
+    }
+
+    SCENARIO("a deadline leaves no message hidden, and uses up no attempt") {
+        simulation::for_seeds(10, [](std::uint64_t seed) {
+            INFO("SEED=", seed);
+            ConsumerRun it({.messages = 3'000, .max_receives = 1}, seed);
+            it.options.end = End::never();
+            it.set_timeout(std::chrono::milliseconds{50 + it.time.below(100)});
+            CHECK((it.run() == Code::timed_out));
+            CHECK(it.broker.view().ready == 3'000 - it.output.lines.size());
+        });
+    }
+
+    SCENARIO("without its broker, a consumer keeps one time limit, and obeys a signal") {
+        simulation::for_seeds(20, [](std::uint64_t seed) {
+            INFO("SEED=", seed);
+            ConsumerRun it({.messages = 1'000, .lease = 30}, seed);
+            const bool is_stopped = seed % 4 < 2;
+            it.options.end = is_stopped ? End::never() : End::when_drained(0);
+            it.broker.is_silent = seed % 2 == 0;
+            it.time.after(10ms + it.time.up_to(20ms), [&] { it.broker.fail_over(1h); });
+            if (is_stopped) it.stop.raise_after(1s);
+            const auto error = it.run();
+            INFO(it.errors.str());
+            CHECK((is_stopped || error.has_value()));
+            // A request that a silent broker may have carried out is repeated once.
+            CHECK(it.time.elapsed() < (is_stopped || !it.broker.is_silent ? 6s : 35s));
+        });
+    }
+
+    SCENARIO("after a signal, a job's delete outlasts an outage for as long as its lease holds") {
+        ConsumerRun it({.messages = 2, .lease = 60});
+        it.options.end = End::never();
+        it.execute(1, 2s);
+        it.time.after(1s, [&] { it.broker.fail_over(45s); });
+        it.stop.raise_after(1s);
         CHECK(!it.run());
-        CHECK(it.broker.deleted == numbered_bodies(5));
-        CHECK(it.time.elapsed() < 10s);
+        CHECK(it.broker.deleted == Bodies{"a0"});
+        CHECK(it.broker.view().ready == 1);
     }
 
     SCENARIO("--job-timeout ends a program that hangs, and counts a failure") {
@@ -772,7 +923,6 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a delete or a release is repeated for as long as the lease holds") {
         ConsumerRun it({.messages = 1, .lease = 60, .max_receives = 1});
-        it.options.end = End::when_empty(0s);
         it.execute(1, 2s);
         Duration outage = 45s;
         it.time.after(1s, [&] { it.broker.fail_over(outage); });
@@ -782,7 +932,8 @@ TEST_SUITE("unit/flow") {
         }
         WHEN("the job fails") {
             it.execute(1, [](const std::string&) { return Job{2s, 3}; });
-            CHECK((it.run() == Code::internal));
+            it.options.end = End::when_empty(0s);
+            CHECK((it.run() == Code::unreachable));  // The outage has outlasted its limit.
             CHECK(it.broker.dead_letters() == Bodies{"a0: exit status 3"});
         }
         WHEN("the broker stays away") {
@@ -848,6 +999,10 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a consumer keeps its promises however its events interleave") {
         simulation::for_seeds(200, run_at_random);
+    }
+
+    SCENARIO("a consumer accounts for every message when it loses leases, or runs out of time") {
+        simulation::for_seeds(300, run_with_lost_leases);
     }
 }
 

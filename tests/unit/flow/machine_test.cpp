@@ -7,11 +7,14 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <numeric>
 #include <optional>
 #include <string>
 #include <utility>
 #include <variant>
 #include <vector>
+
+#include "tests/unit/flow/machine_invariants.h"
 
 namespace cmq::flow_test {
 namespace {
@@ -73,6 +76,8 @@ public:
     }
     std::string step(Event event) {
         auto actions = cmd::receiving::step(machine_, {std::move(event)}, now_);
+        if (checks_invariants) CHECK(broken_invariant(machine_, actions) == "");
+        has_abandoned |= actions.abandons_requests;
         std::string text;
         for (auto& task : actions.tasks) {
             text += (text.empty() ? "" : ", ") + std::visit(TaskText{}, task.work);
@@ -132,6 +137,9 @@ public:
     }
     std::string finished() { return answer<Finished, Finish>(); }
 
+    const State& state() const { return machine_; }
+
+    bool checks_invariants = true, has_abandoned = false;
     std::string said;
     std::optional<Error> error;
 
@@ -142,7 +150,10 @@ private:
         made.body.assign(bytes, 'x');
         made.receives = receives;
         made.handle = std::to_string(++handles_);
-        made.next_visible = made.first_received + 30s;
+        made.next_visible =
+            made.first_received +
+            std::chrono::seconds{
+                machine_.queue.value_or(plain_queue()).attributes.visibility_timeout};
         return made;
     }
 
@@ -153,6 +164,26 @@ private:
 };
 
 Rules worker(End end) { return {.end = end, .use = Rules::Use::run, .batch = 1}; }
+
+/// Drains `jobs` failing jobs of a millisecond each, and returns how often the machine has looked
+/// at a held message. The times of the renewals are as scattered as those of the jobs.
+std::uint64_t visits_for_failing_jobs(std::uint64_t jobs, int lease_seconds) {
+    auto queue = plain_queue();
+    queue.attributes.visibility_timeout = lease_seconds;
+    Script it(worker(End::when_drained(jobs)), queue);
+    it.checks_invariants = false;  // That walks the table.
+    it.pass();
+    for (std::uint64_t job = 0; job < jobs; ++job) {
+        it.deliver(1);
+        it.pass(1ms);
+        while (it.pending<Extend>() > 0) it.answer<Extended, Extend>(Stamp{});
+        it.end_job(false);
+    }
+    it.finished();
+    for (std::uint64_t job = 0; job < jobs; ++job) it.released();
+    CHECK(it.error.value_or(Error{}).code == Code::internal);
+    return it.state().table.visits();
+}
 
 }  // namespace
 
@@ -232,9 +263,9 @@ TEST_SUITE("unit/flow") {
         it.pass();
         CHECK(it.deliver(2) == "start 1..2");
         CHECK(it.print(2, {1, 2}) == "receive 1");
-        CHECK(it.redeliver("1") == "release 3");
-        CHECK(it.released() == "finish");
-        CHECK(it.finished() == "exit");
+        CHECK(it.redeliver("1") == "finish");
+        CHECK(it.finished() == "release 3");
+        CHECK(it.released() == "exit");
         CHECK(it.error.value_or(Error{}).code == Code::partial);
     }
 
@@ -262,21 +293,124 @@ TEST_SUITE("unit/flow") {
         CHECK(it.finished() == "exit");
     }
 
-    SCENARIO("a job counts once, also if it runs again after its lease was lost") {
+    SCENARIO("a drain deletes a successful job that returns, and does not run it again") {
         Script it(worker(End::when_drained(2)));
         it.pass();
         it.deliver(1);
         it.end_job(true);
         CHECK(it.deleted({{"1", {Code::not_found, ""}, {"retry", 0, "", "timeout"}}}) ==
               "receive 1");
-        CHECK(it.redeliver("1") == "start 2");
-        it.end_job(true);
+        CHECK(it.redeliver("1") == "delete 2");
         CHECK(it.deleted() == "receive 1");
-        it.deliver(1);
+        CHECK(it.deliver(1) == "start 3");
         it.end_job(true);
         CHECK(it.deleted() == "finish");
         CHECK(it.finished() == "exit");
         CHECK(!it.error);
+    }
+
+    SCENARIO("a drain holds a job that returns after it failed or released itself") {
+        Script it(worker(End::when_drained(2)));
+        it.pass();
+        it.deliver(1);
+        std::string last_tasks = "release 2";
+        WHEN("it failed") {
+            it.end_job(false);
+            last_tasks += ", fail 1";
+        }
+        WHEN("it released itself, and exited with 0") {
+            it.end_job(true);
+            it.deleted({{"1", {Code::not_found, ""}, {"retry", 1, "", "release"}}});
+        }
+        it.pass(1s);
+        CHECK(it.redeliver("1") == "receive 1");
+        CHECK(it.deliver(1) == "start 3");
+        it.end_job(true);
+        CHECK(it.deleted() == "finish");
+        CHECK(it.finished() == last_tasks);
+    }
+
+    SCENARIO("a drain deletes a job that returns before its first delete is refused") {
+        auto rules = worker(End::when_drained(3));
+        rules.slots = 2;
+        rules.timeout = 1h;  // Deletes receive nothing.
+        Script it(rules);
+        it.pass();
+        it.deliver(1);
+        CHECK(it.end_job(true) == "delete 1");
+        it.pass(1ms);
+        CHECK(it.redeliver("1") == "receive 1");
+        CHECK(it.deleted({{"1", {Code::not_found, ""}, {"retry", 0, "", "timeout"}}}) ==
+              "delete 2, receive 1");
+    }
+
+    SCENARIO("the work for failed jobs grows in proportion to their number") {
+        for (const int lease : {1, 30}) {
+            CAPTURE(lease);
+            CHECK(visits_for_failing_jobs(40'000, lease) <=
+                  15 * visits_for_failing_jobs(4'000, lease));
+        }
+    }
+
+    SCENARIO("a printed message that was purged before its delete is no error") {
+        Script it({.end = End::when_drained(1)});
+        it.pass();
+        it.deliver(1);
+        it.print(1, {1});
+        CHECK(it.deleted({{"1", {Code::not_found, ""}, {"gone"}}}) == "finish");
+        CHECK(it.finished() == "exit");
+        CHECK(!it.error);
+        CHECK(it.said.empty());
+    }
+
+    SCENARIO("no more than 16 MiB stay ahead when bodies grow") {
+        Script it({.end = End::never()});
+        it.pass();
+        for (Key first = 1; first < 160; first += 16) {
+            it.deliver(16);
+            std::vector<Key> keys(16);
+            std::iota(keys.begin(), keys.end(), first);
+            it.print(16, keys);
+            it.deleted();
+        }
+        REQUIRE(it.pending<Receive>() > 3);
+        it.deliver(16, 900'000);
+        CHECK(it.pending<Release>() == 0);
+        it.deliver(16, 900'000);
+        it.deliver(16);
+        CHECK(it.pending<Release>() == 32);
+    }
+
+    SCENARIO("all deletes share the time limit of an outage, and a job outlasts it") {
+        const Retrying refused{{Code::unreachable, "refused"}};
+        const auto delete_for_five_seconds = [&](Script& it) {
+            it.step(refused);
+            it.pass(4'999ms);
+            it.step(refused);
+            CHECK(!it.state().outage.expired);
+            it.pass(1ms);
+            it.step(refused);
+        };
+        WHEN("the message was printed") {
+            Script it({.end = End::when_drained(2)});
+            it.pass();
+            it.deliver(1);
+            it.print(1, {1});
+            delete_for_five_seconds(it);
+            CHECK(it.has_abandoned);
+        }
+        WHEN("a job has run") {
+            Script it(worker(End::when_drained(2)));
+            it.pass();
+            it.deliver(1);
+            it.end_job(true);
+            delete_for_five_seconds(it);
+            it.pass(24s);
+            CHECK(!it.has_abandoned);
+            CHECK(it.deleted() == "finish");
+            CHECK(it.finished() == "exit");
+            CHECK(it.error.value_or(Error{}).code == Code::unreachable);
+        }
     }
 
     SCENARIO("--until-empty forgives a failure only if another worker has taken the job") {

@@ -29,7 +29,6 @@ public:
 
     bool is_pipe() const override { return is_pipe_; }
     bool is_reader_gone() const override { return is_gone_; }
-    bool may_reader_await_exit() const override { return is_read_by_caller; }
     bool is_interrupted() const override { return is_gone_ || stop_.is_raised(); }
     bool reader_goes_within(std::chrono::microseconds time) override {
         return time_.await([this] { return is_gone_; }, time_.steady() + time);
@@ -41,7 +40,6 @@ public:
 
     Bodies lines;                             // that the file or the reader has taken
     std::map<std::string, Stamp> first_read;  // of each line
-    bool is_read_by_caller = false;
 
 private:
     int overflow(int letter) override {

@@ -38,6 +38,8 @@ public:
     /// Returns is_done().
     bool await(const std::function<bool()>& is_done, Steady end = Steady::max());
     void pass(Duration time);
+    /// Lets `time` pass while no thread runs, as when a computer sleeps. Call it from an event.
+    void suspend(Duration time) { now_ += time; }
     /// Sometimes stalls the calling thread for a moment, as a busy machine does.
     void preempt();
     /// `event` must not wait. Events of the same time happen in the order of these calls.

@@ -184,7 +184,9 @@ OutputReader JobRunner::output_reader(const client::Message& message) {
             return true;
         };
     if ((is_shared() && !options_.rules.awaits_reader) || is_output_closed_) return {};
+    run_.may_have_printed = false;
     return [this](std::string_view bytes) {
+        run_.may_have_printed = true;
         output_.add(bytes);
         return output_.status().has_value();
     };

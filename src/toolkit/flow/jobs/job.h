@@ -44,8 +44,8 @@ struct JobRules {
     std::filesystem::path log{};   // the file that gets a JSON line for each job; empty: none
     Placeholders placeholders{};   // how the message body fills {} and the like in arguments
     bool is_output_exact = false;  // output sent to `output_to` keeps its final newline
-    /// For --await-reader: deletes a message only after its output was read from cmq's stdout, even
-    /// if that risks deadlock with a parent process that reads only after cmq exits.
+    /// A message is deleted only after its output was read from cmq's stdout, which is a pipe or a
+    /// socket. The program then prints through a pipe of cmq's, which notices a failed write.
     bool awaits_reader = false;
 };
 

@@ -64,41 +64,7 @@ bool has_mark(pid_t id, std::string_view mark) {
     return false;
 }
 
-/// After `curl -T - < <(cmq ...)` or `curl -T <(cmq ...)`, the reader can be our parent.
-bool is_input_of(const std::filesystem::path& process, const std::string& descriptor) {
-    const auto words = config::read_text(process / "cmdline").value_or("");
-    return descriptor == "0" || words.find("/fd/" + descriptor + '\0') != std::string::npos;
-}
-
 }  // namespace
-
-/// Compares the links, because stat(2) on the files of others can hang on a network file system.
-bool has_concurrent_reader(int pipe) {
-    namespace fs = std::filesystem;
-    std::error_code hidden;  // The process is another user's, or has ended.
-    const auto ours = fs::read_symlink("/proc/self/fd/" + std::to_string(pipe), hidden);
-    if (hidden || !ProcessTree::check_available()) return false;
-    std::set<std::string> of_ancestors, of_others;  // Equal descriptors were merely inherited.
-    std::set<pid_t> ancestors;
-    for (auto one = read_process(::getpid()); one && ancestors.insert(one->id).second;)
-        one = read_process(one->parent);
-    for (const auto& process : list_processes()) {
-        const fs::path folder = "/proc/" + std::to_string(process.id);
-        for (fs::directory_iterator at(folder / "fd", hidden), end; !hidden && at != end;
-             at.increment(hidden)) {
-            if (fs::read_symlink(*at, hidden) != ours) continue;
-            const auto mode = fs::symlink_status(*at, hidden).permissions();  // as it was opened
-            if (hidden || (mode & fs::perms::owner_read) == fs::perms::none) continue;
-            const auto descriptor = at->path().filename().string();
-            const bool is_ancestor = ancestors.contains(process.id);
-            (is_ancestor ? of_ancestors : of_others).insert(descriptor);
-            if (is_ancestor && config::read_text(folder / "wchan").value_or("") == "do_wait")
-                continue;
-            if (is_input_of(folder, descriptor)) return true;
-        }
-    }
-    return !std::ranges::includes(of_ancestors, of_others);
-}
 
 std::uint64_t count_processes_with(const std::vector<std::string>& arguments,
                                    const std::vector<std::string>& without, pid_t only) {

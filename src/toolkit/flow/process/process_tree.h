@@ -17,10 +17,6 @@
 
 namespace cmq::cmd {
 
-/// Returns whether, according to /proc, another process has `pipe` open for reading. An ancestor
-/// counts only if the pipe is its input, because otherwise it may be waiting for us to exit.
-bool has_concurrent_reader(int pipe);
-
 /// Counts the processes whose command line has all of `arguments` before any `--`, and none of
 /// `without`. If `only` is not 0, only the process with that id is examined.
 std::uint64_t count_processes_with(const std::vector<std::string>& arguments,

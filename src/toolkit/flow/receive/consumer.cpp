@@ -26,6 +26,10 @@ Result<Consumer> Consumer::open(Options options) {
     auto& end = own.end;
     if (!own.program.empty() && end.allows_retries())
         own.broker.signer.worker_id = random_number() >> 1 | 1;
+    // A silent broker gets no more time than one that refuses connections.
+    if (end.are_ready && !own.timeout && !own.broker.retry_for)
+        own.broker.answer_time =
+            std::min(own.broker.answer_time, end.outage.value_or(receiving::forever));
     for (std::uint32_t at = 0; at < own.parallel; ++at)
         consumer.clients_.push_back(CMQ_TRY(own.connect(own.broker)));
     consumer.shell_ =
@@ -62,7 +66,8 @@ receiving::Shell::Parts Consumer::common_parts() const {
                       .retry_for = options_.broker.retry_for,
                       .deadline = options_.broker.deadline.value_or(Steady::max())},
             .queue = queue_,
-            .keep_alive = options_.keep_alive};
+            .keep_alive = options_.keep_alive,
+            .after_step = options_.after_step};
 }
 
 Status Consumer::print(const Environment& environment, OutputMonitor& output,
@@ -71,9 +76,12 @@ Status Consumer::print(const Environment& environment, OutputMonitor& output,
     auto parts = common_parts();
     parts.rules.keeps = options_.keeps;
     // The reader of a single message that is kept has its whole lease anyway.
-    parts.rules.is_paced = output.is_pipe() && (!options_.keeps || options_.end.count > 1);
+    const bool awaits_reader = options_.reader == ReaderWait::Mode::until_stalled
+                                   ? options_.end.count > 1
+                                   : options_.reader == ReaderWait::Mode::always;
+    parts.rules.is_paced = output.is_pipe() && awaits_reader;
     receiving::Printer handler(*shell_, environment, parts.rules, output, std::move(printer),
-                               {options_.coding, options_.rules.awaits_reader});
+                               {options_.coding, options_.reader});
     parts.handlers = {&handler};
     parts.is_reader_gone = [&output] { return output.is_reader_gone(); };
     return shell_->run(environment, parts);

@@ -39,7 +39,9 @@ public:
         std::function<void(client::Client&)> keep_alive{};
         receiving::Shell::Connect connect = client::Client::open;
         JobRules rules{};
-        OutputMonitor* job_output = nullptr;  // monitors the pipe that jobs print to; may be null
+        ReaderWait::Mode reader = ReaderWait::Mode::always;  // for printed messages
+        OutputMonitor* job_output = nullptr;  // the pipe whose reader jobs await; null: none
+        decltype(receiving::Shell::Parts::after_step) after_step{};
     };
 
     /// Connects to the broker, and fetches the queue's settings if the options need them. Fails
@@ -57,6 +59,7 @@ public:
 
     /// Cancels the pending long polls. Thread-safe; call it repeatedly after a signal.
     void cancel() { shell_->cancel(); }
+    bool has_abandoned_broker() const { return shell_->has_abandoned_broker(); }
 
     /// Returns the `--to` of a rewind that restores what was deleted since `open`. Returns nothing
     /// if the run took no message, or the queue cannot be rewound. Call it after the run.

@@ -161,15 +161,19 @@ struct Confirmed {
 /// The state of the process that reads our standard output.
 enum class ReaderIs : std::uint8_t {
     reading,
-    absent,         // Nothing has been read from standard output, despite a long wait.
-    awaiting_exit,  // The reader of standard output seems to be waiting for cmq to exit.
-    late,           // --timeout has expired, and standard output is no longer being read.
+    absent,   // Nothing has been read from standard output, despite a long wait.
+    stalled,  // With --no-ack: the reader has been silent for so long that it is not awaited.
+    late,     // --timeout has expired, and standard output is no longer being read.
     gone
+};
+/// An event: an attempt at a request has failed, and the request may be repeated.
+struct Retrying {
+    Error error{};
 };
 struct Signalled {};
 struct TimePassed {};
 
-using Event = std::variant<TimePassed, Answered, Confirmed, ReaderIs, Signalled>;
+using Event = std::variant<TimePassed, Answered, Confirmed, ReaderIs, Retrying, Signalled>;
 
 /// A line for standard error. Kinds `waiting`, `resumed` and `gave_up` describe a broker outage.
 struct Notice {
@@ -184,6 +188,7 @@ struct Actions {
     std::vector<Task> tasks{};
     std::vector<Notice> notices{};
     bool cancels_receives = false;
+    bool abandons_requests = false;  // All pending and later requests must fail at once.
     Steady wake_at = Steady::max();
     std::optional<Status> exit{};
 };

@@ -54,19 +54,14 @@ WarmFunction* JobHandler::warm_function() {
     return function_.get();
 }
 
-/// Fails the run if its output is lost in a pipeline. For a caller that holds the pipe itself, the
-/// output may be a log that it never reads.
+/// Waits until the job's output was read from the pipe, and fails the run if it never is.
 void JobHandler::await_reader(JobRun& run) {
-    using enum ReaderWait::Exception;
     if (!options_.output || !run.may_have_printed || run.failures.front()) return;
-    const bool insists = options_.job.rules.awaits_reader;
-    if (!insists && options_.output->unread_bytes() == foreign_bytes_) return;
-    foreign_bytes_ = 0;
     if (!reader_)
         reader_.emplace(*options_.output, environment_.scheduler, environment_.progress, "job",
-                        insists ? never : always, *options_.deadline);
+                        ReaderWait::Mode::always, *options_.deadline);
     if (shell_.counts().taken > 0) reader_->assume_begun();
-    if (reader_->awaits_exit() || reader_->until_read() || reader_->awaits_exit()) return;
+    if (reader_->until_read()) return;
     run.failures.front() =
         JobFailure{"output not read", "its output was not read", JobFailure::Kind::uncounted};
     run.printed =
@@ -145,11 +140,6 @@ void JobHandler::print_unstored(const PrintUnstored& task) {
 
 Finished JobHandler::finish() {
     function_.reset();
-    const auto [taken, failed] = shell_.counts();
-    if (reader_ && reader_->awaits_exit() && options_.output->unread_bytes() > 0)
-        environment_.progress.say_news(
-            "warning: up to " + counted(taken - failed, "job") +
-            " deleted with unread output; to wait for the caller, use --await-reader");
     return {};
 }
 

@@ -52,9 +52,6 @@ private:
     Options options_;
     std::unique_ptr<WarmFunction> function_;
     std::optional<ReaderWait> reader_;
-    /// The unread bytes that other processes left in our output pipe before the first job; 0 once
-    /// the pipe's count of unread bytes has changed.
-    std::uint64_t foreign_bytes_ = options_.output ? options_.output->unread_bytes() : 0;
     Steady attributes_read_ = now();
 };
 

@@ -5,15 +5,34 @@
 #include <utility>
 #include <variant>
 
-#include "cli/print.h"
-#include "cli/text.h"
 #include "flow/receive/transitions.h"
 
 namespace cmq::cmd::receiving {
 namespace {
 
+template <class Value>
+bool is_answered(const Result<Value>& result) {
+    return result || !is_outage(result.error());
+}
+
+/// Returns whether the broker answered a request. Returns nothing for a task that is no request,
+/// and for a worker's own receive, which the broker may hold.
+std::optional<bool> answer_of_broker(const Answered& event) {
+    const auto* answer = &event.answer;
+    if (const auto* one = std::get_if<Received>(answer); one && event.lane != Lane::slot)
+        return is_answered(one->messages);
+    if (const auto* one = std::get_if<Extended>(answer)) return is_answered(one->until);
+    if (const auto* one = std::get_if<Deleted>(answer)) return is_answered(one->refused);
+    if (const auto* one = std::get_if<Released>(answer)) return is_answered(one->outcome);
+    if (const auto* one = std::get_if<Looked>(answer)) return is_answered(one->status);
+    if (const auto* one = std::get_if<WorkersListed>(answer)) return is_answered(one->list);
+    return {};
+}
+
 void answered(State& state, Answered&& event) {
     if (event.lane == Lane::slot) --state.slots.at(event.slot).tasks;
+    if (const auto has_answer = answer_of_broker(event); has_answer && event.lane != Lane::renewals)
+        note_request_ended(state, *has_answer);
     std::visit(
         [&]<class Answer>(Answer& answer) {
             if constexpr (std::is_same_v<Answer, Received>) {
@@ -21,7 +40,7 @@ void answered(State& state, Answered&& event) {
             } else if constexpr (std::is_same_v<Answer, Finished>) {
                 confirm(state, answer.confirmed);
                 reject(state, answer.rejected);
-                if (answer.is_late) state.reader = ReaderIs::late;
+                if (answer.is_late) note_reader(state, ReaderIs::late);
             } else if constexpr (requires { on(state, event.slot, std::move(answer)); }) {
                 on(state, event.slot, std::move(answer));
             } else if constexpr (!std::is_same_v<Answer, std::monostate>) {
@@ -31,66 +50,6 @@ void answered(State& state, Answered&& event) {
         event.answer);
 }
 
-Status verdict(const State& state) {
-    CMQ_TRY(state.status);
-    CMQ_TRY(verdict_on_jobs(state));
-    const auto were = [](std::uint64_t count) {
-        return counted(count, "message") + (count == 1 ? " was" : " were");
-    };
-    if (state.unread > 0 && state.rules.use == Rules::Use::print)
-        return fail(state.reader == ReaderIs::late ? Code::timed_out : Code::io,
-                    were(state.unread) + " printed but not read; " +
-                        (state.unread == 1 ? "it" : "they") +
-                        (state.is_release_unanswered
-                             ? " will be delivered again after the visibility timeout"
-                             : " went back to the queue"));
-    if (state.undeleted > 0 && state.rules.use == Rules::Use::print)
-        return fail(Code::partial,
-                    were(state.undeleted) + " printed but may not have been deleted");
-    if (state.undeleted > 0)
-        return fail(Code::partial, counted(state.undeleted, "message") +
-                                       " moved but not deleted from the source queue");
-    if (taken(state) > 0 || (state.rules.end.empty_for && !state.rules.end.first_wait)) return {};
-    return fail(Code::empty, "no message in " + in_quotes(state.rules.queue));
-}
-
-/// Lets the tasks under way end, then finishes the slots, and at last releases what is still held.
-void wind_up(State& state) {
-    constexpr Duration between_cancels{50};  // A receive may only be starting.
-    for (std::uint32_t slot = 0; slot < state.slots.size(); ++slot)
-        release_waiting(state, slot, [](const Held&) { return true; });
-    const bool is_asking = std::ranges::any_of(state.slots, &Slot::asked);
-    if (is_asking && (!state.status || state.is_signalled)) {
-        state.actions.cancels_receives = true;
-        wake_at(state, state.now.steady + between_cancels);
-    }
-    if (is_asking || std::ranges::any_of(state.slots, &Slot::tasks)) return;
-    if (state.stage == Stage::stopping) {
-        state.stage = Stage::finishing;
-        for (std::uint32_t slot = 0; slot < state.slots.size(); ++slot)
-            give(state, Lane::slot, slot, Finish{});
-        return;
-    }
-    if (std::exchange(state.stage, Stage::releasing) == Stage::finishing) {
-        std::vector<Key> unread;
-        for (const auto& [key, held] : state.table)
-            if (held.phase == Phase::passed) unread.push_back(key);
-        if (state.rules.keeps)
-            for (const auto key : std::exchange(unread, {})) remove(state, key);
-        state.unread = unread.size();
-        release_unseen(state, unread);
-        const bool are_several = state.deferred.size() > 1;
-        for (auto& task : std::exchange(state.deferred, {})) {
-            const bool has_report = task.failure && task.failure->report;
-            release(state, are_several && !has_report ? Lane::settles : Lane::slot,
-                    std::move(task));
-        }
-    }
-    if (!state.table.empty()) return;
-    if (state.has_found_empty) forgive_taken_jobs(state);
-    state.actions.exit = verdict(state);
-}
-
 /// Gives out all tasks that the state calls for.
 void advance(State& state) {
     renew_leases(state);
@@ -98,16 +57,9 @@ void advance(State& state) {
         hand_over(state, slot);
         ask(state, slot);
     }
-    const auto is_done = [&state](const Slot& slot) {
-        return load(state, slot) + slot.tasks == 0 && (state.wanted == 0 || slot.rests);
-    };
-    if (state.stage == Stage::running && std::ranges::all_of(state.slots, is_done)) {
-        if (state.wanted > 0 && (state.lost > 0 || state.rules.end.are_ready))
-            give(state, Lane::slot, 0, Look{Look::For::shortfall});
-        stop(state);
-    }
-    if (state.stage != Stage::running) wind_up(state);
-    wake_at(state, state.next_turn);
+    advance_ending(state);
+    abandon_if_hopeless(state);
+    wake_at(state, state.table.next_turn());
 }
 
 }  // namespace
@@ -120,22 +72,25 @@ Actions step(State& state, std::vector<Event> events, Now now) {
         } else if (const auto* confirmed = std::get_if<Confirmed>(&event)) {
             confirm(state, confirmed->keys);
         } else if (const auto* reader = std::get_if<ReaderIs>(&event)) {
-            if (state.reader != ReaderIs::gone) state.reader = *reader;
+            note_reader(state, *reader);
+        } else if (const auto* retrying = std::get_if<Retrying>(&event)) {
+            on(state, *retrying);
         } else if (std::holds_alternative<Signalled>(event)) {
-            state.is_signalled = true;
-            stop(state);
+            note_signal(state);
         }
     }
     advance(state);
     return std::exchange(state.actions, {});
 }
 
-void stop(State& state, Status why) {
-    if (state.status) state.status = std::move(why);
-    state.stage = std::max(state.stage, Stage::stopping);
-}
-
 void give(State& state, Lane lane, std::uint32_t slot, Work work) {
+    const bool is_prompt_request = lane == Lane::slot
+                                       ? !std::holds_alternative<Receive>(work) &&
+                                             !std::holds_alternative<Start>(work) &&
+                                             !std::holds_alternative<PrintUnstored>(work) &&
+                                             !std::holds_alternative<Finish>(work)
+                                       : lane != Lane::renewals;
+    if (is_prompt_request) note_request(state);
     if (lane == Lane::slot) ++state.slots.at(slot).tasks;
     state.actions.tasks.push_back({lane, slot, std::move(work)});
 }

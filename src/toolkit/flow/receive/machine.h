@@ -9,6 +9,16 @@
 //
 // Each parallel worker ("slot") handles one batch at a time, and then receives the next. A worker
 // that prints or forwards also prefetches batches, if the queue's settings allow it.
+//
+// These invariants hold after each step, and tests/unit/flow/machine_invariants.h asserts them:
+// - A slot's counts and its list of waiting messages agree with the table.
+// - Admitted and requested messages together do not exceed the consumer's limit.
+// - No more messages are started than were admitted, so a returned message takes no place.
+// - Each lease that is due for renewal has its turn in the table, no later than that time.
+// - Only a drain remembers started messages, and only a drain holds returned ones.
+// - Only a consumer that prints or forwards prefetches.
+// - Once the consumer stops, no message waits. Once it releases, it only deletes and releases.
+// - The table is empty at the exit.
 #pragma once
 
 #include <array>
@@ -16,18 +26,18 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
-#include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "api/limits.h"
 #include "flow/receive/end.h"
 #include "flow/receive/events.h"
+#include "flow/receive/table.h"
 #include "flow/receive/tally.h"
 
 namespace cmq::cmd::receiving {
@@ -62,38 +72,17 @@ inline bool may_run_ahead(const client::QueueDetails& queue) {
 
 std::uint64_t expired_or_purged(const client::QueueDetails& queue);
 
-/// The state of a received message. `hiding`: its visibility timeout is being set. `passed`: it was
-/// printed or forwarded. `settling`: it is being deleted or released.
-enum class Phase : std::uint8_t { hiding, waiting, working, passed, failed, settling };
 /// The progress of the consumer's shutdown.
 enum class Stage : std::uint8_t { running, stopping, finishing, releasing };
 
-struct Lease {
-    std::chrono::seconds length{};
-    Now renewed{};
-    Steady due{};                  // when the next renewal is due; Steady::max() if none is
-    bool has_ended_early = false;  // Somebody else has deleted or released the message.
-    bool is_in_time(Now now) const {
-        return now.steady - renewed.steady < length && now.wall - renewed.wall < length;
-    }
-};
-/// A message that the consumer has received, and has not yet deleted or released.
-struct Held {
-    Phase phase = Phase::waiting;
-    std::uint32_t slot = 0;
-    std::shared_ptr<client::Message> message{};  // the message as last delivered
-    Lease lease{};
-    Steady arrived{};
-    bool is_ahead = false;                // The message was prefetched.
-    std::shared_ptr<const JobRun> run{};  // the job's result; null until the job has ended
-    std::string line{}, line_end{};  // the start and the end of the error line for a failed job
-};
 /// One of the consumer's parallel workers, which handles one batch at a time.
 struct Slot {
-    std::deque<Key> waiting{};              // received messages whose processing has not started
-    std::array<std::uint32_t, 6> counts{};  // this worker's message counts, indexed by Phase
-    std::uint32_t asked = 0;                // messages requested by pending receives
-    std::uint32_t tasks = 0;                // operations queued or running on this worker's thread
+    std::uint32_t tasks = 0;  // operations queued or running on this worker's thread
+    // holding.cpp changes these fields.
+    std::deque<Key> waiting{};  // received messages whose processing has not started
+    std::array<std::uint32_t, phase_count> counts{};  // this worker's messages, indexed by Phase
+    // asking.cpp changes these fields.
+    std::uint32_t asked = 0;  // messages requested by pending receives
     /// How many more deletes to send alone before again combining a delete with the next receive.
     std::uint32_t plain_deletes = 0;
     bool is_idle = false;  // This worker's last receive returned no message.
@@ -113,72 +102,109 @@ struct BackOff {
     bool is_alone = false;       // The last check found no healthier consumer to leave the jobs to.
 };
 
-/// The state of a consumer's state machine. The caller initializes `rules`, `queue` and `now`.
-/// `queue` may be unset unless the consumer runs programs, or has --drain or --until-empty.
-struct State {
-    Rules rules;
-    std::optional<client::QueueDetails> queue{};  // the queue's details as last fetched
-    Now now;
-    Steady begun = now.steady;
-    Actions actions{};
-    Stage stage = Stage::running;
-    Status status{};
-    bool is_signalled = false, has_receive_failed = false;
-
-    // The messages that the consumer has received, and not yet deleted or released.
-    std::map<Key, Held> table{};
-    std::unordered_multimap<std::size_t, Key> by_id{};  // received messages, by hash of message id
-    Key next_key = 1;
-    Steady next_turn = Steady::max();  // the earliest time to renew a lease or release a message
-    std::vector<Slot> slots = std::vector<Slot>(rules.slots);
-    std::vector<Release> deferred{};  // releases of failed messages, postponed until shutdown
-    /// For --drain: messages that were processed but not deleted, and so may be received again.
-    std::unordered_set<std::string> left_behind{};
-
-    std::uint64_t wanted = rules.end.count;  // how many more messages to request from the broker
-    std::uint32_t window = 1;                // the prefetch window, in batches of messages
-    bool keeps_up = !rules.is_paced;  // The latest message was printed or forwarded promptly.
+/// How many messages the consumer asks for. asking.cpp changes it.
+struct Prefetch {
+    bool keeps_up = false;     // The latest message was printed or forwarded promptly.
+    Steady next_attributes{};  // when to fetch the queue's settings, which limit the window
+    std::uint64_t asked = 0;   // messages requested by the pending receives of all slots
+    std::uint32_t window = 1;  // in batches of messages
     /// Prefetching would reorder messages: some were released, or did not fit a broker response.
     bool has_gap = false;
-    ReaderIs reader = ReaderIs::reading;
-    Steady next_attributes = queue ? begun + std::chrono::seconds{10} : Steady{};
+};
 
-    // The following fields decide when the consumer ends.
+/// Whether the broker serves the consumer. All requests except renewals share one time limit, which
+/// starts anew only after the broker has served one. outage.cpp changes it.
+struct Outage {
+    bool was_reached = false;
+    Steady answered_at{};
+    bool is_answering = false;
+    std::optional<Steady> failed_at{};  // the first failure of the present outage, if there is one
+    Steady began{};                     // when the broker ceased to serve, as far as is known
+    Steady paused_until{};
+    std::optional<Error> expired{};   // The limit has passed, so nothing new is started.
+    bool is_cause_of_stop = false;    // Ending::status is an error of the broker.
+    std::uint64_t requests = 0;       // pending, apart from renewals and the slots' receives
+    Steady silent_since{};            // since when none of these requests was answered
+    Steady urged_at = Steady::max();  // when a signal or the deadline was noticed
+    bool is_abandoned = false;        // All requests fail at once.
+};
+
+/// When and how the consumer ends. ending.cpp changes it.
+struct Ending {
+    Steady deadline{};   // Rules::deadline, which waits for the reader may have postponed
+    Steady active_at{};  // when a message last left the table
+    Stage stage = Stage::running;
+    Status status{};
+    bool is_signalled = false;
+    ReaderIs reader = ReaderIs::reading;
+    std::uint64_t admitted = 0;  // the waiting and started messages, which count towards End::count
     std::uint64_t activity = 0;  // a counter that rises when messages are received or disposed of
-    Steady active_at = begun;
     Steady next_look{};
     /// Since when the queue has been empty, and the queue's count of sent messages at that time.
     std::optional<std::pair<Steady, std::uint64_t>> empty_since{};
     bool has_found_empty = false;
-    std::uint64_t lost = 0;  // an upper bound on the messages leased to us in lost responses
+    std::uint64_t lost = 0;  // an upper bound on the messages that lost responses have left hidden
     /// When messages whose receive response was lost become visible again; `--drain` awaits them.
     Steady hidden_until{};
+};
 
-    // The following fields track whether the broker is reachable.
-    bool was_reached = queue.has_value();
-    bool is_answering = false;
-    std::optional<Steady> gone_since{};
-    Steady answered_at = begun, paused_until{};
-
+/// A message that a drain has started, and that has left the table without a confirmed delete.
+struct Started {
+    bool is_done = false;     // If it returns, it is deleted; otherwise it is held until the exit.
+    bool is_counted = false;  // in Holding::undeleted
+    std::shared_ptr<const JobRun> run{};  // for the report that goes with the delete
+};
+/// What became of the messages that the consumer held. holding.cpp changes it.
+struct Holding {
+    std::unordered_map<std::string, Started> started{};  // by fingerprint_of(message)
     // Message counts: printed or forwarded; failed to delete; printed but left unread in the pipe.
     std::uint64_t passed = 0, undeleted = 0, unread = 0;
-    bool is_delete_unanswered = false, is_release_unanswered = false;
+    bool is_release_unanswered = false;
+};
 
-    // The following fields apply only when a program is run for the messages.
-    Tally tally{rules.end.is_never()};
+/// The results of the programs that are run for the messages. outcomes.cpp changes it.
+struct Jobs {
+    Tally tally;
+    /// How many messages of the queue had expired or been purged when the consumer started.
+    std::uint64_t lost_before = 0;
+    std::set<Key> reporting{};        // jobs whose delete, or whose release as failed, is pending
+    std::vector<Release> deferred{};  // releases of failed messages, postponed until shutdown
     BackOff back_off{};
     Steady next_listing{};
     Steady others_seen = Steady::min();  // when another consumer of the queue was last active
-    /// How many messages of the queue had expired or been purged when the consumer started.
-    std::uint64_t lost_before = queue ? expired_or_purged(*queue) : 0;
+};
+
+/// The state of a consumer's state machine. The caller initializes `rules`, `queue` and `now`.
+/// `queue` may be unset unless the consumer runs programs, or has --drain or --until-empty.
+struct State {
+    const Rules rules;
+    std::optional<client::QueueDetails> queue{};  // the queue's details as last fetched
+    Now now;
+    const Steady begun = now.steady;
+    Actions actions{};
+
+    Table table{};
+    std::vector<Slot> slots = std::vector<Slot>(rules.slots);
+    Holding holding{};
+    Prefetch prefetch{.keeps_up = !rules.is_paced,
+                      .next_attributes = queue ? begun + std::chrono::seconds{10} : Steady{}};
+    Outage outage{.was_reached = queue.has_value(), .answered_at = begun};
+    Ending ending{.deadline = rules.deadline, .active_at = begun};
+    Jobs jobs{Tally(rules.end.is_never()), queue ? expired_or_purged(*queue) : 0};
 };
 
 /// Advances the state machine by the `events` since the last step (none at the start), and returns
 /// the I/O that the caller must perform. Do not call it again after Actions::exit is set.
 Actions step(State& state, std::vector<Event> events, Now now);
 
-inline std::uint64_t taken(const State& state) { return state.passed + state.tally.taken(); }
-/// Returns whether the lease of the received message `key` is still ours, as far as is known.
-bool is_leased(const State& state, Key key, Now now);
+inline std::uint64_t taken(const State& state) {
+    return state.holding.passed + state.jobs.tally.taken();
+}
+/// Returns how many more messages the consumer may request from the broker.
+std::uint64_t wanted(const State& state);
+/// Returns when the lease of the held message `key` ends; Steady::min() if it is known to be over.
+Steady lease_end(const State& state, Key key, Now now);
+/// Returns whether `error` means that the broker is away, rather than that it refuses a request.
+bool is_outage(const Error& error);
 
 }  // namespace cmq::cmd::receiving

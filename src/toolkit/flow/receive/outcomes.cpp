@@ -1,3 +1,4 @@
+// Changes State::jobs: what follows from a job's result, and the back-off of a failing worker.
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -41,12 +42,31 @@ bool is_spent(const State& state, const client::Message& message) {
     return attempts_max(state, message) > 0 && message.receives >= attempts_max(state, message);
 }
 
+/// Keeps the message of a failed job hidden until the exit.
+void defer(State& state, Release task) {
+    set_phase(state, state.table.at(task.key), Phase::failed);
+    state.jobs.deferred.push_back(std::move(task));
+}
+
+/// Deletes the message of a successful job, and receives `next` new ones in the same request.
+void delete_job(State& state, Key key, std::uint32_t next) {
+    auto& held = state.table.at(key);
+    set_phase(state, held, Phase::settling);
+    state.jobs.reporting.insert(key);
+    give(state, Lane::slot, held.slot,
+         Delete{{key}, {held.message->handle}, report_for(*held.message, *held.run), next});
+}
+
 /// Releases the message of a failed job, now or at the end. `delay` is one that the job has set.
 void fail_job(State& state, Key key, const JobFailure& failure, std::optional<seconds> delay) {
     auto& held = state.table.at(key);
     const auto& message = *held.message;
     held.line = "message " + message.id + ": " + failure.text + " (job " + job_name(message) + "; ";
-    if (failure.kind == JobFailure::Kind::uncounted) return release(state, Lane::slot, {key});
+    if (failure.kind == JobFailure::Kind::uncounted) {
+        // It would come again as a first receive, which a drain cannot tell from a new message.
+        if (is_drain(state) && is_running(state)) return defer(state, {key});
+        return release(state, Lane::slot, {key});
+    }
     held.line += "attempt " + std::to_string(message.receives);
     if (message.receives <= attempts_max(state, message))
         held.line += " of " + std::to_string(attempts_max(state, message));
@@ -67,22 +87,20 @@ void fail_job(State& state, Key key, const JobFailure& failure, std::optional<se
         const bool is_ready = !is_last && state.queue && state.queue->attributes.retry_delay == 0;
         say(state, std::exchange(held.line, {}) + (is_ready ? ", ready again" : ", released") +
                        " after this command)");
-        set_phase(state, held, Phase::failed);
-        state.deferred.push_back({.key = key, .failure = std::move(told)});
-        return;
+        return defer(state, {.key = key, .failure = std::move(told)});
     }
     if (!delay && state.queue && state.queue->attributes.retry_delay == 0 && message.receives > 1)
         delay = backoff_after(message.receives - 1, seconds{1}, lease);
     if (message.attempts_max > 0 && is_last) delay.reset();
     held.line += ", ";
+    state.jobs.reporting.insert(key);
     release(state, Lane::slot, {.key = key, .failure = std::move(told), .delay = delay});
 }
 
 void report_undeleted(State& state, const Held& held, const client::LeaseOutcome& lease,
                       const std::string& text) {
     const auto& message = *held.message;
-    state.tally.note_left(message, lease, is_spent(state, message), held.arrived);
-    if (state.rules.end.are_ready) state.left_behind.insert(identity_of(message));
+    state.jobs.tally.note_left(message, lease, is_spent(state, message), held.arrived);
     say(state, "message " + message.id + " was processed but " + text + " (job " +
                    job_name(message) + ')');
 }
@@ -91,7 +109,7 @@ void report_undeleted(State& state, const Held& held, const client::LeaseOutcome
 void report_invalid_handle(State& state, const Held& held, const client::LeaseOutcome& lease) {
     namespace outcomes = broker::outcomes;
     const auto& message = *held.message;
-    const bool has_lapsed = !held.lease.has_ended_early && !held.lease.is_in_time(state.now);
+    const bool has_lapsed = held.lease.has_lapsed(state.now);
     const bool comes_again =
         lease.outcome == outcomes::retry || lease.outcome == outcomes::waiting_for_room;
     if (message.output_bytes_max > 0 && (is_known(lease) ? !comes_again : !has_lapsed)) {
@@ -104,7 +122,7 @@ void report_invalid_handle(State& state, const Held& held, const client::LeaseOu
                                "cancelled, or its last lease expired"});
     }
     if (lease.outcome == outcomes::gone || lease.outcome == outcomes::cancelled)
-        return state.tally.note_deleted(message);
+        return state.jobs.tally.note_deleted(message);
     auto next = comes_again ? "so it will be delivered again" : "and " + outcome_text(lease);
     if (lease.outcome == outcomes::dead_lettered)
         next = "so it is a dead letter in " + in_quotes(lease.dead_letters);
@@ -116,7 +134,7 @@ void report_invalid_handle(State& state, const Held& held, const client::LeaseOu
         return report_undeleted(
             state, held, lease,
             (comes_again ? "not deleted, " : "too late, ") + next + ": its lease was lost");
-    state.tally.note_deleted(message);
+    state.jobs.tally.note_deleted(message);
     if (was_released && lease.delay > 0) return;
     say(state,
         "message " + message.id +
@@ -131,18 +149,18 @@ void note_health(State& state, const client::Message& first, const JobRun& run) 
     constexpr Duration shortest{250}, longest{30'000};
     const auto& failure = run.failures.front();
     if (!failure || !std::ranges::all_of(run.failures, &std::optional<JobFailure>::has_value)) {
-        state.back_off = {};
+        state.jobs.back_off = {};
         return;
     }
     if (failure->kind != JobFailure::Kind::counted) return;
-    const bool was_suspect = state.back_off.failed.size() == streak;
-    if (!was_suspect) state.back_off.failed.insert(identity_of(first));
-    if (state.back_off.failed.size() < streak) return;
+    const bool was_suspect = state.jobs.back_off.failed.size() == streak;
+    if (!was_suspect) state.jobs.back_off.failed.insert(identity_of(first));
+    if (state.jobs.back_off.failed.size() < streak) return;
     // Parallel jobs that fail together double the pause only once.
-    if (state.now.steady >= state.back_off.until)
-        state.back_off.pause = std::clamp(2 * state.back_off.pause, shortest, longest);
-    state.back_off.until = state.now.steady + state.back_off.pause;
-    state.back_off.is_alone = false;
+    if (state.now.steady >= state.jobs.back_off.until)
+        state.jobs.back_off.pause = std::clamp(2 * state.jobs.back_off.pause, shortest, longest);
+    state.jobs.back_off.until = state.now.steady + state.jobs.back_off.pause;
+    state.jobs.back_off.is_alone = false;
     if (was_suspect) return;
     say_news(
         state,
@@ -171,7 +189,7 @@ std::uint64_t expired_or_purged(const client::QueueDetails& queue) {
 
 void on(State& state, std::uint32_t slot, JobEnded&& answer) {
     const auto& keys = answer.task.keys;
-    state.rules.deadline = answer.deadline;
+    set_deadline(state, answer.deadline);
     if (answer.queue) state.queue = std::move(answer.queue);
     if (!answer.run) {
         stop(state, tl::unexpected(answer.run.error()));
@@ -188,15 +206,10 @@ void on(State& state, std::uint32_t slot, JobEnded&& answer) {
         auto& held = state.table.at(keys[at]);
         const auto& message = *held.message;
         held.run = run;
-        state.tally.note_run(message, run->failures[at].has_value(), state.now.steady);
+        state.jobs.tally.note_run(message, run->failures[at].has_value(), state.now.steady);
         if (run->failures[at]) continue;
-        set_phase(state, held, Phase::settling);
         const bool is_last = !has_failures && at + 1 == keys.size();
-        give(state, Lane::slot, slot,
-             Delete{{keys[at]},
-                    {message.handle},
-                    report_for(message, *run),
-                    is_last ? claim_with_delete(state, slot, keys.size()) : 0});
+        delete_job(state, keys[at], is_last ? claim_with_delete(state, slot, keys.size()) : 0);
     }
     answer.own_timeouts.resize(keys.size());
     for (std::size_t at = 0; at < keys.size(); ++at)
@@ -204,9 +217,34 @@ void on(State& state, std::uint32_t slot, JobEnded&& answer) {
             fail_job(state, keys[at], *failure, answer.own_timeouts[at]);
     const bool blocks_group = has_failures && state.queue && state.queue->attributes.fifo;
     release_waiting(state, slot, [&](const Held& held) {
-        return state.now.steady >= state.rules.deadline ||
-               (blocks_group && held.message->group == first.group);
+        return blocks_group && held.message->group == first.group;
     });
+}
+
+void delete_returned_job(State& state, Key key) {
+    const auto& message = *state.table.at(key).message;
+    state.jobs.tally.note_returned(message);
+    say(state, "message " + message.id + " came again, and is deleted without another run (job " +
+                   job_name(message) + ')');
+    delete_job(state, key, 0);
+}
+
+void release_deferred(State& state) {
+    const bool are_several = state.jobs.deferred.size() > 1;
+    for (auto& task : std::exchange(state.jobs.deferred, {})) {
+        const bool has_report = task.failure && task.failure->report;
+        release(state, are_several && !has_report ? Lane::settles : Lane::slot, std::move(task));
+    }
+}
+
+Steady jobs_need_broker_until(const State& state) {
+    const auto is_working = [](const Slot& slot) { return slot.count(Phase::working) > 0; };
+    if (state.rules.use == Rules::Use::run && std::ranges::any_of(state.slots, is_working))
+        return Steady::max();
+    auto until = Steady::min();
+    for (const auto key : state.jobs.reporting)
+        until = std::max(until, lease_end(state, key, state.now));
+    return until;
 }
 
 bool report_release(State& state, Held& held, const Released& answer) {
@@ -222,17 +260,17 @@ bool report_release(State& state, Held& held, const Released& answer) {
         release(state, Lane::slot, std::move(again));
         return false;
     }
+    state.jobs.reporting.erase(task.key);
     const auto lease = outcome.value_or(client::LeaseOutcome{});
     const seconds usual_delay{task.failure && state.queue ? state.queue->attributes.retry_delay
                                                           : 0};
     const auto ready_again =
         state.now.steady +
         (is_known(lease) ? seconds{lease.delay} : task.delay.value_or(usual_delay));
-    state.tally.note_left(*held.message, lease,
-                          wants_dead_letter || (task.failure && is_spent(state, *held.message)),
-                          ready_again);
-    if (state.rules.worker_id != 0)
-        state.slots[held.slot].retry_overdue = ready_again + withheld_briefly;
+    state.jobs.tally.note_left(
+        *held.message, lease, wants_dead_letter || (task.failure && is_spent(state, *held.message)),
+        ready_again);
+    if (state.rules.worker_id != 0) expect_retry(state, held.slot, ready_again + withheld_briefly);
     if (held.line.empty()) return true;
     auto text = outcome_text(lease);
     if (is_invalid) text = "its lease had already ended";
@@ -246,10 +284,11 @@ bool report_release(State& state, Held& held, const Released& answer) {
 
 void report_delete(State& state, const Held& held, const Deleted& answer) {
     const auto& refused = answer.refused;
-    const bool has_lapsed = !held.lease.has_ended_early && !held.lease.is_in_time(state.now);
+    state.jobs.reporting.erase(answer.task.keys.front());
     if (refused && refused->empty()) {
-        if (answer.is_assumed && has_lapsed) return report_invalid_handle(state, held, {});
-        return state.tally.note_deleted(*held.message);
+        if (answer.is_assumed && held.lease.has_lapsed(state.now))
+            return report_invalid_handle(state, held, {});
+        return state.jobs.tally.note_deleted(*held.message);
     }
     const auto& error = refused ? refused->front().error : refused.error();
     if (error.code == Code::not_found)
@@ -263,37 +302,44 @@ void report_delete(State& state, const Held& held, const Deleted& answer) {
 }
 
 bool backs_off(State& state, std::uint32_t slot) {
-    if (!state.rules.end.allows_retries() || state.now.steady >= state.back_off.until ||
-        state.back_off.is_alone)
+    if (!state.rules.end.allows_retries() || state.now.steady >= state.jobs.back_off.until ||
+        state.jobs.back_off.is_alone)
         return false;
-    if (state.now.steady >= state.back_off.others_work_until) {
-        state.back_off.others_work_until = Steady::max();
+    if (state.now.steady >= state.jobs.back_off.others_work_until) {
+        state.jobs.back_off.others_work_until = Steady::max();
         give(state, Lane::slot, slot, ListWorkers{});
     }
-    wake_at(state, std::min({state.back_off.until, state.back_off.others_work_until,
-                             state.rules.deadline}));
+    wake_at(state, std::min({state.jobs.back_off.until, state.jobs.back_off.others_work_until,
+                             state.ending.deadline}));
     return true;
+}
+
+void list_workers(State& state, std::uint32_t slot, bool is_overdue) {
+    if (state.rules.worker_id == 0 || (!is_overdue && state.now.steady < state.jobs.next_listing))
+        return;
+    state.jobs.next_listing = state.now.steady + 2 * short_poll;
+    give(state, Lane::slot, slot, ListWorkers{});
 }
 
 void on(State& state, WorkersListed&& answer) {
     constexpr Duration between_listings{250};
     auto& list = answer.list;
-    state.back_off.is_alone =
+    state.jobs.back_off.is_alone =
         list ? !has_healthier_peer(state, *list) : !client::may_pass(list.error());
-    state.back_off.others_work_until =
-        state.back_off.is_alone ? Steady{} : state.now.steady + between_listings;
+    state.jobs.back_off.others_work_until =
+        state.jobs.back_off.is_alone ? Steady{} : state.now.steady + between_listings;
     if (!list) return;
     for (const auto& one : list->withholdings)
         if (one.worker == state.rules.worker_id)
             say_news(state, "waiting: " + withholding_text(one));
     for (const auto& one : list->healthy_workers)
-        if (one.id != state.rules.worker_id) state.others_seen = state.now.steady;
+        if (one.id != state.rules.worker_id) state.jobs.others_seen = state.now.steady;
     // This worker has just asked, so the second-latest request tells when another one did.
     auto& consumers = list->consumers;
     std::ranges::sort(consumers, std::greater{}, &broker::ConsumerView::last_seen);
     if (consumers.size() > 1)
-        state.others_seen =
-            std::max(state.others_seen,
+        state.jobs.others_seen =
+            std::max(state.jobs.others_seen,
                      state.now.steady - (consumers[0].last_seen - consumers[1].last_seen));
 }
 
@@ -301,28 +347,29 @@ void forgive_taken_jobs(State& state) {
     if (!state.queue) return;
     const seconds max_age{state.queue->attributes.max_age};
     const auto was_taken = [&](const Tally::Run& run) {
-        return state.others_seen >= std::min(run.ended, run.ready_again) &&
+        return state.jobs.others_seen >= std::min(run.ended, run.ready_again) &&
                (max_age == seconds{0} || state.now.steady < run.ready_again + max_age);
     };
     const auto lost = expired_or_purged(*state.queue);
-    state.tally.forgive(was_taken, lost - std::min(lost, state.lost_before));
+    state.jobs.tally.forgive(was_taken, lost - std::min(lost, state.jobs.lost_before));
 }
 
 Status verdict_on_jobs(const State& state) {
-    const auto bad = state.tally.failed() + state.tally.undeleted();
+    const auto bad = state.jobs.tally.failed() + state.jobs.tally.undeleted();
     if (bad == 0 || !state.queue) return {};
     std::string others = state.rules.end.empty_for ? "expired or went to other consumers"
                                                    : "will be delivered again";
     const auto& its = state.queue->attributes;
     // With --max-age a message may have become a dead letter since its release.
-    if ((state.tally.has_unknown_outcome() || its.max_age > 0) && !its.dead_letters.empty()) {
+    if ((state.jobs.tally.has_unknown_outcome() || its.max_age > 0) && !its.dead_letters.empty()) {
         others += ", or were moved to " + in_quotes(its.dead_letters);
-    } else if (state.tally.has_unknown_outcome() && its.results) {
+    } else if (state.jobs.tally.has_unknown_outcome() && its.results) {
         others += ", or failed permanently";
     }
-    return fail(state.tally.failed() == state.tally.taken() ? Code::internal : Code::partial,
-                std::to_string(bad) + " of " + counted(state.tally.taken(), "message") +
-                    " failed; " + state.tally.summary(others));
+    return fail(
+        state.jobs.tally.failed() == state.jobs.tally.taken() ? Code::internal : Code::partial,
+        std::to_string(bad) + " of " + counted(state.jobs.tally.taken(), "message") + " failed; " +
+            state.jobs.tally.summary(others));
 }
 
 }  // namespace cmq::cmd::receiving

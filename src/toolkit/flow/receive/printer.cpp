@@ -47,11 +47,7 @@ Printer::Printer(Shell& shell, const Environment& environment, const Rules& rule
       output_(output),
       printer_(std::move(printer)),
       coding_(options.coding),
-      reader_(output, environment.scheduler, progress_, "message",
-              rules.end.is_never() || options.awaits_reader ? ReaderWait::Exception::never
-              : rules.keeps ? ReaderWait::Exception::also_after_stall
-                            : ReaderWait::Exception::until_first_read,
-              deadline_) {
+      reader_(output, environment.scheduler, progress_, "message", options.reader, deadline_) {
     if (rules.keeps) reader_.explain("a message is kept hidden until it was read");
 }
 
@@ -74,7 +70,6 @@ Result<bool> Printer::print(const client::Message& message) {
 Answered::Answer Printer::start(Start task) {
     Passed answer{std::move(task)};
     if (is_pipe_ && output_.is_reader_gone()) answer.status = fail(Code::io, unwritable(EPIPE));
-    if (answer.status && reader_.is_late()) answer.status = fail(Code::timed_out, reader_too_slow);
     if (!answer.status) return answer;
     const auto& [keys, messages] = answer.task;
     const auto before = unread_.size();
@@ -98,7 +93,7 @@ Answered::Answer Printer::start(Start task) {
     output_.while_write_waits({});
     answer.count = unread_.size() - before;
     answer.confirmed = take_read(rules_.is_paced ? reader_.taken_bytes() : UINT64_MAX);
-    if (reported_ == ReaderIs::awaiting_exit && !reader_.awaits_exit()) report(ReaderIs::reading);
+    if (reported_ == ReaderIs::stalled && !reader_.has_given_up()) report(ReaderIs::reading);
     return answer;
 }
 
@@ -123,21 +118,18 @@ void Printer::attend(const std::function<bool()>& has_task) {
         return unread_.empty() || has_task();
     });
     if (is_done) return;
-    report(reader_.awaits_exit()      ? ReaderIs::awaiting_exit
-           : output_.is_reader_gone() ? ReaderIs::gone
-                                      : ReaderIs::late);
+    report(output_.is_reader_gone() ? ReaderIs::gone
+           : reader_.has_given_up() ? ReaderIs::stalled
+                                    : ReaderIs::late);
 }
 
 Finished Printer::finish() {
     Finished answer;
-    if (!(rules_.keeps && reader_.awaits_exit()))
-        reader_.until([&] {
-            if (auto read = take_read(reader_.taken_bytes()); !read.empty())
-                shell_.post(Confirmed{std::move(read)});
-            return unread_.empty();
-        });
-    if (!rules_.keeps && reader_.gives_up_on(unread_.size()))
-        answer.confirmed = take_read(UINT64_MAX);
+    reader_.until([&] {
+        if (auto read = take_read(reader_.taken_bytes()); !read.empty())
+            shell_.post(Confirmed{std::move(read)});
+        return unread_.empty();
+    });
     answer.is_late = reader_.is_late();
     unread_.clear();
     printer_.end();  // Context::flush, which every command ends with, reports a failure.

@@ -21,8 +21,7 @@ class Printer final : public Handler {
 public:
     struct Options {
         Coding coding = Coding::none;
-        /// Do not exit until stdout has been read. Deadlocks if the reader waits for our exit.
-        bool awaits_reader = false;
+        ReaderWait::Mode reader = ReaderWait::Mode::always;
     };
 
     /// `output` monitors the stream that `printer` writes to. The references must outlive this.

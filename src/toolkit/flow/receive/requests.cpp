@@ -31,12 +31,14 @@ Answered::Answer failure_of(Work work, const Error& error) {
 Answered::Answer Requests::perform(std::deque<Task>& tasks) {
     if (hopeless_ == 0) silence_.reset();
     ask_ahead(tasks);
+    client_.retry_until_abandoned(options_.on_retry);
     auto answer = std::visit(
         [this](auto& task) -> Answered::Answer {
             if constexpr (requires { this->perform(task); }) return this->perform(task);
             return {};
         },
         tasks.front().work);
+    client_.retry_until_abandoned({});
     if (hopeless_ > 0) {
         --hopeless_;
     } else if (silence_) {
@@ -51,7 +53,7 @@ void Requests::ask_ahead(const std::deque<Task>& tasks) {
         pipeline_.reset();
         is_cut_off_ = has_answered_ = false;
     }
-    if (options_.lane == Lane::slot || is_cut_off_ || !has_answered_) return;
+    if (options_.lane == Lane::slot || is_cut_off_ || !has_answered_ || is_abandoned_) return;
     if (asked_ == 0 && tasks.size() == 1) return;
     if (!pipeline_) {
         auto made = client_.pipeline(options_.lane == Lane::receives ? client::Calls::usual
@@ -87,12 +89,12 @@ std::optional<client::Call> Requests::call_of(const Work& work) const {
     return call;
 }
 
-/// Returns the next answer of the pipeline. After a signal, a receive gets only a moment longer.
+/// Returns the next answer of the pipeline.
 template <class Value>
 Result<Value> Requests::piped(Result<Value> (*decode)(std::string_view)) {
     --asked_;
-    const auto answer =
-        pipeline_->next([this] { return options_.lane == Lane::receives && stop_.is_urgent(); });
+    const auto answer = is_abandoned_ ? fail(Code::unknown_outcome, "the broker does not answer")
+                                      : pipeline_->next([this] { return is_abandoned_.load(); });
     auto value = answer ? decode(*answer) : Result<Value>(tl::unexpected(answer.error()));
     if (!value && client::may_pass(value.error())) is_cut_off_ = true;
     return value;
@@ -101,8 +103,14 @@ Result<Value> Requests::piped(Result<Value> (*decode)(std::string_view)) {
 /// Makes a request about a held message through the client. `what` is null if once is enough.
 Status Requests::settle(Key key, const char* what, const std::function<Status()>& request) {
     if (silence_) return tl::unexpected(*silence_);
+    const auto attempt = [&] {
+        auto outcome = request();
+        if (!outcome && is_silence(outcome.error().code) && options_.on_retry)
+            options_.on_retry(outcome.error());
+        return outcome;
+    };
     auto done =
-        what != nullptr && options_.repeat ? options_.repeat(key, what, request) : request();
+        what != nullptr && options_.repeat ? options_.repeat(key, what, attempt) : attempt();
     has_answered_ = done || !is_silence(done.error().code);
     if (!has_answered_) silence_ = done.error();
     return done;
@@ -111,7 +119,8 @@ Status Requests::settle(Key key, const char* what, const std::function<Status()>
 Answered::Answer Requests::perform(Receive& task) {
     if (asked_ > 0) return Received{task, piped(client::decode_messages)};
     // The pipeline has just failed, and the slot's next receive finds out why.
-    if (silence_ && options_.lane == Lane::receives) return Received{task, fail(Code::empty, "")};
+    if (silence_ && options_.lane == Lane::receives)
+        return Received{task, fail(Code::unreachable, "")};
     Received answer{task};
     answer.messages = client_.receive(
         options_.queue, {task.count, task.wait, [&] { answer.has_lost_answer = true; }});
@@ -154,10 +163,11 @@ Answered::Answer Requests::perform(Delete& task) {
         if (!done && !(is_repeat && hopeless_ > 0)) answer.refused = tl::unexpected(done.error());
         // A handle that is not valid now was deleted the first time, unless the broker knows
         // better.
-        if (done && is_repeat)
-            std::erase_if(*answer.refused, [](const auto& one) {
-                return one.error.code == Code::not_found && one.lease.ended_by.empty();
-            });
+        const auto may_be_deleted = [](const auto& one) {
+            return one.error.code == Code::not_found && one.lease.ended_by.empty();
+        };
+        if (done && is_repeat && std::erase_if(*answer.refused, may_be_deleted) > 0)
+            answer.is_assumed = true;
     }
     answer.task = std::move(task);
     return answer;

@@ -4,6 +4,7 @@
 // requests may be pipelined. A pipelined request that fails is retried as a synchronous call.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <deque>
@@ -14,7 +15,6 @@
 
 #include "base/result.h"
 #include "client/client.h"
-#include "flow/environment.h"
 #include "flow/receive/events.h"
 #include "flow/receive/own_timeouts.h"
 
@@ -37,11 +37,14 @@ public:
         Repeat repeat{};  // retries deletes and failed jobs' releases; may be empty
         /// If set, keeps renewals from overwriting a visibility timeout that a Lambda handler set.
         OwnTimeouts* own_timeouts = nullptr;
+        /// If set, it is told of each failed attempt, and requests have no time limit of their own.
+        std::function<void(const Error&)> on_retry{};
     };
 
-    /// `client` and `stop` must outlive this object.
-    Requests(client::Client& client, const StopSignal& stop, Options options)
-        : client_(client), stop_(stop), options_(std::move(options)) {}
+    /// `client` and `is_abandoned` must outlive this object. Once `is_abandoned` is true, no answer
+    /// is awaited.
+    Requests(client::Client& client, const std::atomic<bool>& is_abandoned, Options options)
+        : client_(client), is_abandoned_(is_abandoned), options_(std::move(options)) {}
 
     /// Performs the first of `tasks` and returns its answer; it may pipeline later tasks. The
     /// caller then removes the first task, and may append more.
@@ -62,7 +65,7 @@ private:
     Answered::Answer perform(ListWorkers& task);
 
     client::Client& client_;
-    const StopSignal& stop_;
+    const std::atomic<bool>& is_abandoned_;
     Options options_;
     std::unique_ptr<client::Pipeline> pipeline_;
     std::size_t asked_ = 0;    // how many queued requests were already sent on `pipeline_`

@@ -6,7 +6,6 @@
 
 #include "base/signals.h"
 #include "cli/errors.h"
-#include "flow/receive/requests.h"
 
 namespace cmq::cmd::receiving {
 
@@ -31,7 +30,7 @@ Status Shell::run(const Environment& environment, Parts parts) {
     std::unique_lock lock(mutex_);
     environment_ = &environment;
     deadline_ = parts_.rules.deadline;
-    machine_ = State{parts_.rules, parts_.queue, now()};
+    machine_.emplace(State{parts_.rules, parts_.queue, now()});
     for (std::uint32_t slot = 1; slot < slots_; ++slot)
         workers_[slot].thread = environment.scheduler.start(
             [this, slot] { serve(workers_[slot], parts_.handlers[slot]); });
@@ -43,7 +42,8 @@ Status Shell::run(const Environment& environment, Parts parts) {
     environment_ = nullptr;
     auto ended = exit_.value_or(Status{});
     lock.unlock();
-    if (ended || !machine_->has_receive_failed) return ended;
+    if (ended || !machine_->outage.is_cause_of_stop || ended.error().code == Code::partial)
+        return ended;
     return explained(*workers_.front().client, "receive from", parts_.rules.queue, ended.error(),
                      Advice::create);
 }
@@ -52,8 +52,11 @@ void Shell::cancel() {
     const std::lock_guard lock(mutex_);
     cancel_clients();
     is_cancelled_ = true;
-    if (environment_ != nullptr)
-        environment_->scheduler.notify(worker_of(Lane::renewals, 0).changed);
+    if (environment_ == nullptr || exit_) return;
+    environment_->scheduler.notify(worker_of(Lane::renewals, 0).changed);
+    // Every thread, also the one that keeps the time, may be waiting for a silent broker.
+    if (environment_->interrupt.is_urgent())
+        for (const auto& notice : advance({Signalled{}})) tell(notice);
 }
 
 void Shell::cancel_clients() {
@@ -70,16 +73,23 @@ void Shell::post(Event event) {
     events.push_back(std::move(event));
     std::unique_lock lock(mutex_);
     if (exit_) return;
-    auto actions = step(*machine_, std::move(events), now());
-    carry_out(actions);
+    const auto notices = advance(std::move(events));
     const auto done = taken(*machine_);
     lock.unlock();  // Standard error may block, and leases must be renewed meanwhile.
-    for (const auto& notice : actions.notices) tell(notice);
+    for (const auto& notice : notices) tell(notice);
     const auto& rules = parts_.rules;
     if (rules.use == Rules::Use::run || done == 0 || !environment_->progress.is_due()) return;
     const bool has_total = rules.end.count != unlimited;
     environment_->progress.show(
         done, has_total ? std::optional(share_of(done, rules.end.count)) : std::nullopt);
+}
+
+/// Steps the machine, and returns what must be said. The caller holds the mutex.
+std::vector<Notice> Shell::advance(std::vector<Event> events) {
+    auto actions = step(*machine_, std::move(events), now());
+    if (parts_.after_step) parts_.after_step(*machine_, actions);
+    carry_out(actions);
+    return std::move(actions.notices);
 }
 
 void Shell::carry_out(Actions& actions) {
@@ -101,8 +111,14 @@ void Shell::carry_out(Actions& actions) {
     if (actions.wake_at < wake_at_ || (parts_.keep_alive && !timer.thread)) wake(timer);
     wake_at_ = actions.wake_at;
     exit_ = std::move(actions.exit);
-    if (exit_)
-        for (auto& worker : workers_) scheduler.notify(worker.changed);
+    if (actions.abandons_requests) is_abandoned_ = true;
+    if (!exit_ && !is_abandoned_) return;
+    for (auto& worker : workers_) {
+        // A renewal that is still under way at the exit is of no use.
+        if (worker.client != nullptr && (is_abandoned_ || worker.lane == Lane::renewals))
+            worker.client->abandon();
+        if (exit_) scheduler.notify(worker.changed);
+    }
 }
 
 void Shell::tell(const Notice& notice) const {
@@ -120,12 +136,20 @@ void Shell::tell(const Notice& notice) const {
     }
 }
 
-/// Does the tasks of one lane until the machine exits. Only a slot has a handler.
-void Shell::serve(Worker& worker, Handler* handler) {
+Requests::Options Shell::options_for(const Worker& worker) {
     Requests::Options options{parts_.rules.queue, worker.lane};
-    if (worker.lane == Lane::renewals) options.own_timeouts = parts_.own_timeouts;
+    if (worker.lane == Lane::renewals) {
+        options.own_timeouts = parts_.own_timeouts;
+    } else {
+        options.on_retry = [this](const Error& error) { post(Retrying{error}); };
+    }
     if (worker.lane == Lane::slot && parts_.rules.use == Rules::Use::run)
         options.repeat = std::bind_front(&Shell::while_leased, this);
+    return options;
+}
+
+/// Does the tasks of one lane until the machine exits. Only a slot has a handler.
+void Shell::serve(Worker& worker, Handler* handler) {
     const auto has_task = [&] {
         const std::lock_guard lock(mutex_);
         return !worker.inbox.empty();
@@ -151,7 +175,7 @@ void Shell::serve(Worker& worker, Handler* handler) {
         } else if (const auto connected = connect(worker); !connected) {
             answered.answer = failure_of(std::move(work), connected.error());
         } else {
-            if (!requests) requests.emplace(*worker.client, environment_->interrupt, options);
+            if (!requests) requests.emplace(*worker.client, is_abandoned_, options_for(worker));
             answered.answer = requests->perform(tasks);
         }
         if (const auto* job = std::get_if<JobEnded>(&answered.answer);
@@ -186,8 +210,13 @@ bool Shell::await_tasks(Worker& worker, std::deque<Task>& tasks) {
 
 Status Shell::connect(Worker& worker) {
     if (worker.client != nullptr) return {};
-    auto client = CMQ_TRY(connect_(worker.lane == Lane::renewals ? renewing(broker_) : broker_));
+    auto options = worker.lane == Lane::renewals ? renewing(broker_) : broker_;
+    // The deadline must not cut off a receive that the broker has answered, or its messages would
+    // stay hidden. The machine stops asking instead.
+    if (worker.lane == Lane::receives) options.deadline.reset();
+    auto client = CMQ_TRY(connect_(std::move(options)));
     const std::lock_guard lock(mutex_);
+    if (is_abandoned_) client.abandon();
     worker.client = &worker.own_client.emplace(std::move(client));
     return {};
 }
@@ -195,31 +224,35 @@ Status Shell::connect(Worker& worker) {
 Status Shell::while_leased(Key key, const std::string& what,
                            const std::function<Status()>& request) {
     constexpr Duration first_pause{100}, longest_pause{1'000};
-    const auto may_go_on = [&] {
+    const auto present_end = [&] {
         const std::lock_guard lock(mutex_);
-        return now().steady < deadline_ && is_leased(*machine_, key, now());
+        return std::min(deadline_, lease_end(*machine_, key, now()));
     };
     const auto begun = now().steady;
+    auto last_end = Steady::max();
     std::string reason;
     for (auto pause = first_pause;; pause = std::min(2 * pause, longest_pause)) {
         auto done = request();
-        if (done || !client::may_pass(done.error()) || environment_->interrupt.happened() ||
-            !may_go_on())
-            return done;
-        if (broker_.retry_for && now().steady - begun >= *broker_.retry_for) {
-            broker_.notices->give_up();
+        if (done || !client::may_pass(done.error()) || is_abandoned_) return done;
+        const bool is_away = is_outage(done.error());
+        const bool has_expired = broker_.retry_for && now().steady - begun >= *broker_.retry_for;
+        if (has_expired || environment_->interrupt.happened())
+            last_end = std::min(last_end, is_away ? present_end() : Steady::min());
+        if (now().steady >= std::min(last_end, present_end())) {
+            if (has_expired) broker_.notices->give_up();
             return done;
         }
         if (std::exchange(reason, done.error().message) != done.error().message)
             environment_->progress.say_news("cannot " + what +
                                             " yet; trying again: " + done.error().message);
-        environment_->interrupt.wait_for(pause);
+        if (environment_->interrupt.wait_for(pause) && is_away)
+            environment_->scheduler.pause(pause);
     }
 }
 
 Shell::Counts Shell::counts() {
     const std::lock_guard lock(mutex_);
-    return machine_ ? Counts{taken(*machine_), machine_->tally.failed()} : Counts{};
+    return machine_ ? Counts{taken(*machine_), machine_->jobs.tally.failed()} : Counts{};
 }
 
 }  // namespace cmq::cmd::receiving

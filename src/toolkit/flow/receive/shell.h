@@ -5,6 +5,7 @@
 // that completes an operation advances the state machine itself, so no other thread has to wake.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
@@ -22,6 +23,7 @@
 #include "flow/environment.h"
 #include "flow/receive/machine.h"
 #include "flow/receive/own_timeouts.h"
+#include "flow/receive/requests.h"
 
 namespace cmq::cmd::receiving {
 
@@ -50,6 +52,8 @@ public:
         std::function<bool()> is_reader_gone{};
         /// An optional function that runs every few seconds, to renew a temporary subscription.
         std::function<void(client::Client&)> keep_alive{};
+        /// An optional function that sees the machine after each step; tests check its invariants.
+        std::function<void(const State&, const Actions&)> after_step{};
     };
 
     /// `clients` has one client per worker, and must outlive this object. Background threads open
@@ -60,11 +64,13 @@ public:
     Status run(const Environment& environment, Parts parts);
     /// Cancels long polls. Thread-safe. Repeat it until `run` returns, as a poll may be starting.
     void cancel();
+    /// Returns whether the consumer has given up a silent broker; its clients are then unusable.
+    bool has_abandoned_broker() const { return is_abandoned_; }
 
     // Passes an event to the consumer's state machine. Call it only while `run` is in progress.
     void post(Event event);
-    /// Retries `request` while its error is transient, the lease of the message `key` holds, and
-    /// the consumer is not stopping.
+    /// Retries `request` while its error is transient and the lease of the message `key` holds. A
+    /// signal or --retry-for ends a wait for room, but an outage only when the present lease ends.
     Status while_leased(Key key, const std::string& what, const std::function<Status()>& request);
     struct Counts {
         std::uint64_t taken = 0, failed = 0;
@@ -85,7 +91,9 @@ private:
     void serve(Worker& worker, Handler* handler);
     bool await_tasks(Worker& worker, std::deque<Task>& tasks);
     Status connect(Worker& worker);
+    std::vector<Notice> advance(std::vector<Event> events);
     void carry_out(Actions& actions);
+    Requests::Options options_for(const Worker& worker);
     void tell(const Notice& notice) const;
     void cancel_clients();
     Now now() const { return {environment_->scheduler.steady(), environment_->scheduler.wall()}; }
@@ -94,6 +102,7 @@ private:
     Connect connect_;
     const std::uint32_t slots_;
     Parts parts_;
+    std::atomic<bool> is_abandoned_ = false;
 
     std::mutex mutex_;                          // guards all members below
     const Environment* environment_ = nullptr;  // null outside `run`

@@ -2,6 +2,7 @@
 
 #include <iterator>
 
+#include "api/outcomes.h"
 #include "cli/outcome_text.h"
 
 namespace cmq::cmd::receiving {
@@ -33,6 +34,11 @@ void Tally::note_run(const client::Message& message, bool has_failed, Steady now
     if (has_failed) ++failed_;
 }
 
+void Tally::note_returned(const client::Message& message) {
+    if (const auto run = runs_.find(identity_of(message)); run != runs_.end())
+        run->second.handle = message.handle;
+}
+
 void Tally::note_deleted(const client::Message& message) {
     if (const auto run = find(message); run != runs_.end()) take_back(run);
 }
@@ -47,7 +53,8 @@ void Tally::note_left(const client::Message& message, const client::LeaseOutcome
         ++undeleted_;
     }
     run.ready_again = ready_again;
-    run.outcome = final_outcome_text(lease);
+    run.outcome =
+        lease.outcome == broker::outcomes::gone ? "left the queue" : final_outcome_text(lease);
     run.is_final = is_known(lease) ? !run.outcome.empty() : was_last_attempt;
     has_unknown_outcome_ |= !is_known(lease);
     if (is_endless_) runs_.erase(found);

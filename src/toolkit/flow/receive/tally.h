@@ -37,6 +37,8 @@ public:
 
     /// Records an attempt to process `message`, replacing the result of any earlier attempt.
     void note_run(const client::Message& message, bool has_failed, Steady now);
+    /// Records that `message` is a new delivery, which is deleted without another attempt.
+    void note_returned(const client::Message& message);
     /// Records that `message` was deleted. Ignored if a newer delivery of it is already recorded.
     void note_deleted(const client::Message& message);
     /// Records that `message` was not deleted; `lease` says what the broker did with it instead.

@@ -1,5 +1,6 @@
 // flow/receive/transitions.h: the functions that the source files of the consumer's state machine
-// share. Each overload of the function `on` handles the result of one kind of I/O operation.
+// share. Each file changes one part of State, and the others call these functions to have it done.
+// Each overload of `on` handles one kind of event.
 #pragma once
 
 #include <chrono>
@@ -15,12 +16,15 @@
 namespace cmq::cmd::receiving {
 
 inline bool has_reader(const State& state) {
-    return state.rules.is_paced && state.reader <= ReaderIs::absent;
+    return state.rules.is_paced && state.ending.reader <= ReaderIs::absent;
 }
+inline bool is_running(const State& state) { return state.ending.stage == Stage::running; }
+inline bool is_drain(const State& state) { return state.rules.end.are_ready; }
+inline constexpr Duration short_poll{1'000};  // between two looks at the queue
+/// A message that came ahead goes back to the queue if it has waited this long for the output.
+inline constexpr Duration slow_output{1'000};
 
-// Defined in machine.cpp: the state machine's output, the shutdown, and the exit status
-/// Stops receiving and begins the shutdown. The exit status is the first error passed as `why`.
-void stop(State& state, Status why = {});
+// machine.cpp: Actions
 /// Schedules `work` on behalf of worker number `slot`. `lane` selects the thread that runs it.
 void give(State& state, Lane lane, std::uint32_t slot, Work work);
 void say(State& state, std::string line);
@@ -28,11 +32,12 @@ void say(State& state, std::string line);
 void say_news(State& state, std::string line);
 void wake_at(State& state, Steady time);
 
-// Defined in asking.cpp: prefetching, receives, broker outages, and whether the consumer should end
+// asking.cpp: Prefetch
 /// Issues receives until the prefetch window of the parallel worker `slot` is full. Prefetching
 /// receives never long-poll, and their empty responses never make the consumer exit.
 void ask(State& state, std::uint32_t slot);
-Error out_of_time(const State& state);
+/// Returns how much longer the consumer waits for its next message.
+Duration rest_of_wait(const State& state);
 /// A delete request can also receive new messages, saving a round trip. Returns how many to ask
 /// for; `deleted` is the number being deleted. Returns 0 if the consumer might exit soon, because a
 /// lost response would hide the new messages until their leases end.
@@ -40,27 +45,70 @@ std::uint32_t claim_with_delete(State& state, std::uint32_t slot, std::size_t de
 void on(State& state, std::uint32_t slot, Lane lane, Received&& answer);
 /// Handles the new messages in the response to a combined delete-and-receive request.
 void note_next(State& state, std::uint32_t slot, Deleted& answer);
-/// Widens the prefetch window by one batch if a receive returned a full batch and output keeps up.
-void resize_window(State& state, const std::vector<client::Message>& messages);
+/// Records whether the latest message was printed or forwarded promptly.
+void note_pace(State& state, bool keeps_up);
+/// Stops prefetching, because messages were released that later ones must not overtake.
+void note_gap(State& state);
+/// Makes the worker `slot` ask why its failed message has not come again by `time`.
+void expect_retry(State& state, std::uint32_t slot, Steady time);
 /// Issues a task that fetches the queue's settings again, if a refresh is due.
 void want_attributes(State& state);
 void on(State& state, std::uint32_t slot, Looked&& answer);
 
-// Defined in holding.cpp: received messages, their leases, their processing, deletes and releases
+// outage.cpp: Outage
+/// Counts a request that the broker should answer at once, from its issue to its end.
+void note_request(State& state);
+void note_request_ended(State& state, bool is_answered);
+void end_outage(State& state);
+void on(State& state, const Retrying& event);
+/// Pauses after a receive or a look has failed, or stops if the error will not pass in time.
+void note_failure(State& state, const Error& error);
+/// Stops the consumer with an error of the broker.
+void give_up(State& state, const Error& error);
+/// Ends all requests if the broker is silent, the consumer must end, and no job needs the broker.
+void abandon_if_hopeless(State& state);
+
+// ending.cpp: Ending
+/// Counts a new message towards the consumer's limit.
+void admit(State& state);
+/// Takes back `count` calls of `admit`, for messages that go back to the queue unstarted.
+void withdraw(State& state, std::size_t count);
+/// Records that a message has arrived, or has left.
+void note_arrival(State& state);
+void note_departure(State& state);
+/// Records that up to `count` messages may be hidden because an answer was lost. The consumer goes
+/// on asking until `awaited_until`.
+void note_lost(State& state, std::uint64_t count, Steady awaited_until = {});
+void note_reader(State& state, ReaderIs reader);
+void note_signal(State& state);
+void set_deadline(State& state, Steady deadline);
+Error out_of_time(const State& state);
+/// Stops the consumer if the deadline or the limit of an outage has passed. Returns whether it did.
+bool stops_if_late(State& state);
+/// Asks whether the queue is empty, if that could end the consumer now.
+void look_for_emptiness(State& state, std::uint32_t slot);
+void check_empty(State& state, const Look& task, const QueueStatus& status);
+/// Explains why fewer messages came than were wanted.
+void check_shortfall(State& state, const Result<QueueStatus>& status);
+/// Stops receiving and begins the shutdown. The exit status is the first error passed as `why`.
+void stop(State& state, Status why = {});
+/// Stops the consumer if its work is done, and advances the shutdown.
+void advance_ending(State& state);
+
+// holding.cpp: Holding, and Table apart from its leases
 /// Returns how many messages a worker has requested or is handling, which limits its prefetching.
-/// The count excludes failed messages. It includes printed messages still unread in the stdout
-/// pipe, although with --no-ack it does so only after the queue has run empty.
+/// The count excludes messages that are held until the exit. It includes printed messages still
+/// unread in the stdout pipe, although with --no-ack it does so only after the queue has run empty.
 std::uint32_t load(const State& state, const Slot& slot);
 bool is_busy(const State& state);
 void set_phase(State& state, Held& held, Phase phase);
-void remove(State& state, Key key);
+/// How a batch of messages came. One that is `surplus` goes back to the queue at once.
+enum class Batch : std::uint8_t { awaited, ahead, surplus };
 /// Starts tracking newly received messages. Their leases began no earlier than `leased`.
 void arrive(State& state, std::uint32_t slot, std::vector<client::Message>&& messages, Now leased,
-            bool is_ahead);
-/// Returns the length of a renewed lease, or nothing while the queue's settings are unknown.
-std::optional<std::chrono::seconds> usual_lease(const State& state);
-void renew_leases(State& state);
-void on(State& state, Extended&& answer);
+            Batch kind);
+/// Ends the phase `hiding` of a message, or forgets the message if its lease had ended.
+void end_hiding(State& state, Key key, const Result<Stamp>& until);
 /// Starts processing the waiting messages of the parallel worker `slot`, if that worker is free.
 void hand_over(State& state, std::uint32_t slot);
 void on(State& state, Passed&& answer);
@@ -72,19 +120,39 @@ void on(State& state, std::uint32_t slot, Deleted&& answer);
 /// messages in order, it also stops prefetching; prefetched messages that arrive late are released.
 void release_waiting(State& state, std::uint32_t slot,
                      const std::function<bool(const Held&)>& is_chosen);
-/// Releases messages that nobody has processed, without counting a delivery attempt.
+/// Releases messages without counting a delivery attempt.
 void release_unseen(State& state, const std::vector<Key>& keys);
+/// Releases the messages that are unread or have returned. Call it once, when all work has ended.
+void release_remaining(State& state);
 void release(State& state, Lane lane, Release task);
 void on(State& state, Released&& answer);
 
-// Defined in outcomes.cpp: handling a job's result, and the back-off of a worker that keeps failing
+// leases.cpp: the leases in Table
+/// Returns the length of a renewed lease, or nothing while the queue's settings are unknown.
+std::optional<std::chrono::seconds> usual_lease(const State& state);
+/// Gives the message `key` the lease of its delivery, which began no earlier than `leased`.
+void begin_lease(State& state, Key key, Now leased);
+/// Replaces the lease of a new message by the one that the user asked for.
+void hide(State& state, Lane lane, Key key, std::chrono::seconds length);
+void renew_leases(State& state);
+void on(State& state, Extended&& answer);
+
+// outcomes.cpp: Jobs
 void on(State& state, std::uint32_t slot, JobEnded&& answer);
+/// Deletes a returned message, whose earlier delivery had the successful run Held::run.
+void delete_returned_job(State& state, Key key);
 /// Tells the user what became of a failed message. Returns false if its release must be repeated.
 bool report_release(State& state, Held& held, const Released& answer);
 void report_delete(State& state, const Held& held, const Deleted& answer);
+/// Releases the failed messages that were held until the exit.
+void release_deferred(State& state);
+/// Returns until when started jobs may still store their output, and delete or release.
+Steady jobs_need_broker_until(const State& state);
 /// Returns whether this consumer, after repeated failures, must pause receiving to leave jobs to
 /// healthier consumers. If necessary, asks the broker whether the queue has such a consumer.
 bool backs_off(State& state, std::uint32_t slot);
+/// Asks for the queue's other workers, at most every two seconds unless a retry `is_overdue`.
+void list_workers(State& state, std::uint32_t slot, bool is_overdue);
 void on(State& state, WorkersListed&& answer);
 /// Once the queue is empty, stops counting a message as failed here if another consumer took it
 /// over. This is an estimate: the message may instead have expired or been purged, and the broker

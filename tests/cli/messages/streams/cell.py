@@ -28,7 +28,7 @@ class Reader:
     def __init__(self, cell, is_caller):
         self.end, self.command_end = os.pipe()
         self.text, self.thread = "", None
-        # A command may treat its caller differently, so a sibling holds the pipe too, as in a pipeline.
+        # A command must treat its caller like a sibling that holds the pipe, as in a pipeline.
         self.sibling = None if is_caller else cell.spawn("sleep", 3600, stdin=self.end)
         if self.sibling:
             fcntl.fcntl(self.end, fcntl.F_SETPIPE_SZ, 16384)  # less than the first page of an export

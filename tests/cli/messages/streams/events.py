@@ -34,8 +34,8 @@ def reader_late(cell):
     cell.must_finish()
 
 
-def reader_absent(cell, options="", output="pipeline"):
-    cell.begin(options, output)
+def reader_absent(cell, output="pipeline"):
+    cell.begin(output=output)
     neglect(cell)
     cell.reader.close()
     lose_output(cell)
@@ -62,14 +62,14 @@ def reader_dies(cell):
 
 
 def caller_reads_after_exit(cell):
-    cell.begin(output="caller")
+    """A command that deletes what it prints must be told not to wait for such a caller."""
+    cell.begin("--no-await-reader" if cell.command.has(AWAITS_READER) else "", "caller")
     cell.go_on(reads=False)
-    deletes_unread = cell.command.has("prints takes, send-results")
-    cell.must_end(due=cell.all, statuses=(0,), says="--await-reader" if deletes_unread else "")
+    cell.must_end(due=cell.all, statuses=(0,))
 
 
 def caller_absent(cell):
-    reader_absent(cell, "--await-reader", "caller")
+    reader_absent(cell, output="caller")
 
 
 def disk_full(cell):

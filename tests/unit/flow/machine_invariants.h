@@ -1,0 +1,68 @@
+// The invariants that flow/receive/machine.h states.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <initializer_list>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "flow/receive/machine.h"
+
+namespace cmq::flow_test {
+
+/// Returns what is wrong with the slots, or with the turns of the leases; empty if nothing is.
+inline std::string broken_table(const cmd::receiving::State& state) {
+    using namespace cmd::receiving;
+    std::vector<Slot> slots(state.slots.size());
+    std::size_t bytes = 0;
+    for (const auto& [key, held] : state.table.all()) {
+        ++slots.at(held.slot).count(held.phase);
+        bytes += held.message->body.size();
+        if (held.phase <= Phase::waiting) slots.at(held.slot).waiting.push_back(key);
+        if (held.phase <= Phase::waiting && held.is_started) return "a started message waits";
+        if (held.turn > held.lease.due) return "a renewal has no turn";
+        if (held.turn < state.table.next_turn()) return "a turn is not in the index";
+    }
+    for (std::size_t at = 0; at < slots.size(); ++at) {
+        if (slots[at].counts != state.slots[at].counts) return "a slot's counts are wrong";
+        if (slots[at].waiting != state.slots[at].waiting) return "a slot's waiting list is wrong";
+    }
+    return bytes == state.table.body_bytes() ? "" : "the count of bytes is wrong";
+}
+
+/// Returns the first invariant that does not hold after a step; empty if all do.
+inline std::string broken_invariant(const cmd::receiving::State& state,
+                                    const cmd::receiving::Actions& actions) {
+    using namespace cmd::receiving;
+    const auto count = [&state](std::initializer_list<Phase> phases) {
+        std::uint64_t sum = 0;
+        for (const auto& slot : state.slots)
+            for (const auto phase : phases) sum += slot.count(phase);
+        return sum;
+    };
+    std::uint64_t asked = 0;
+    for (const auto& slot : state.slots) asked += slot.asked;
+    const auto& ending = state.ending;
+    const auto waiting = count({Phase::hiding, Phase::waiting});
+    const auto unsettled = count({Phase::working, Phase::passed, Phase::failed, Phase::returned});
+    const std::initializer_list<std::pair<bool, const char*>> invariants{
+        {asked == state.prefetch.asked, "the count of requested messages is wrong"},
+        {ending.admitted + asked <= state.rules.end.count, "the limit is exceeded"},
+        {taken(state) + waiting + count({Phase::working}) <= ending.admitted,
+         "more messages were started than admitted"},
+        {state.rules.end.are_ready ||
+             (state.holding.started.empty() && count({Phase::returned}) == 0),
+         "a consumer that is no drain remembers messages"},
+        {state.rules.use != Rules::Use::run || state.prefetch.window == 1, "a worker prefetches"},
+        {ending.stage == Stage::running || waiting == 0, "a message waits after the stop"},
+        {ending.stage != Stage::releasing || unsettled + asked == 0, "the last releases miss one"},
+        {actions.wake_at <= state.table.next_turn(), "the machine sleeps through a turn"},
+        {!actions.exit || state.table.is_empty(), "a message is held at the exit"}};
+    for (const auto& [holds, problem] : invariants)
+        if (!holds) return problem;
+    return broken_table(state);
+}
+
+}  // namespace cmq::flow_test
