@@ -201,8 +201,6 @@ private:
         if (rules.body_as_argument) {
             if (const auto warning = rules.placeholders.code_warning(unfilled))
                 context.err << "cmq: warning: " << *warning << '\n';
-            if (const auto warning = rules.placeholders.script_warning(unfilled))
-                context.err << "cmq: warning: " << *warning << '\n';
             std::erase(unfilled, "{}");
         }
         for (const auto& warning : rules.placeholders.warnings(unfilled))

@@ -162,6 +162,7 @@ TEST_SUITE("cli") {
             {"-- mv {} {..}", "the placeholders are"},
             {"-- mv {} {=s/a/b/=}", "the placeholders are"},
             {"-- mv {1} {2}", "needs --colsep"},
+            {"-- cp {} out/{name}.jpg", "{name}"},
             {"--colsep , -- echo {0}", "the placeholders are"},
             {"--colsep , -- echo {.}", "{1.}"},
             {"--colsep '|' -- echo", "empty string"},
@@ -220,13 +221,12 @@ TEST_SUITE("cli") {
         CHECK(has(cleared.err, R"(skipped job ",": all columns are empty)"));
         CHECK(has(cleared.out, "./out\n./out/south\n"));
         worker.send(",2026\n");
-        const auto strict = remove("--csv");
-        CHECK(strict.status == 1);
-        CHECK(has(strict.err, R"({1} is empty in a path (job ",2026")"));
-        CHECK(has(strict.out, "./out/north\n./out/south\n"));
-        const auto warned = worker.receive("--drain --replace --colsep , -- echo out/{1}");
-        CHECK(warned.out == "out/\n");
-        CHECK(has(warned.err, R"(warning: job ",2026": {1} is empty in the path "out/{1}")"));
+        for (const auto* options : {"--csv", "--colsep ,"}) {
+            const auto failed = remove(options);
+            CHECK(failed.status == 1);
+            CHECK(has(failed.err, R"({1} is empty in a path (job ",2026")"));
+            CHECK(has(failed.out, "./out/north\n./out/south\n"));
+        }
     }
 
     TEST_CASE("--csv reads quoted cells, and --colsep alone warns of them once") {
@@ -250,11 +250,12 @@ TEST_SUITE("cli") {
         };
         const std::string shell = R"(-- sh -c 'rm -rf "out/$1"')";
         const std::vector<std::pair<std::string, std::string>> lines{
-            {"--arg " + shell, shell + " sh {}"},
-            {"--arg " + shell + " {}", shell + " sh {}"},
-            {"--replace " + shell + " {/.}", shell + " sh {/.}"},
-            {"--replace --csv " + shell + " {1}", shell + " sh {1}"},
-            {"--arg -- sh -c 'cd out\nrm -rf ./$1'", "-- sh -c '<your script>' sh {}"},
+            {"--arg " + shell + " {} x", shell + " sh {} x"},
+            {"--replace " + shell + " {/.} {}", shell + " sh {/.} {}"},
+            {"--replace --csv " + shell, shell + " sh {}"},
+            {"--replace --colsep , " + shell + " {1} {2}", shell + " sh {1} {2}"},
+            {"--replace --csv -- sh -c 'echo $0 $1'", "-- sh -c 'echo $0 $1' sh {}"},
+            {"--replace --csv -- sh -c 'cd out\nrm -rf ./$1'", "-- sh -c '<your script>' sh {}"},
             {shell, "--arg " + shell + " sh {}"},
             {shell + " name", "--arg " + shell + " name {}"}};
         worker.send("north\n");
@@ -276,7 +277,7 @@ TEST_SUITE("cli") {
         for (const std::string words :
              {R"x(-- sh -c 'f() { echo "$1"; }; f "$(cat)"')x",
               R"(-- sh -c 'set -- $(cat); echo $1')", R"(-- sh -c 'echo "${1:-$(cat)}"')",
-              R"(-- sh -c "awk '{print \$1}'")", R"(--arg -- sh -c 'echo "$0" "$@"')",
+              R"(-- sh -c "awk '{print \$1}'")", R"(--arg -- sh -c 'echo "$0"')",
               R"(-- xargs sh -c 'echo $1' sh)"}) {
             INFO(words);
             worker.send("a\n");
@@ -286,16 +287,20 @@ TEST_SUITE("cli") {
         }
     }
 
-    TEST_CASE("columns that shift into $0 get a warning") {
+    TEST_CASE("one value after a shell script reaches it as $1, whatever the script contains") {
         const ReplacingWorker worker;
-        worker.send("a,b\na,b\na,b\na,b\n");
-        for (const std::string columns : {"", " {1} {2}"}) {
-            const auto ran = good(worker.receive("--replace --csv -- sh -c 'echo $1'" + columns));
-            CHECK(ran.out == "b\n");
-            CHECK(has(ran.err, "becomes its $0, not $1; write: -- sh -c 'echo $1' sh {"));
+        for (const std::string words :
+             {R"(--arg -- sh -c '. ./env.sh; rm -r "out/$1"')",
+              R"(--arg -- sh -c 'test "$0" = north && rm -r "out/$1"' {})",
+              R"(--arg -- flock env.sh sh -c 'rm -r "out/$1"')",
+              R"(--replace --csv -- sh -c 'rm -r "./$1"' out/{1})"}) {
+            INFO(words);
+            worker.send("north\n");
+            const auto removed = good(run_among_files(
+                worker.broker, "touch env.sh out/north out/south; \"$0\" receive q " + words));
+            CHECK(has(removed.out, "./out\n./out/south\n"));
+            CHECK(removed.err.empty());
         }
-        CHECK(good(worker.receive("--replace --csv -- sh -c 'echo $0 $1'")).err.empty());
-        CHECK(good(worker.receive("--replace --csv -- sh -c 'echo $1' sh")).err.empty());
     }
 
     TEST_CASE("--arg warns of a body that becomes code, and runs it") {

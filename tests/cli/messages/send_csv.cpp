@@ -49,6 +49,9 @@ TEST_SUITE("cli") {
             {",title,\na.jpg,Paris,\nb.jpg,\"Rome, day 2\",\n", ""},
             {"sep=|\r\nfile|title\r\na.jpg|Paris\r\nb.jpg|Rome, day 2\r\n", ""},
             {"file;title\na.jpg;Paris\n;\nb.jpg;Rome, day 2\n", ";"},
+            {"file;title\na.jpg;Paris\n;\nb.jpg;Rome, day 2\n", ""},
+            {"file|title\na.jpg|Paris\nb.jpg|Rome, day 2\n", ""},
+            {tabs, ""},
             {tabs, "\\t"},
             {as_utf16(tabs), "\t"}};
         for (const auto& file : files) {
@@ -78,6 +81,17 @@ TEST_SUITE("cli") {
         CHECK(worked.err.empty());
     }
 
+    TEST_CASE("a named separator is never overruled, and a quote inside a cell is text") {
+        const TableQueue queue;
+        good(queue.send("12,50\r\n3,20\r\n", {"--colsep", ";"}));
+        good(queue.send("sep=;\n4,10\n"));
+        good(queue.send("one\n\"two; three\"\n"));
+        CHECK(good(queue.work("x")).out ==
+              "[12,50] [x]\n[3,20] [x]\n[4,10] [x]\n[one] [x]\n[two; three] [x]\n");
+        good(queue.send("sku\tname\n1\t27\" screen\n2\t24\" screen\n", {"--skip-header"}));
+        CHECK(good(queue.work()).out == "[1] [27\" screen]\n[2] [24\" screen]\n");
+    }
+
     TEST_CASE("send --csv names the cause in a bad or ambiguous table, and sends nothing") {
         const TableQueue queue;
         struct Refused {
@@ -85,20 +99,23 @@ TEST_SUITE("cli") {
             TableQueue::Options options{};
         };
         const std::vector<Refused> all{
-            {"a;1,5\nb;2,5\n", "line 1: the separator may not be a comma; give --colsep ';'"},
-            {"# export\na\tb\n", "line 2: the separator may not be a comma; give --colsep '\\t'"},
-            {"\"a\"|\"b\"\n", "--colsep '\\|'"},
+            {"a;1,5\nb;2,5\n", "--colsep ',' or --colsep ';'"},
+            {"# export\na\tb\n", "line 2: the row has 2 columns, but line 1 has 1"},
+            {"Paris\nRome, day 2\n", "line 2: the row has 2 columns"},
+            {"a\n;\nb\n", "--colsep"},
             {"a,\"b\nc\"\nd,e,f\n", "line 3: the row has 3 columns, but line 1 has 2"},
             {"a,b\nc,\"d\ne,f\n", "line 2: column 2 has no closing quote"},
-            {"a,b\nc,5\" disk\ne,f\n", "line 2: column 2 has a quote, but is not quoted"},
+            {"a,b\nc,\"5\" disk\n", "line 2: column 2 has text after"},
             {"a,b\nc,Z\xfcrich\n", "line 2: the text is not UTF-8"},
             {std::string("PK\3\4\24\0", 6), "save a workbook as CSV"},
             {"a,b\nc," + std::string(1023, 'x'), "line 2: the row is larger than the queue's"},
+            {"a,b\n" + std::string(15 << 20, ','), "line 2: the row is larger"},
+            {"a,b\nc," + std::string(1021, 'x') + '"', "line 2: the row is larger"},
+            {"Report;\nMarch;\nfile;title\na;b\n", "line 1: column 2", {"--skip-header"}},
             {std::string((16 << 20) + 1, '\n'), "the limit for --csv"},
             {"Report,\n,\nfile,title\na,b\n", "line 1: column 2 has no name", {"--skip-header"}},
             {"a|b\n", "matches the empty string", {"--colsep", "|"}},
             {"a.b\n", "line 1: --colsep matches all of the row's text", {"--colsep", "."}},
-            {"a\tb\nc\td\n", "line 1: --colsep splits no row", {"--colsep", "tab"}},
             {"a,b\n", "--csv < FILE", {"--lines"}},
             {"a,b\n", "--csv < FILE", {"--base64"}},
             {"a,b\nc\n", "line 2: the row has 1 column", {"--results"}},
@@ -133,15 +150,20 @@ TEST_SUITE("cli") {
         CHECK(good(queue.broker.cmq({"results", "q", "t"})).out == "[a] [b]\n[c] [d]\n");
     }
 
-    TEST_CASE("a column's name in a path gets one warning, before the first job") {
+    TEST_CASE("a column's name is refused before the first job") {
         const TableQueue queue;
-        good(queue.send("a.jpg,Paris\r\nb.jpg,Rome\r\n"));
-        const auto worked = good(queue.work("out/{title}.jpg"));
-        CHECK(worked.out == "[a.jpg] [out/{title}.jpg]\n[b.jpg] [out/{title}.jpg]\n");
-        CHECK(count(worked.err, "warning: {title} is not replaced") == 1);
-        CHECK(has(worked.err, "{2}"));
-        CHECK(has(queue.work("{file name}.png").err, "{file name} is not replaced"));
-        for (const auto* other : {"{title}", "${HOME}/x", "/a/ {print}", "%{http_code}"})
-            CHECK_FALSE(has(queue.work(other).err, "warning"));
+        good(queue.send("a.jpg,Paris\r\n"));
+        for (const auto* name :
+             {"{file}", "--title={title}", "out/{title}.jpg", "{file name}.png"}) {
+            const auto refused = queue.work(name);
+            INFO(name, ": ", refused.err);
+            CHECK(refused.status == 2);
+            CHECK(has(refused.err, "{1}, {2}"));
+        }
+        CHECK(good(queue.broker.cmq({"receive", "q", "-o", "template={receives}"})).out == "1\n");
+        for (const std::string other : {"${HOME}/x", "/a/ {print}", "{ print }", "%{http_code}"}) {
+            good(queue.send("a,b\n"));
+            CHECK(good(queue.work(other)).out == "[a] [" + other + "]\n");
+        }
     }
 }

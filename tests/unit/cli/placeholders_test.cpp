@@ -36,7 +36,7 @@ std::string filling_of(const Placeholders& rules, const std::string& word,
     if (!filled) return filled.error().message;
     std::string text;
     for (const auto& one : filled->words) text += '[' + one + ']';
-    return text + filled->warning + filled->advice;
+    return text + filled->advice;
 }
 
 }  // namespace
@@ -85,8 +85,7 @@ TEST_SUITE("unit/cli") {
         CHECK(Placeholders{true}.warnings({"cp", "My Out/{1}/{}"}).size() == 1);
     }
 
-    TEST_CASE(
-        "an empty row has no command, and an empty value in a path warns, or fails under --csv") {
+    TEST_CASE("an empty row has no command, and an empty value in a path fails") {
         const Placeholders loose{true, ","}, csv{true, {}, true};
         for (const auto& rules : {loose, csv}) {
             for (const auto* row : {",", " ,\t,\r", " "})
@@ -99,21 +98,21 @@ TEST_SUITE("unit/cli") {
         for (const std::string path : {"out/{2}", "{2}/x", "{1}{2}", "{2}.png", "x.{2}",
                                        "--to=a/b{2}", "{1/}", "http://h/{2}?a=b"}) {
             INFO(path);
-            CHECK(filling_of(loose, path, "a/,").ends_with("is empty in the path \"" + path + '"'));
+            CHECK(filling_of(loose, path, "a/,").ends_with("is empty in a path"));
             CHECK(filling_of(csv, path, "a/,").ends_with("is empty in a path"));
             CHECK(filling_of(csv, path, "a,b").ends_with(']'));
         }
         CHECK(filling_of(csv, "out/{2//}", "a,") == "{2//} is empty in a path");
-        CHECK(filling_of(loose, "out/{2//}", "a,").starts_with("[out/.]{2//} is empty"));
+        CHECK(filling_of(loose, "out/{2//}", "a,") == "{2//} is empty in a path");
         CHECK(filling_of(csv, "out/{2//}", ",b") == "[out/.]");
-        CHECK(filling_of({true}, "out/{.}", ".rc").starts_with("[out/]{.} is empty"));
+        CHECK(filling_of({true}, "out/{.}", ".rc").starts_with("{.} is empty"));
     }
 
     TEST_CASE("a shell script is refused only if it certainly needs the $1 that it lacks") {
         const auto runs = [](const std::string& shell, const std::string& script) {
             auto words = command_of(shell);
             words.push_back(script);
-            return Placeholders{}.check_script(words, cmq::cmd::BodyIn::arguments).has_value();
+            return Placeholders{}.check_script(words, cmq::cmd::BodyIn::input).has_value();
         };
         for (const std::string certain : {"rm out/$1",
                                           R"(rm "$@")",
@@ -185,6 +184,27 @@ TEST_SUITE("unit/cli") {
             CHECK(runs(other, "echo $1"));
     }
 
+    TEST_CASE("one value after a shell script is its $0 and $1, and several are refused") {
+        using cmq::cmd::BodyIn;
+        const Placeholders one{true}, columns{true, ","};
+        for (const std::string shell : {"sh -c", "/bin/bash +x -O extglob -lc", "dash -c -e --",
+                                        "flock lock sh -c", "docker run image sh -c"}) {
+            INFO(shell);
+            const auto line = [&](const char* end) { return command_of(shell + " script" + end); };
+            CHECK(one.fill(line(""), {"a", "1"}).value().words == line(" a a"));
+            CHECK(one.fill(line(" in/{}"), {"a", "1"}).value().words == line(" in/a in/a"));
+            CHECK(one.fill(line(" sh"), {"a", "1"}).value().words == line(" sh a"));
+            CHECK(columns.fill(line(" {2}"), {"a,b", "1"}).value().words == line(" b b"));
+            for (const auto* end : {"", " {}"}) {
+                CHECK(one.check_script(line(end), BodyIn::arguments));
+                CHECK_FALSE(one.check_script(line(end), BodyIn::batch_arguments));
+                CHECK_FALSE(columns.check_script(line(end), BodyIn::arguments));
+            }
+            CHECK_FALSE(one.check_script(line(" {} x"), BodyIn::arguments));
+            CHECK(one.check_script(line(" sh"), BodyIn::batch_arguments));
+        }
+    }
+
     TEST_CASE("--csv reads back any quoted cells, with any separator") {
         const std::vector<std::string> cells{"",   "a",     " a ",    ",;\t",
                                              "\"", "\",\"", "a\r\nb", "\xff"};
@@ -199,11 +219,12 @@ TEST_SUITE("unit/cli") {
                     auto row = in_cell(first);
                     row.append(separator).append(separator).append(in_cell(last));
                     INFO(row);
-                    const auto read = split_columns(row, separator, cmq::cmd::CellQuotes::csv);
+                    const auto read = scan_row(row, separator, cmq::cmd::RowSyntax::csv_table);
                     REQUIRE(read);
-                    CHECK(*read == std::vector<std::string>{first, "", last});
-                    CHECK(split_columns(cmq::cmd::csv_row_of(*read), ",", cmq::cmd::CellQuotes::csv)
-                              .value() == *read);
+                    CHECK(read->cells == std::vector<std::string>{first, "", last});
+                    const auto body = cmq::cmd::csv_row_of(read->cells);
+                    CHECK(scan_row(body, ",", cmq::cmd::RowSyntax::csv_body).value().cells ==
+                          read->cells);
                 }
     }
 
@@ -214,11 +235,12 @@ TEST_SUITE("unit/cli") {
             {R"("a"")", "column 1 has no closing quote"},
             {R"(a",b)", "column 1 has a quote, but is not quoted"},
             {R"("a";"b")", "column 1 has text after its closing quote"},
-            {"a;1,5", "[a;1][5]--csv splits at commas"}};
+            {"a;1,5", "the first column has a semicolon"}};
         for (const auto& row : rows)
             CHECK(filling_of({true, {}, true}, "{}", row.first).substr(0, row.second.size()) ==
                   row.second);
-        CHECK(filling_of({true, {}, true}, "{2}", "a;b").ends_with("add --colsep"));
+        CHECK(filling_of({true, {}, true}, "{2}", "a;b").ends_with("--colsep ,"));
+        CHECK(filling_of({true, ",", true}, "{}", "a;1,5") == "[a;1][5]");
         CHECK(filling_of({true, ";", true}, "{}", R"(a,b;"c;")") == "[a,b][c;]");
     }
 }

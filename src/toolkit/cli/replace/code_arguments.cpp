@@ -23,7 +23,13 @@ std::string before_program(const std::string& options) {
            R"(|-?\d[\w.]*|\w+=[^\0]*))*)*)" + folder;
 }
 
-constexpr auto interpreter_options = R"((-\w*o\0\w+\0|-[^\0]*\0)*)";
+constexpr auto interpreter_options = R"(([-+]\w*[oO]\0\w+\0|[-+][^\0]*\0)*)";
+
+/// Returns a pattern for a shell's name and options, up to its script.
+std::string before_script() {
+    const std::string options = interpreter_options;
+    return R"((a|ba|da|k|mk|z)?sh\0)" + options + R"(-\w*c\w*\0)" + options;
+}
 
 /// Only the program counts, not a later word: the gzip of `flock gzip -c` is a file.
 bool takes_data_after(const std::string& line, const std::string& option) {
@@ -71,6 +77,35 @@ bool is_path_shape(std::string shape, const IsProgram& is_program) {
            (first.find('\0') != first.npos || !is_program(first));
 }
 
+/// Returns whether $1 may belong to a function, may be set by the script, or may be optional.
+bool may_do_without_arguments(std::string script) {
+    static const RE2 set_options(R"(\bset( +[-+]\w*o +\w+| +[-+]\w+)+ *[;&#\n])", RE2::Latin1);
+    static const RE2 doubt(
+        R"(\(\s*\)|(^|[;&|(){!`\n]|\s(then|else|do)\s))"  // f(), or the start of a command
+        R"(\s*((if|elif|while|until|builtin|command|\w+=\S*)\s+)*)"
+        R"(((function|set|eval|source|\.)\s|argv[=+[]))"  // that may give other arguments
+        R"(|\$\{[1@*]:?[-=?+]|\$\{?#)"                    // ${1:-default} and $#
+        R"(|="?\$\{?1(?s:.*)\$\{\w+:?[-=?+])"             // a=$1, and later ${a:-default}
+        R"(|(\[|\btest) +(! +)?(-[nz] +)?"?\$\{?[1@*])",  // [ -z "$1" ]
+        RE2::Latin1);
+    RE2::GlobalReplace(&script, set_options, ";");
+    return RE2::PartialMatch(script, doubt);
+}
+
+/// Follows the quoting from the start for as long as it is simple. Beyond that point, only a
+/// single quote or a comment could keep the shell from expanding a $1.
+bool expands_first_argument(std::string script) {
+    static const RE2 escaped(R"((?s)\\.|\$\$)", RE2::Latin1);
+    static const RE2 expansion(R"(^([^'"#]|'[^']*'|(?m:^|[ \t;])#.*\n|#[^\n'"]*\n|)"
+                               R"re("([^"`$]|\$\w|\$\{\w+\}|\$\([^()'"#]*\))*")*)re"
+                               R"([^'#]*\$\{?[1@*])",
+                               RE2::Latin1);
+    // A here-document has its own quoting, and \' may or may not end a string.
+    script.resize(std::min({script.find("<<"), script.find("\\'"), script.size()}));
+    RE2::GlobalReplace(&script, escaped, "_");
+    return RE2::PartialMatch(script, expansion);
+}
+
 }  // namespace
 
 std::optional<std::string> danger_of_position(std::span<const std::string> before,
@@ -87,15 +122,20 @@ std::optional<std::string> danger_of_position(std::span<const std::string> befor
            std::string(safe_shell_form);
 }
 
-std::optional<std::size_t> find_shell_script(std::span<const std::string> words) {
+std::optional<std::size_t> find_script_needing_argument(std::span<const std::string> words) {
     static const auto start = before_program(
         R"(-[^\0]*|(-[Cfgou]|--(chdir|group|unset|user))\0[^\0]*|(-s|--signal)\0[A-Z]\w*)");
-    static const RE2 shell('(' + start + R"((a|ba|da|k|mk|z)?sh\0)" + interpreter_options +
-                               R"(-\w*c\w*\0)" + interpreter_options + R"()[^\0])",
-                           RE2::Latin1);
+    static const RE2 shell('(' + start + before_script() + R"()[^\0])", RE2::Latin1);
     std::string before;
     if (!RE2::PartialMatch(line_of_words(words), shell, &before)) return {};
-    return static_cast<std::size_t>(std::ranges::count(before, '\0')) - 1;
+    const auto at = static_cast<std::size_t>(std::ranges::count(before, '\0')) - 1;
+    if (RE2::PartialMatch(words[at], R"(\$\{?0)") || may_do_without_arguments(words[at])) return {};
+    return expands_first_argument(words[at]) ? std::optional(at) : std::nullopt;
+}
+
+bool ends_with_shell_script(std::span<const std::string> words) {
+    static const RE2 shell(R"([\0/])" + before_script() + R"([^\0+-][^\0]*\0$)", RE2::Latin1);
+    return RE2::PartialMatch(line_of_words(words), shell);
 }
 
 bool is_plain_shape(const std::string& shape) {

@@ -1,4 +1,4 @@
-// cli/replace/code_arguments.h: guesses whether a program will run an argument as code.
+// cli/replace/code_arguments.h: guesses which arguments are code, and what a shell script reads.
 //
 // Nothing can know that of every program, so these rules catch only the common mistakes.
 #pragma once
@@ -22,8 +22,12 @@ using IsProgram = std::function<bool(const std::string&)>;
 std::optional<std::string> danger_of_position(std::span<const std::string> before,
                                               std::string_view start);
 
-/// Returns the index of the script if `words` certainly run a POSIX shell with -c.
-std::optional<std::size_t> find_shell_script(std::span<const std::string> words);
+/// Returns the index of a `sh -c` script that certainly uses $1, $@ or $*, does not handle their
+/// absence, and never reads $0. Doubt gives nothing, as an index may stop cmq from running it.
+std::optional<std::size_t> find_script_needing_argument(std::span<const std::string> words);
+/// Returns whether `words` end with a POSIX shell, -c and a script, whatever program starts the
+/// shell.
+bool ends_with_shell_script(std::span<const std::string> words);
 
 /// Returns whether an argument, apart from placeholders such as {}, has only letters, digits and
 /// the characters "_./=:-". `shape` is the argument with its placeholders overwritten by NUL bytes.

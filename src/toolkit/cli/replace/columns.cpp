@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
+
 namespace cmq::cmd {
 namespace {
 
@@ -44,30 +46,41 @@ Status check_column_separator(const std::string& separator) {
                     (pattern.ok() ? "this one matches the empty string" : pattern.error()));
 }
 
-Result<std::vector<std::string>> split_columns(std::string_view row, const RE2& separator,
-                                               CellQuotes quotes) {
+Result<ScannedRow> scan_row(std::string_view text, const RE2& separator, RowSyntax syntax,
+                            std::size_t bytes_max) {
     static const RE2 doubled(R"("")", RE2::Latin1);
-    std::vector<std::string> columns;
-    const auto refuse = [&columns](const char* why) {
-        return fail(Code::invalid, "column " + std::to_string(columns.size() + 1) + ' ' + why);
+    const auto through_line = [&](std::size_t at) {
+        return syntax == RowSyntax::csv_table ? text.substr(0, text.find('\n', at)) : text;
     };
-    for (std::size_t from = 0; from != row.npos;) {
-        auto piece = CMQ_TRY(piece_of_row(row, from, separator));
+    ScannedRow row{.text = through_line(0)};
+    const auto refuse = [&row](const char* why) {
+        return fail(Code::invalid, "column " + std::to_string(row.cells.size() + 1) + ' ' + why);
+    };
+    for (std::size_t from = 0; from != text.npos;) {
+        if (row.text.size() > bytes_max) return fail_for_row_size(bytes_max);
+        auto piece = CMQ_TRY(piece_of_row(row.text, from, separator));
         std::string cell(piece.text);
-        if (quotes == CellQuotes::csv && cell.find('"') != cell.npos) {
-            // This may be the last line of a cell that `send --lines` has cut in two.
-            if (!cell.starts_with('"')) return refuse("has a quote, but is not quoted");
-            const auto begin = row.find('"', from) + 1, end = closing_quote_of_cell(row, begin);
-            if (end == row.npos) return refuse("has no closing quote");
-            piece = CMQ_TRY(piece_of_row(row, end + 1, separator));
+        if (syntax != RowSyntax::plain && cell.starts_with('"')) {
+            const auto begin = text.find('"', from) + 1, end = closing_quote_of_cell(text, begin);
+            if (end == text.npos) return refuse("has no closing quote");
+            if (end > row.text.size()) row.text = through_line(end);
+            piece = CMQ_TRY(piece_of_row(row.text, end + 1, separator));
             if (!piece.text.empty()) return refuse("has text after its closing quote");
-            cell = row.substr(begin, end - begin);
+            cell = text.substr(begin, end - begin);
             RE2::GlobalReplace(&cell, doubled, "\"");
+        } else if (syntax == RowSyntax::csv_body && cell.find('"') != cell.npos) {
+            // This may be the last line of a cell that `send --lines` has cut in two.
+            return refuse("has a quote, but is not quoted");
         }
-        columns.push_back(std::move(cell));
+        row.cells.push_back(std::move(cell));
         from = piece.next;
     }
-    return columns;
+    return row;
+}
+
+tl::unexpected<Error> fail_for_row_size(std::size_t bytes_max) {
+    return fail(Code::invalid, "the row is larger than the queue's --max-message-size, " +
+                                   rounded_size(bytes_max));
 }
 
 std::string csv_row_of(const std::vector<std::string>& columns) {

@@ -3,14 +3,15 @@
 #include <re2/re2.h>
 
 #include <algorithm>
+#include <functional>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "base/text.h"
 #include "base/text_input.h"
-#include "cli/print.h"
 #include "cli/replace/columns.h"
+#include "cli/text.h"
 
 namespace cmq::cmd {
 namespace {
@@ -30,113 +31,104 @@ Status check_csv_text(std::string_view text) {
     return {};
 }
 
-/// Returns the size of `text` if `wanted` is not there.
-std::size_t find_outside_quotes(std::string_view text, char wanted) {
-    std::size_t at = 0;
-    for (bool is_quoted = false; at < text.size() && (is_quoted || text[at] != wanted); ++at)
-        if (text[at] == '"') is_quoted = !is_quoted;
-    return at;
-}
+/// A table as one separator splits it.
+struct SplitTable {
+    CsvFile file{};
+    std::vector<std::string> first{};  // the cells of the first row that is not empty
+    std::uint64_t first_line = 0;
+    std::size_t unnamed = 0;  // the index of a column that has a value, but none in `first`
+    bool has_separator = false;
+};
 
-/// Cuts `text` at the line ends outside quotes, and leaves out blank lines.
-std::deque<InputRecord> csv_records(std::string_view text) {
-    std::deque<InputRecord> records;
-    for (std::uint64_t line = 1; !text.empty();) {
-        const auto record = text.substr(0, find_outside_quotes(text, '\n'));
-        // Files that were joined have a byte order mark at the start of later lines, too.
-        if (const auto bare = bare_value(record); !trimmed(bare).empty())
-            records.push_back({std::string(bare), line});
-        line += static_cast<std::uint64_t>(std::ranges::count(record, '\n')) + 1;
-        text.remove_prefix(std::min(record.size() + 1, text.size()));
+Status add_row(SplitTable& table, const ScannedRow& row, std::uint64_t line,
+               const CsvRules& rules) {
+    static const RE2 letter_or_digit(R"([\pL\pN])");
+    if (trimmed(row.text).empty()) return {};
+    table.has_separator |= row.cells.size() > 1;
+    if (are_all_empty(row.cells)) {
+        ++table.file.empty_rows;
+        if (!RE2::PartialMatch(std::string(row.text), letter_or_digit)) return {};
+        return fail_at_line(line,
+                            "--colsep matches all of the row's text; it is a regular "
+                            "expression, so write a dot as '\\.'");
     }
-    return records;
-}
-
-/// Returns a comma, unless another separator is as likely: every record has it, or none has a
-/// comma.
-Result<std::string> default_separator(const std::deque<InputRecord>& records) {
-    const auto having = [](char separator) {
-        return [separator](const InputRecord& one) {
-            return find_outside_quotes(one.text, separator) < one.text.size();
-        };
-    };
-    const bool has_commas = std::ranges::any_of(records, having(','));
-    for (const auto& [other, option] : {std::pair{';', "';'"}, {'\t', "'\\t'"}, {'|', "'\\|'"}}) {
-        const auto first = std::ranges::find_if(records, having(other));
-        if (first != records.end() && (!has_commas || std::ranges::all_of(records, having(other))))
-            return fail_at_line(first->line, "the separator may not be a comma; give --colsep " +
-                                                 std::string(option) + " or --colsep ,");
+    if (table.first.empty()) {
+        table.first = row.cells;
+        table.first_line = line;
+        if (rules.skips_header) return {};
     }
-    return ",";
-}
-
-/// Refuses a `header` that may be a title above the real one, which would then run as a job. The
-/// first column needs no name, as in a table that numbers its rows.
-Status check_header(const std::vector<std::string>& header, std::uint64_t line,
-                    const std::vector<std::string>& next) {
-    for (std::size_t at = 1; at < header.size(); ++at)
-        if (header[at].empty() && !next[at].empty())
-            return fail_at_line(line, "column " + std::to_string(at + 1) +
-                                          " has no name, so --skip-header may skip only a title; "
-                                          "remove the rows above the header, or name the column");
+    if (row.cells.size() != table.first.size())
+        return fail_at_line(line, "the row has " + counted(row.cells.size(), "column") +
+                                      ", but line " + std::to_string(table.first_line) + " has " +
+                                      std::to_string(table.first.size()) +
+                                      "; remove any title or text around the table, check the "
+                                      "quotes, or name the separator with --colsep");
+    for (std::size_t at = 1; at < row.cells.size(); ++at)
+        if (table.first[at].empty() && !row.cells[at].empty()) table.unnamed = at;
+    table.file.rows.push_back({csv_row_of(row.cells), line});
     return {};
 }
 
-Result<CsvFile> csv_file_of(const std::deque<InputRecord>& records, const RE2& separator,
-                            const CsvRules& rules) {
-    static const RE2 letter_or_digit(R"([\pL\pN])");
-    CsvFile file;
-    std::vector<std::string> first;
-    std::uint64_t first_line = 0;
-    for (const auto& [text, line] : records) {
-        const auto cells = split_columns(text, separator, CellQuotes::csv);
-        if (!cells)
-            return fail_at_line(line, cells.error().message + "; check the quotes and --colsep");
-        if (are_all_empty(*cells)) {
-            if (RE2::PartialMatch(text, letter_or_digit))
-                return fail_at_line(line,
-                                    "--colsep matches all of the row's text; it is a regular "
-                                    "expression, so write a dot as '\\.'");
-            ++file.empty_rows;
-            continue;
-        }
-        if (first.empty()) {
-            first = *cells;
-            first_line = line;
-            if (rules.skips_header) continue;
-        }
-        if (cells->size() != first.size())
-            return fail_at_line(
-                line, "the row has " + counted(cells->size(), "column") + ", but line " +
-                          std::to_string(first_line) + " has " + std::to_string(first.size()) +
-                          "; check the quotes and --colsep, and remove any text around the table");
-        if (rules.skips_header && file.rows.empty())
-            CMQ_TRY(check_header(first, first_line, *cells));
-        file.rows.push_back({csv_row_of(*cells), line});
-        if (file.rows.back().text.size() > rules.row_bytes_max)
-            return fail_at_line(line, "the row is larger than the queue's --max-message-size, " +
-                                          rounded_size(rules.row_bytes_max));
+Result<SplitTable> split_table(std::string_view text, const RE2& separator, const CsvRules& rules) {
+    SplitTable table;
+    for (std::uint64_t line = 1; !text.empty();) {
+        // Files that were joined have a byte order mark at the start of later lines, too.
+        if (text.starts_with(utf8_bom)) text.remove_prefix(utf8_bom.size());
+        const auto row = scan_row(text, separator, RowSyntax::csv_table, rules.row_bytes_max);
+        if (!row) return fail_at_line(line, row.error().message);
+        CMQ_TRY(add_row(table, *row, line, rules));
+        line += static_cast<std::uint64_t>(std::ranges::count(row->text, '\n')) + 1;
+        text.remove_prefix(std::min(row->text.size() + 1, text.size()));
     }
-    if (first.size() == 1 && rules.separator.value_or(",") != ",")
-        return fail_at_line(first_line,
-                            "--colsep splits no row; for tabs, give --colsep '\\t', and for a "
-                            "single column, --colsep ,");
-    return file;
+    return table;
+}
+
+/// Splits at the one usual separator that gives every row the same two or more cells. If none does,
+/// the error is that of the most frequent one, which the table's author most likely meant.
+Result<SplitTable> split_at_usual_separator(std::string_view text, const CsvRules& rules) {
+    std::vector<std::pair<char, std::string>> usual{
+        {',', ","}, {';', ";"}, {'\t', "\\t"}, {'|', "\\|"}};
+    std::ranges::stable_sort(usual, std::greater{}, [text](const auto& one) {
+        return std::ranges::count(text, one.first);
+    });
+    std::vector<std::string> fitting;
+    Result<SplitTable> chosen = SplitTable{};
+    for (const auto& [character, pattern] : usual) {
+        if (character != ',' && text.find(character) == text.npos) continue;
+        auto table = split_table(text, pattern, rules);
+        if (table && table->has_separator && table->first.size() == 1)
+            table = fail_at_line(table->first_line, "only empty rows are split; give --colsep");
+        const bool fits = table && table->has_separator;
+        if (fits) fitting.push_back("--colsep '" + pattern + '\'');
+        if (fits || (fitting.empty() && chosen)) chosen = std::move(table);
+    }
+    if (fitting.size() < 2) return chosen;
+    return fail_at_line(std::max<std::uint64_t>(chosen->first_line, 1),
+                        "several separators fit every row; give " + joined(fitting, " or "));
 }
 
 Result<CsvFile> parse_csv_file(std::string_view bytes, const CsvRules& rules) {
-    const auto text = with_lf_line_ends(decode_text(bytes));
+    static const RE2 excel_separator(R"re(\A(\s*)"?sep=([^"\n])"?(?m:$))re");
+    auto text = with_lf_line_ends(decode_text(bytes));
     CMQ_TRY(check_csv_text(text));
-    auto records = csv_records(text);
     auto separator = rules.separator;
     // Excel takes the separator from a first line such as "sep=;".
-    if (std::string named;
-        !records.empty() && RE2::FullMatch(records[0].text, R"re("?sep=([^"])"?)re", &named)) {
+    if (std::string named; RE2::PartialMatch(text, excel_separator, nullptr, &named)) {
         separator = separator.value_or(RE2::QuoteMeta(named));
-        records.pop_front();
+        RE2::Replace(&text, excel_separator, "\\1");
     }
-    if (!separator) separator = CMQ_TRY(default_separator(records));
-    return csv_file_of(records, *separator, rules);
+    auto table = CMQ_TRY(separator ? split_table(text, *separator, rules)
+                                   : split_at_usual_separator(text, rules));
+    // The first column needs no name, as in a table that numbers its rows.
+    if (rules.skips_header && table.unnamed > 0)
+        return fail_at_line(table.first_line,
+                            "column " + std::to_string(table.unnamed + 1) +
+                                " has no name, so --skip-header may skip only a title; "
+                                "remove the rows above the header, or name the column");
+    for (const auto& [row, line] : table.file.rows)  // Quotes may have made a row larger.
+        if (row.size() > rules.row_bytes_max)
+            return fail_at_line(line, fail_for_row_size(rules.row_bytes_max).value().message);
+    return std::move(table.file);
 }
 
 }  // namespace

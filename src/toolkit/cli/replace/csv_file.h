@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "api/limits.h"
 #include "base/result.h"
 #include "cli/input.h"
 
@@ -20,7 +21,7 @@ inline constexpr std::size_t csv_bytes_max = 16u << 20;
 struct CsvRules {
     std::optional<std::string> separator{};  // a regular expression
     bool skips_header = false;
-    std::size_t row_bytes_max = csv_bytes_max;
+    std::size_t row_bytes_max = broker::max_message_bytes.most;
 };
 
 struct CsvFile {

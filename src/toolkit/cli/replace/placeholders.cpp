@@ -9,7 +9,6 @@
 
 #include "base/text.h"
 #include "cli/replace/columns.h"
-#include "cli/replace/shell_script.h"
 #include "cli/text.h"
 
 namespace cmq::cmd {
@@ -58,6 +57,16 @@ std::vector<std::string> with_placeholder(const Placeholders& rules,
     return words;
 }
 
+/// Returns the index of a word with a placeholder that would become a shell script's $0.
+std::optional<std::size_t> find_value_after_script(const Placeholders& rules,
+                                                   std::span<const std::string> words) {
+    for (std::size_t at = 0; at < words.size(); ++at)
+        if (!placeholders_to_fill(rules, words[at]).empty() &&
+            ends_with_shell_script(words.first(at)))
+            return at;
+    return {};
+}
+
 /// Returns why `one` cannot be filled in the last of `words`; empty if it can.
 std::string placeholder_objection(const Placeholders& rules, std::span<const std::string> words,
                                   const PlaceholderUse& one, const IsProgram& is_program) {
@@ -83,25 +92,17 @@ std::string quoted_argument(const std::string& word) {
 Result<std::vector<std::string>> columns_of_body(const Placeholders& rules,
                                                  const std::string& body) {
     if (!rules.has_columns()) return std::vector{body};
-    auto columns = split_columns(body, rules.separator.value_or(","),
-                                 rules.is_csv ? CellQuotes::csv : CellQuotes::literal);
-    if (!columns && rules.is_csv)
-        columns.error().message +=
+    if (rules.is_csv && !rules.separator && RE2::PartialMatch(body, R"(^[^",]*[;\t|])"))
+        return fail(Code::invalid,
+                    "the first column has a semicolon, tab or bar; name the separator, as in "
+                    "--colsep ';' or --colsep ,");
+    auto row = scan_row(body, rules.separator.value_or(","),
+                        rules.is_csv ? RowSyntax::csv_body : RowSyntax::plain);
+    if (row) return std::move(row->cells);
+    if (rules.is_csv)
+        row.error().message +=
             "; check the row and --colsep, or send the table with cmq send --csv";
-    return columns;
-}
-
-/// Returns a text if the columns look as if they were split by the wrong rules.
-std::string advice_on_columns(const Placeholders& rules, const std::string& body,
-                              const std::vector<std::string>& columns) {
-    const auto is_quoted = [](const std::string& cell) { return cell.starts_with('"'); };
-    if (rules.separator && !rules.is_csv && std::ranges::any_of(columns, is_quoted))
-        return "a column begins with a quote, which --colsep keeps; to read quoted cells, add "
-               "--csv";
-    if (rules.is_csv && !rules.separator && !is_quoted(body) &&
-        columns[0].find_first_of(";\t|") != std::string::npos)
-        return "--csv splits at commas; for semicolons, tabs or bars, add --colsep";
-    return {};
+    return tl::unexpected(row.error());
 }
 
 std::string part_of_path(std::string path, std::string_view modifier) {
@@ -130,16 +131,19 @@ bool has_slash_or_extension(const std::string& shape) {
     return RE2::PartialMatch(shape, slash_or_extension);
 }
 
-/// Returns the first form such as {title} if `word` is a path, and not a script; else nothing.
-std::optional<std::string> named_placeholder_in_path(const std::string& word) {
+/// Refuses a form such as {title} in a path and, with columns, in any argument that is not code.
+Status check_for_names(const Placeholders& rules, const std::string& word) {
     static const RE2 named(R"((\{[\pL_][\pL\pM\pN_ -]*[./]*\}))");
     std::string name, shape = argument_shape(word);
     // A blank after a slash is more likely awk, as in '/error/ {print}'.
     if (!RE2::PartialMatch(word, named, &name) || word.find("/ ") != word.npos) return {};
     RE2::GlobalReplace(&shape, named, std::string(1, '\0'));
-    const auto is_program = [](const std::string&) { return false; };
-    if (!has_slash_or_extension(shape) || !is_data_shape(shape, is_program)) return {};
-    return name;
+    if (!is_data_shape(shape, [](const std::string&) { return false; })) return {};
+    if (!rules.has_columns() && !has_slash_or_extension(shape)) return {};
+    return fail(Code::invalid, "--replace cannot fill " + name + " in " + quoted_argument(word) +
+                                   ": write {} for the body, and {1}, {2} and so on for columns; "
+                                   "if the braces are text, put them into a script: " +
+                                   safe_shell_form);
 }
 
 /// `start` is the filled part of `word` before `one`. The query of a URL is not part of its path.
@@ -154,7 +158,9 @@ Result<Placeholders::Filled> fill_words(const Placeholders& rules,
                                         const Placeholders::Job& job,
                                         const std::vector<std::string>& columns) {
     Placeholders::Filled filled;
-    for (const auto& word : with_placeholder(rules, words)) {
+    auto all = with_placeholder(rules, words);
+    if (const auto zero = find_value_after_script(rules, all)) all.push_back(all[*zero]);
+    for (const auto& word : all) {
         if (word == "{}") {
             filled.words.insert(filled.words.end(), columns.begin(), columns.end());
             continue;
@@ -169,10 +175,8 @@ Result<Placeholders::Filled> fill_words(const Placeholders& rules,
             const bool is_empty =
                 one.modifier == "//" ? placeholder_value({.column = one.column}, job, columns) == ""
                                      : value.empty();
-            if (!is_empty || !is_in_path(word, one, text)) continue;
-            if (rules.is_csv) return fail(Code::invalid, one.text + " is empty in a path");
-            if (!filled.warning.empty()) filled.warning += ", ";
-            filled.warning += one.text + " is empty in the path " + quoted_argument(word);
+            if (is_empty && is_in_path(word, one, text))
+                return fail(Code::invalid, one.text + " is empty in a path");
         }
         text.append(word, from);
     }
@@ -204,6 +208,7 @@ Status Placeholders::check(const std::vector<std::string>& words,
     if (separator) CMQ_TRY(check_column_separator(*separator));
     std::vector<std::string> seen;
     for (const auto& word : with_placeholder(*this, words)) {
+        CMQ_TRY(check_for_names(*this, word));
         seen.push_back(word);
         for (const auto& one : placeholders_to_fill(*this, word))
             if (const auto why = placeholder_objection(*this, seen, one, is_program); !why.empty())
@@ -214,40 +219,29 @@ Status Placeholders::check(const std::vector<std::string>& words,
 }
 
 Status Placeholders::check_script(const std::vector<std::string>& words, BodyIn body) const {
-    const bool is_filled = body == BodyIn::arguments;
+    const bool is_filled = body != BodyIn::input;
     const auto all = is_filled ? with_placeholder(*this, words) : words;
-    const auto script = find_shell_script(all);
-    // Columns may fill $1 as well as $0.
-    if (!script || *script + 2 < all.size() || (has_columns() && all.back() == "{}") ||
-        !needs_first_argument(all[*script]))
-        return {};
+    if (const auto zero = is_filled ? find_value_after_script(*this, all) : std::nullopt) {
+        const bool is_list = all[*zero] == "{}" && (has_columns() || body != BodyIn::arguments);
+        if (!is_list && *zero + 1 == all.size()) return {};
+        return fail(
+            Code::invalid,
+            "the first of the values after the script would become its $0, not $1; write: " +
+                with_argument_zero(*this, words, *zero - 1));
+    }
+    const auto script = find_script_needing_argument(all);
+    if (!script || *script + 2 < all.size()) return {};
     return fail(Code::invalid,
                 std::string("the script's $1 and $@ would be empty, because ") +
-                    (is_filled ? "the first word after a script is its $0; write: "
+                    (is_filled ? "no value follows the script; write: "
                                : "the body is on standard input; if the script reads it there, "
                                  "remove the unused $1 or $@; otherwise write: --arg ") +
                     with_argument_zero(*this, words, *script));
 }
 
-std::optional<std::string> Placeholders::script_warning(
-    const std::vector<std::string>& words) const {
-    const auto all = with_placeholder(*this, words);
-    const auto script = find_shell_script(all);
-    if (!script || *script + 1 == all.size() ||
-        placeholders_to_fill(*this, all[*script + 1]).empty() ||
-        !ignores_argument_zero(all[*script]))
-        return {};
-    return "the first value after the script becomes its $0, not $1; write: " +
-           printable(with_argument_zero(*this, words, *script));
-}
-
 std::vector<std::string> Placeholders::warnings(const std::vector<std::string>& words) const {
     std::vector<std::string> all;
     for (const auto& word : words) {
-        if (const auto name = named_placeholder_in_path(word); name && is_on)
-            all.push_back(*name + " is not replaced inside " + quoted_argument(word) +
-                          (has_columns() ? "; name a column by its number, as in {2}"
-                                         : "; write {} for the body, or {2} for a column"));
         auto found = placeholders_in(word);
         if (is_on)
             for (const auto& filled : placeholders_to_fill(*this, word))
@@ -276,9 +270,10 @@ Result<Placeholders::Filled> Placeholders::fill(const std::vector<std::string>& 
     const auto columns = CMQ_TRY(columns_of_body(*this, job.body));
     if (has_columns() && are_all_empty(columns)) return Filled{};
     auto filled = fill_words(*this, words, job, columns);
-    const auto advice = advice_on_columns(*this, job.body, columns);
-    if (filled) filled->advice = advice;
-    if (!filled && !advice.empty()) filled.error().message += "; " + advice;
+    const auto is_quoted = [](const std::string& cell) { return cell.starts_with('"'); };
+    if (filled && separator && !is_csv && std::ranges::any_of(columns, is_quoted))
+        filled->advice =
+            "a column begins with a quote, which --colsep keeps; to read quoted cells, add --csv";
     return filled;
 }
 

@@ -14,7 +14,7 @@
 
 namespace cmq::cmd {
 
-enum class BodyIn : std::uint8_t { input, arguments };
+enum class BodyIn : std::uint8_t { input, arguments, batch_arguments };
 
 /// Checks and fills placeholders such as {} in the command that a worker runs for each message. In
 /// all member functions, `words` are the program and its arguments.
@@ -25,8 +25,7 @@ struct Placeholders {
     };
     struct Filled {
         std::vector<std::string> words{};  // the command line; empty if all input columns are empty
-        std::string warning{};             // a warning about this job's values; may be empty
-        std::string advice{};  // a hint if --colsep or --csv seems to split the body wrongly
+        std::string advice{};              // a hint if --colsep has kept a quote
     };
 
     bool is_on = false;  // true: all placeholders are filled; false: only a bare "{}" is
@@ -34,17 +33,17 @@ struct Placeholders {
     bool is_csv = false;
 
     bool has_columns() const { return separator || is_csv; }
-    /// Fails with `invalid` for a bad column separator, or a placeholder that could run as code.
+    /// Fails with `invalid` for a bad column separator, or a placeholder that is unsafe or a name.
     Status check(const std::vector<std::string>& words, const IsProgram& is_program) const;
-    /// Fails with `invalid` if `words` run a `sh -c` script that uses $1, but pass no value for $1.
+    /// Fails with `invalid` if a `sh -c` script would lack its $1, or lose one of several values to
+    /// $0.
     Status check_script(const std::vector<std::string>& words, BodyIn body) const;
-    /// Returns a warning if a placeholder becomes the $0 of a `sh -c` script that never reads $0.
-    std::optional<std::string> script_warning(const std::vector<std::string>& words) const;
     /// Returns a warning for each argument with a placeholder that will not be filled.
     std::vector<std::string> warnings(const std::vector<std::string>& words) const;
     /// Returns a warning if the message body would become an argument that could run as code.
     std::optional<std::string> code_warning(const std::vector<std::string>& words) const;
     /// Returns `words`, which must have passed `check`, with the placeholders filled from `job`.
+    /// A value that directly follows a shell script becomes both its $0 and its $1.
     /// errors  invalid: the job's message body cannot safely be put into the command.
     Result<Filled> fill(const std::vector<std::string>& words, const Job& job) const;
 };

@@ -121,8 +121,6 @@ Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
             return JobRun{.failures = {std::nullopt}};
         }
         if (!filled->advice.empty()) environment_.progress.say_news("warning: " + filled->advice);
-        if (!filled->warning.empty())
-            environment_.progress.say("warning: job " + job_name(message) + ": " + filled->warning);
         child.words = std::move(filled->words);
     } else {
         return not_run("the body has a NUL byte, so it cannot be an argument");
