@@ -94,8 +94,8 @@ struct ShowAudit final : Command {
                                  ? record.parent_key + " (temporary)"
                                  : record.key;
             table.rows.push_back({record.number, record.at, or_none(record.namespace_name),
-                                  or_none(who), or_none(record.client), record.action,
-                                  or_none(record.target), or_none(record.detail),
+                                  or_none(who), or_none(client_address(record.client, form.format)),
+                                  record.action, or_none(record.target), or_none(record.detail),
                                   or_none(record.parent_key)});
         }
         print(context.out, table, form);

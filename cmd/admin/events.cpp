@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "api/plain_words.h"
 #include "base/clock.h"
 #include "cli/errors.h"
 #include "cli/message_printer.h"
@@ -81,8 +82,9 @@ void add_drops(Events& events, const std::string& subject, const broker::DropCou
     std::map<std::string, std::uint64_t> known(before.begin(), before.end());
     for (const auto& [reason, count] : now)
         if (count > known[reason])
-            events.push_back(
-                {"dropped", subject, counted(count - known[reason], "message") + ": " + reason});
+            events.push_back({"dropped", subject,
+                              counted(count - known[reason], "message") + ": " +
+                                  broker::drop_reason_text(reason)});
 }
 
 Events compare_queues(client::Client& client, const Inventory& before, const Inventory& now) {

@@ -280,6 +280,7 @@ struct QueueDrain final : Command {
     std::string queue;
     Destination to;
     Rate rate;
+    std::optional<std::int64_t> most;
     bool allows_oversize = false;
 
     void describe(Arguments& arguments) override {
@@ -295,6 +296,8 @@ struct QueueDrain final : Command {
             "to 400 messages that were in transit may be stored twice.");
         arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         to.describe(arguments);
+        arguments.option("--count", most, "move at most this many messages",
+                         count_within({1, 1'000'000'000, 1}));
         describe_rate(arguments, rate);
         arguments.flag("--allow-oversize", allows_oversize,
                        "also move messages above the destination's --max-message-size");
@@ -318,6 +321,7 @@ struct QueueDrain final : Command {
                         "--max-message-size of " +
                             to.text() + " instead");
         rate.deadline = ends.here.deadline;
+        if (most) ends.most = static_cast<std::uint64_t>(*most);
         const Interrupt interrupt([&ends] {
             ends.source.cancel();
             ends.target.cancel();
@@ -347,8 +351,9 @@ struct QueueDrain final : Command {
 private:
     std::string left(std::uint64_t count, bool is_whole) const {
         if (count == 0) return {};
-        return "; " + std::to_string(count) + " left in \"" + queue + '"' +
-               (is_whole ? ": in flight, delayed or new" : "; run it again");
+        auto text = "; " + std::to_string(count) + " left in " + in_quotes(queue);
+        if (most) return text;
+        return text + (is_whole ? ": in flight, delayed or new" : "; run it again");
     }
 
     Status move(Ends& ends, const Environment& environment, client::Moved& all) const {
@@ -358,11 +363,12 @@ private:
                             rate,
                             queue,
                             to.queue,
-                            ends.from.ready,
+                            ends.to_move(),
                             "cmq " + path + ' ' + queue + ' ' + to.queue +
                                 (allows_oversize ? " --allow-oversize" : ""),
                             allows_oversize ? Oversize::allow : Oversize::refuse,
-                            ends.here};
+                            ends.here,
+                            most.has_value()};
         CMQ_TRY(moving.run(all));
         // Between shards, a deleted target sends messages back after they were counted.
         const auto target = ends.source.queue(to.queue);

@@ -24,7 +24,7 @@ std::vector<Column> ticket_columns() {
             {"done", "DONE"},
             {"failed", "FAILED"},
             {"waiting", "WAITING"},
-            {"complete", "COMPLETE"},
+            {"complete", "ALL SENT"},
             {"bytes", "BYTES"},
             {"age", "AGE"},
             {.key = "owner", .title = "OWNER", .is_detail = true}};
@@ -64,6 +64,8 @@ struct Results final : Command {
         arguments.optional(
             "ticket", ticket,
             "the name from cmq send --ticket, or the ticket that an interrupted sender printed");
+        arguments.flag("--failed", options.only_failed,
+                       "print only the jobs that did not succeed; needs a named ticket");
         arguments.flag("--retry", retries,
                        "first requeue the jobs that did not succeed, and remove their dead "
                        "letters; needs a named ticket");
@@ -95,8 +97,8 @@ struct Results final : Command {
     }
 
     Status check() const {
-        const bool prints =
-            retries || options.halt || options.is_unordered || options.awaits_reader;
+        const bool prints = retries || options.halt || options.is_unordered ||
+                            options.awaits_reader || options.ignores_reader || options.only_failed;
         if (ticket && older_than) return fail(Code::invalid, "give either TICKET or --older-than");
         if (!ticket && !older_than && (prints || cancels || deletes))
             return fail(Code::invalid,
@@ -113,6 +115,10 @@ struct Results final : Command {
             return fail(
                 Code::invalid,
                 "--retry needs a named ticket, because unnamed tickets do not keep their inputs");
+        if (options.only_failed)
+            return fail(Code::invalid,
+                        "--failed needs a named ticket, because reading an unnamed ticket deletes "
+                        "its results");
         return {};
     }
 

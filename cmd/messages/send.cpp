@@ -3,6 +3,7 @@
 #include <set>
 
 #include "api/errors.h"
+#include "api/format_version.h"
 #include "api/limits.h"
 #include "base/clock.h"
 #include "base/text.h"
@@ -59,39 +60,36 @@ struct Send : Putting {
             "still pending after 15 days; cannot be used with --delay or a FIFO queue");
         arguments.flag("--results", wants_results,
                        "wait until workers have processed the messages, and print their outputs in "
-                       "the order of the input, instead of ids; the queue needs --results on");
-        arguments
-            .option("--attempts", common.attempts,
-                    "number of runs after which a job fails permanently, in a queue without a "
-                    "dead-letter queue",
-                    count_within(broker::job_attempts))
-            .goes_with("--results");
-        arguments
-            .option("--redeliveries", common.redeliveries,
-                    "how many times a job may be redelivered without using an attempt when no "
-                    "worker reports a run, for example because a worker or broker dies",
-                    count_within(broker::job_redeliveries))
-            .goes_with("--results");
+                       "the order of the input, instead of ids; the queue needs --results on; "
+                       "implied by --ticket, --detach, --halt and --attempts");
+        arguments.option("--attempts", common.attempts,
+                         "number of runs after which a job fails permanently, in a queue without a "
+                         "dead-letter queue",
+                         count_within(broker::job_attempts));
+        arguments.option("--redeliveries", common.redeliveries,
+                         "how many times a job may be redelivered without using an attempt when no "
+                         "worker reports a run, for example because a worker or broker dies",
+                         count_within(broker::job_redeliveries));
         arguments
             .option("--ticket", common.ticket,
                     "name the batch, and keep its inputs and results; repeating the command sends "
                     "only the missing jobs; see cmq-jobs(7)")
             .placeholder("NAME")
-            .never_empty()
-            .goes_with("--results");
+            .never_empty();
         arguments
             .flag("--rerun", reruns,
-                  "start the batch afresh if a sender, or with --detach any command, has printed "
-                  "all its results; otherwise resume it")
+                  "start the batch afresh if its input and all its jobs have ended, even if nobody "
+                  "has read the results; otherwise resume it")
             .goes_with("--ticket");
         arguments
             .flag("--detach", result_options.is_detached,
                   "only send the jobs; cmq results prints their results")
             .goes_with("--ticket");
-        result_options.describe(arguments, "--results");
+        result_options.describe(arguments);
         arguments.heading("Delivery time", {"--delay", "--at", "--transaction"});
-        arguments.heading("Jobs and results", {"--results", "--attempts", "--redeliveries",
-                                               "--halt", "--unordered", "--await-reader"});
+        arguments.heading("Jobs and results",
+                          {"--results", "--attempts", "--redeliveries", "--halt", "--unordered",
+                           "--await-reader", "--no-await-reader"});
         arguments.heading("Named batches", {"--ticket", "--rerun", "--detach"});
         arguments.show_defaults(
             {{"--attempts", std::to_string(broker::job_attempts.usual)},
@@ -145,8 +143,7 @@ struct Send : Putting {
         if (at)
             common.at = CMQ_TRY(config::parse_time(
                 "--at", *at, context.err, ", or Unix seconds; for a duration use --delay"));
-        if (wants_results && common.in_transaction)
-            return fail(Code::invalid, "give --results or --transaction, not both");
+        CMQ_TRY(imply_results());
         if (!common.ticket.empty() && !broker::is_ticket_name(common.ticket))
             return fail(Code::invalid,
                         "--ticket: a name has up to 64 letters, digits, '_', '.' and '-', begins "
@@ -171,13 +168,31 @@ struct Send : Putting {
     }
 
 private:
+    /// Turns on --results for the options that imply it, and refuses those that lack it.
+    Status imply_results() {
+        if (!common.ticket.empty() || result_options.halt || common.attempts) wants_results = true;
+        if (wants_results && common.in_transaction)
+            return fail(
+                Code::invalid,
+                "--transaction cannot be used with --results, or with an option that implies it");
+        if (wants_results) return {};
+        if (common.redeliveries) return fail(Code::invalid, "--redeliveries goes with --results");
+        if (result_options.is_unordered)
+            return fail(Code::invalid, "--unordered goes with --results");
+        if (result_options.awaits_reader)
+            return fail(Code::invalid, "--await-reader goes with --results");
+        if (result_options.ignores_reader)
+            return fail(Code::invalid, "--no-await-reader goes with --results");
+        return {};
+    }
+
     /// Returns what the ticket has from earlier commands.
     Result<broker::TicketCounts> prepare_ticket(Context& context, client::Client& client) const {
         if (broker::is_ticket(common.ticket)) return broker::TicketCounts{};
         const auto tickets =
             CMQ_TRY(explain(client, "send to", target, client::Ticket::list(client, target)));
         const auto old = std::ranges::find(tickets, common.ticket, &broker::TicketCounts::name);
-        if (old == tickets.end() || (reruns && may_rerun(*old))) return broker::TicketCounts{};
+        if (old == tickets.end() || (reruns && old->has_ended())) return broker::TicketCounts{};
         if (old->finished > 0)
             context.err << "cmq: ticket " << in_quotes(old->name) << ": " << old->finished << " of "
                         << counted(old->jobs, "job")
@@ -185,36 +200,21 @@ private:
         return *old;
     }
 
-    /// A sender that waits must print what a killed sender has not, whoever has looked meanwhile.
-    bool may_rerun(const broker::TicketCounts& old) const {
-        return old.is_printed || (result_options.is_detached && old.is_read == true);
-    }
-
     std::string advice_on_other_input(const Context& context,
                                       const broker::TicketCounts& old) const {
         const auto command = results_command(context, target, old.name);
-        const std::string or_print =
-            reruns && result_options.is_detached
-                ? "print it once it has finished, and send again; or, to discard it unread, "
-                : "";
         return ". To print the stored batch: " + command +
                "; add --retry to run its failed jobs again. To replace it with this input, " +
-               (may_rerun(old) ? "send with --rerun"
-                               : or_print + "first: " + command + " --delete");
+               (old.has_ended() ? "send with --rerun" : "first: " + command + " --delete");
     }
 
     void say_nothing_ran(const Context& context, const broker::TicketCounts& old) const {
         const std::chrono::seconds age{old.unchanged_for.value_or(old.age)};
         context.err << "cmq: warning: nothing ran; the results are " << to_table_text(age)
-                    << " old. ";
-        if (reruns && result_options.is_detached)
-            context.err << "--rerun starts afresh once a command has printed them all. To discard "
-                           "them unread, first: "
-                        << results_command(context, target, old.name) << " --delete\n";
-        else if (reruns)
-            context.err << "--rerun starts afresh only after a sender has printed them all\n";
-        else
-            context.err << "To run the batch again, add --rerun\n";
+                    << " old. "
+                    << (reruns ? "The earlier sender had not reached the end of its input; to run "
+                                 "the batch again, repeat the command\n"
+                               : "To run the batch again, add --rerun\n");
     }
 
     /// If sending fails half-way, it still waits for the jobs that were sent.
@@ -223,6 +223,7 @@ private:
         result_options.reader_time = TimeLimit::ReaderTime::excused;
         auto client = CMQ_TRY(connect(context));
         CMQ_TRY(find(client));
+        if (reruns) CMQ_TRY(client.require_format(broker::format_20, "--rerun"));
         const bool is_named = !broker::is_ticket(common.ticket);
         common.halt = is_named ? result_options.halt.value_or(0) : result_options.halt;
         const auto earlier = CMQ_TRY(prepare_ticket(context, client));
@@ -233,10 +234,8 @@ private:
         if (is_named) {
             pace(context, client);  // for its warnings
             say_reading(context);
-            using enum client::Ticket::PrintedBy;
-            const auto by = result_options.is_detached ? anybody : sender;
-            BatchSender batch(results,
-                              reruns && earlier.jobs == 0 ? std::optional(by) : std::nullopt);
+            using enum BatchSender::Start;
+            BatchSender batch(results, reruns && earlier.jobs == 0 ? afresh : resume);
             auto ended = batch.finish(put_named(context, batch, results));
             if (earlier.jobs == 0) return ended;
             if (!ended && api::is(ended.error(), broker::Reason::ticket_conflict))

@@ -86,9 +86,9 @@ struct Trace final : Command {
         }
         Table table{"events", trace_columns, {}, trace_columns.size()};
         for (const auto& event : events)
-            table.rows.push_back({event.at, or_none(event.id), event.event, event.queue,
-                                  or_none(event.detail), or_none(event.client),
-                                  or_none(event.key)});
+            table.rows.push_back(
+                {event.at, or_none(event.id), event.event, event.queue, or_none(event.detail),
+                 or_none(client_address(event.client, form.format)), or_none(event.key)});
         print(context.out, table, form);
         return {};
     }

@@ -12,10 +12,12 @@
 #include "cli/consent.h"
 #include "cli/errors.h"
 #include "cli/message_printer.h"
+#include "cli/outcome_text.h"
 #include "cli/output.h"
 #include "cli/print.h"
 #include "cli/progress.h"
 #include "cmd/commands.h"
+#include "cmd/resources/name_search.h"
 #include "cmd/resources/outbox_notice.h"
 #include "expect/condition.h"
 #include "flow/inspect/observing.h"
@@ -189,12 +191,13 @@ std::vector<Value> row_of(const client::QueueName& queue, Stamp now) {
 
 struct QueueList final : Command {
     QueueList() : Command("queue list", "List queues with their message counts") {}
-    std::string search;
+    NameSearch search;
     bool shows_bytes = false;
 
     void describe(Arguments& arguments) override {
-        arguments.optional("search", search,
-                           "list only queues whose name contains this text, ignoring case");
+        arguments.optional("search", search.text,
+                           "list only queues whose name contains this text, or matches a pattern "
+                           "such as 'test-*', ignoring case");
         arguments.flag("--bytes", shows_bytes,
                        "print a table with the stored bytes, including deleted messages that a "
                        "rewind can bring back");
@@ -209,11 +212,12 @@ struct QueueList final : Command {
         if (shows_bytes && form.format == Format::plain) form.format = Format::table;
         auto client = CMQ_TRY(context.connect());
         using enum client::Client::Counts;
-        const auto queues =
-            CMQ_TRY(client.all_queues(search, form.format == Format::plain ? left_out : wanted));
+        const auto queues = CMQ_TRY(
+            client.all_queues(search.literal(), form.format == Format::plain ? left_out : wanted));
         Table table{"queues", queue_columns, {}};
         if (shows_bytes) std::ranges::find(table.columns, "bytes", &Column::key)->title = "BYTES";
-        for (const auto& queue : queues) table.rows.push_back(row_of(queue, client.broker_time()));
+        for (const auto& queue : queues)
+            if (search.keeps(queue.name)) table.rows.push_back(row_of(queue, client.broker_time()));
         print(context.out, with_pauses(std::move(table)), form);
         return {};
     }
@@ -349,8 +353,8 @@ struct QueueConsumers final : Command {
             explain(client, "list the consumers of", queue, client.admin().consumers(queue)));
         Table table{"consumers", consumer_columns, {}, consumer_columns.size()};
         for (const auto& one : list.consumers)
-            table.rows.push_back({or_none(one.label.name), one.address, one.key,
-                                  or_none(one.label.program), one.held, one.waiting,
+            table.rows.push_back({or_none(one.label.name), client_address(one.address, form.format),
+                                  one.key, or_none(one.label.program), one.held, one.waiting,
                                   one.last_seen});
         print(context.out, table, form);
         if (list.unattributed > 0)
@@ -506,20 +510,13 @@ private:
 };
 
 /// Returns "mailer at 10.0.0.7:41822".
-Value holder_of(const client::PeekedMessage& message) {
-    if (!message.holder) return {};
-    const auto& [program, name] = message.holder->label;
-    const auto& who = name.empty() ? program : name;
-    return (who.empty() ? "" : who + " at ") + message.holder->address;
-}
-
 struct QueuePeek final : Looking {
     QueuePeek() : Looking("queue peek", "Look at messages without receiving them") {}
     static constexpr std::uint32_t count_default = 10;
     std::optional<std::uint32_t> count;
     bool takes_dead_letters = false;  // then a table always shows why they failed
-    bool has_leases = false;          // and then who holds them
-    bool is_table = false;
+    bool has_leases = false;          // and then who holds them, and for how long
+    Format format = Format::plain;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -547,24 +544,28 @@ struct QueuePeek final : Looking {
             auto& column = field.first;
             if (column.key == "dead_letter_attempts" || column.key == "dead_letter_reason")
                 column.is_detail = !takes_dead_letters;
-            if (column.key == "phase" && is_table && message.is_blocked && message.phase == "ready")
+            if (column.key == "phase" && format == Format::table && message.is_blocked &&
+                message.phase == "ready")
                 field.second = std::string("blocked");
         }
         constexpr std::size_t holder_width = 32;
         record.fields.push_back({{"blocked", ""}, message.is_blocked});
         record.fields.push_back(
-            {{"holder", has_leases ? "HOLDER" : "", holder_width}, holder_of(message)});
+            {{"holder", has_leases ? "HOLDER" : "", holder_width},
+             message.holder ? Value{holder_text(*message.holder, format)} : Value{}});
+        record.fields.push_back({{"in_flight_for", has_leases ? "IN FLIGHT FOR" : ""},
+                                 message.in_flight_for ? Value{*message.in_flight_for} : Value{}});
         return record;
     }
 
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        if (form.format == Format::table) {
+        format = form.format;
+        if (format == Format::table) {
             const auto details = client.queue(queue);  // an error recurs below, and is reported
             takes_dead_letters = details && !details->dead_letter_sources.empty();
             has_leases = details && details->in_flight > 0;
-            is_table = true;
         }
         const auto seen =
             CMQ_TRY(look(context, client, form, {.most = count.value_or(count_default)}));

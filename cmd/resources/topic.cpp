@@ -4,6 +4,7 @@
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
+#include "cmd/resources/name_search.h"
 
 namespace cmq::cmd {
 namespace {
@@ -161,11 +162,12 @@ const std::vector<Column> topic_columns{{"topic", "TOPIC"}, {"id", "ID"}};
 
 struct TopicList final : Command {
     TopicList() : Command("topic list", "List topics") {}
-    std::string search;
+    NameSearch search;
 
     void describe(Arguments& arguments) override {
-        arguments.optional("search", search,
-                           "list only topics whose name contains this text, ignoring case");
+        arguments.optional("search", search.text,
+                           "list only topics whose name contains this text, or matches a pattern "
+                           "such as 'test-*', ignoring case");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
                          keys_of(topic_columns));
         arguments.connects_to_namespace();
@@ -176,8 +178,8 @@ struct TopicList final : Command {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         Table table{"topics", topic_columns, {}};
-        for (const auto& topic : CMQ_TRY(client.topics().all(search)))
-            table.rows.push_back({topic.name, topic.id});
+        for (const auto& topic : CMQ_TRY(client.topics().all(search.literal())))
+            if (search.keeps(topic.name)) table.rows.push_back({topic.name, topic.id});
         print(context.out, table, form);
         return {};
     }

@@ -138,6 +138,7 @@ TEST_SUITE("cli") {
                                 {"sub t", "subscribe"},
                                 {"receive-message --queue-url a", "receive"},
                                 {"receive a --wait-time-seconds 5", "--wait"},
+                                {"receive a --batch 5", "--batch-size"},
                                 {"rpop a 1", "receive"},
                                 {"get queues --json", "queue list"},
                                 {"get nodes", "cluster status"},
@@ -169,6 +170,7 @@ TEST_SUITE("cli") {
                                 {"receive a wc -c", "a program to run goes after --"},
                                 {"send --topic t hello", "use cmq publish"},
                                 {"publish --queue b --body hello", "use cmq send"},
+                                {"tail a -n 5", "cmq queue peek"},
                                 {"send a hello world", "put quotes around"},
                                 {"receive-message", "without --no-ack, it also deletes"},
                                 {"queue create b durable=true", "always durable"},
@@ -189,6 +191,17 @@ TEST_SUITE("cli") {
         CHECK(server.cmq({"queue", "show", "stays"}).status == 0);
         CHECK(hint_in(server.cmq({"send", "missing", "delay=5"})).empty());
         CHECK(hint_in(server.cmq({"send", "stays", "n=1", "--delay", "5"})).empty());
+    }
+
+    TEST_CASE("a list takes a text with wildcards as a pattern for the whole name") {
+        const auto& server = cmq::support::broker();
+        for (const std::string noun : {"queue", "topic"}) {
+            for (const auto* name : {"test-a", "test-bb", "latest-a"})
+                REQUIRE(server.cmq({noun, "create", name}).status == 0);
+            CHECK(server.cmq({noun, "list", "TEST-*"}).out == "test-a\ntest-bb\n");
+            CHECK(server.cmq({noun, "list", "*test-?"}).out == "test-a\nlatest-a\n");
+            CHECK(server.cmq({noun, "list", "test-a"}).out == "test-a\nlatest-a\n");
+        }
     }
 
     TEST_CASE("hints: a hint destroys no more than the guess") {

@@ -170,7 +170,7 @@ export const fullRunOnly = {
       seq 3 | cmq publish events --lines`);
     const tab = await test.lastingConsole(broker);
     await tab.go("/queues/events.hook");
-    const counts = ["Dropped 3", "Failed attempts 3", "final_answer: 3 messages"];
+    const counts = ["Dropped 3", "Failed attempts 3", "last attempt failed: 3 messages"];
     await tab.shows(tab.main, ...counts);
     await showsLines(tab, ["in", "failed", "dropped"]);
     await broker.kill();

@@ -12,6 +12,7 @@
 #include "api/errors.h"
 #include "api/format_version.h"
 #include "api/limits.h"
+#include "api/plain_words.h"
 #include "base/text.h"
 #include "diagnosis/report.h"
 
@@ -79,10 +80,6 @@ std::string redrive_of(const Report& report, const QueueFacts& queue) {
         return report.command("queue redrive", queue, "--id ID") +
                "   # check each first, as some may be transactions that were never committed: " +
                report.command("queue peek", queue);
-    if (queue.has_timed_out_letter)
-        return report.command("queue redrive", queue) +
-               "   # once the cause is fixed; some timed out: if a job may have killed its worker, "
-               "run that worker with --parallel 1 to find the job";
     return report.command("queue redrive", queue) +
            "   # once the cause is fixed; for messages sent there directly: " +
            report.command("queue drain", queue) + " QUEUE";
@@ -228,11 +225,11 @@ Advice advice_on_drop(const Report& report, const QueueFacts& queue, const std::
 void check_losses(Report& report, const QueueFacts& queue) {
     for (const auto& drop : queue.drops) {
         const auto [why, remedy] = advice_on_drop(report, queue, drop.reason);
-        report.add(queue,
-                   {"messages-dropped",
-                    title_of(queue) + " dropped " + counted(drop.messages, "message") + " (" +
-                        drop.reason + "), the last " + rounded_time(drop.ago) + " ago",
-                    why + "; a drop is reported for an hour", remedy});
+        report.add(queue, {"messages-dropped",
+                           title_of(queue) + " dropped " + counted(drop.messages, "message") +
+                               " (" + broker::drop_reason_text(drop.reason) + "), the last " +
+                               rounded_time(drop.ago) + " ago",
+                           why + "; a drop is reported for an hour", remedy});
     }
     if (queue.damaged.empty()) return;
     std::string ids;

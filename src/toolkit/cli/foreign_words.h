@@ -110,6 +110,8 @@ inline constexpr ForeignWord foreign_options[]{
     {"queue", "", "for a queue, use cmq send", "publish"},
     {"e|x|exec|cmd|command|run|handler", "", "a program to run goes after --", "receive"},
     {"f|follow", "", "it always follows", "tail"},
+    {"n|lines|tail", "",
+     "it prints all messages, then follows; to see only a few, use cmq queue peek", "tail"},
     {"since|from", "--to", "", "rewind"},
 
     {"q|queue|routing-key|stream|source|from|to|name", "QUEUE"},
@@ -120,7 +122,8 @@ inline constexpr ForeignWord foreign_options[]{
     {"receipt-handle|receipt", "HANDLE"},
     {"prefix|queue-name-prefix|filter|pattern|name", "SEARCH"},
 
-    {"n|c|limit|max|num|number|max-number-of-messages|max-messages|batch|tail|lines", "--count"},
+    {"batch|max-args", "--batch-size"},
+    {"n|c|limit|max|num|number|max-number-of-messages|max-messages|tail|lines", "--count"},
     {"w|t|wait-time|block", "--wait"},
     {"f|w|watch|forever|continuous|loop|stream", "--follow"},
     {"f|filename|from-file|input|i|body-file", "--file"},

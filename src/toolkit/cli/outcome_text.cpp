@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "base/text.h"
+#include "cli/print.h"
 #include "cli/text.h"
 #include "config/values.h"
 
@@ -40,6 +41,12 @@ std::string final_outcome_text(const broker::LeaseOutcome& lease) {
         return "stayed because the dead-letter queue " + there + " is full";
     if (outcome == outcomes::failed) return "failed permanently";
     return outcome == outcomes::cancelled ? "cancelled by --halt or --cancel" : "";
+}
+
+std::string holder_text(const broker::ConsumerView& holder, Format format) {
+    const auto& [program, name] = holder.label;
+    const auto& who = name.empty() ? program : name;
+    return (who.empty() ? "" : who + " at ") + client_address(holder.address, format);
 }
 
 std::string withholding_text(const broker::Withholding& withholding) {

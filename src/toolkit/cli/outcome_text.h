@@ -5,6 +5,7 @@
 
 #include "api/consumers.h"
 #include "api/outcomes.h"
+#include "cli/form.h"
 
 namespace cmq::cmd {
 
@@ -18,5 +19,7 @@ std::string final_outcome_text(const broker::LeaseOutcome& lease);
 /// Explains why the broker does not give ready jobs to an idle worker. The text has no job count,
 /// so that it stays the same and is printed only once.
 std::string withholding_text(const broker::Withholding& withholding);
+/// Returns a consumer's name, or else its program, and its address.
+std::string holder_text(const broker::ConsumerView& holder, Format format);
 
 }  // namespace cmq::cmd

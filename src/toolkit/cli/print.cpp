@@ -6,6 +6,7 @@
 #include <numeric>
 
 #include "api/limits.h"
+#include "api/plain_words.h"
 #include "base/text.h"
 #include "cli/text.h"
 #include "config/values.h"
@@ -197,7 +198,16 @@ std::string text_of(const Json& value, Template::Shape shape) {
 
 std::string to_text(const Value& value) { return std::visit(ToText{}, value); }
 
+std::string client_address(const std::string& address, Format format) {
+    return format == Format::table ? broker::client_address_text(address) : address;
+}
+
 std::string to_table_text(const Value& value) {
+    if (const auto* drops = std::get_if<NamedCounts>(&value)) {
+        auto in_words = *drops;
+        for (auto& [reason, count] : in_words) reason = broker::drop_reason_text(reason);
+        return to_text(in_words);
+    }
     constexpr std::string_view whole = ".000Z";
     auto text = to_text(value);
     if (!std::holds_alternative<Stamp>(value) || !text.ends_with(whole)) return text;

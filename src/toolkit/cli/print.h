@@ -22,6 +22,7 @@ namespace cmq::cmd {
 
 inline constexpr int output_version = 1;
 
+/// Dropped messages by reason. A table gives the reasons in words.
 using NamedCounts = std::vector<std::pair<std::string, std::uint64_t>>;
 
 /// std::monostate is null in JSON and a dash in a table. Durations are whole seconds in JSON.
@@ -76,5 +77,7 @@ void print(std::ostream& out, const nlohmann::ordered_json& object, const Form& 
 
 std::string to_text(const Value& value);
 std::string to_table_text(const Value& value);  // leaves out the fraction of whole seconds
+/// Returns a client's address: in words for a table, and as the API gives it for programs.
+std::string client_address(const std::string& address, Format format);
 
 }  // namespace cmq::cmd

@@ -511,16 +511,6 @@ Status Ticket::rerun() {
     return {};
 }
 
-Status Ticket::mark_printed(std::uint64_t jobs, PrintedBy by) {
-    CMQ_TRY(change(by == PrintedBy::sender ? "markPrinted" : "markRead", jobs));
-    return {};
-}
-
-Status Ticket::restart(PrintedBy by) {
-    CMQ_TRY(change(by == PrintedBy::sender ? "restart" : "restartIfRead", 0));
-    return {};
-}
-
 Status Ticket::set_halt(std::int64_t failures) {
     CMQ_TRY(change("setHalt", 0, failures));
     return {};

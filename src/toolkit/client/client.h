@@ -294,10 +294,6 @@ public:
     Result<Moved> retry(std::uint64_t after, std::int64_t halt);
     /// Deletes the ticket if it has ended (TicketCounts::has_ended). Needs format 20.
     Status rerun();
-    /// Who has printed all results.
-    enum class PrintedBy : std::uint8_t { sender, anybody };
-    Status mark_printed(std::uint64_t jobs, PrintedBy by);
-    Status restart(PrintedBy by);  // deletes the ticket if it is marked as printed
 
     // For both kinds.
     Result<ResultPage> results_after(std::uint64_t job);  // up to the first that has not ended

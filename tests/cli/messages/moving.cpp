@@ -165,6 +165,24 @@ TEST_SUITE("cli") {
               std::string::npos);
     }
 
+    TEST_CASE("a drain with --count moves only the first messages, also to another broker") {
+        const Two two;
+        good(two.here, {"queue", "create", "near"});
+        good(two.here, {"send", "orders", "--lines"}, numbers(100));
+        good(two.here, {"queue", "drain", "orders", "--to-context", "other", "--count", "37"});
+        CHECK(two.received() == numbers(37));
+        CHECK(two.count(two.here, "ready") == 63);
+        const auto near = [&](const std::string& count) {
+            return good(two.here, {"queue", "drain", "orders", "near", "--count", count, "-o",
+                                   "template={moved} {left}"})
+                .out;
+        };
+        CHECK(near("2") == "2 61\n");
+        CHECK(good(two.here, {"receive", "near", "--drain"}).out == "37\n38\n");
+        CHECK(near("99") == "61 0\n");
+        CHECK(two.here.cmq({"queue", "drain", "orders", "near", "--count", "0"}).status == 2);
+    }
+
     TEST_CASE("a redrive skips transactions that were never committed, unless --id names them") {
         std::string binary;
         SUBCASE("in the latest format") { binary = cmq_binary(); }

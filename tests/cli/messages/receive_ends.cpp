@@ -37,7 +37,8 @@ int status_of_failing_worker(const Broker& broker, const char* retry_delay, Then
         "echo begun; until [ -e go ] || [ $((n += 1)) -gt 9000 ]; do sleep 0.02; done; false";
     const auto failing = broker.start_cmq({"receive", "q", "--until-empty", "--", "sh", "-c", job});
     REQUIRE(failing->read_line() == "begun");
-    const auto other = broker.start_cmq({"receive", "q", "--follow", "--", "cat"});
+    const auto other =
+        broker.start_cmq({"receive", "q", "--follow", "--no-await-reader", "--", "cat"});
     await("the other worker", [&] {
         return count(broker.cmq({"queue", "consumers", "q"}).out, " cat") == 1;
     });
@@ -131,6 +132,23 @@ TEST_SUITE("cli") {
         }
     }
 
+    TEST_CASE("a drain runs each job once, although failed jobs come back") {
+        const Broker own;
+        for (const std::string fail :
+             {R"("$0" clock advance 1m)", R"("$0" release q "$CMQ_MESSAGE_HANDLE")"}) {
+            good(own.cmq({"queue", "create", "q"}));
+            good(own.cmq({"send", "q", "--lines"}, numbered_lines(8)));
+            const auto job =
+                R"(n=$(cat); echo "$n"; [ "$n" -gt 3 ] || { )" + fail + " >&2; false; }";
+            const auto worked =
+                own.cmq({"receive", "q", "--drain", "--", "sh", "-c", job, cmq_binary()});
+            CHECK_MESSAGE(worked.status == 10, worked.err);
+            CHECK(worked.out == numbered_lines(8));
+            CHECK(counts_of(own) == "3 0 0\n");
+            good(own.cmq({"queue", "delete", "q", "--yes"}));
+        }
+    }
+
     TEST_CASE("--until-idle waits for more messages, and exits with 0 when none come") {
         const Broker own;
         good(own.cmq({"queue", "create", "q"}));
@@ -161,20 +179,18 @@ TEST_SUITE("cli") {
             numbered_lines(6));
     }
 
-    TEST_CASE("results wait for their reader before they count for --rerun only if asked to") {
+    TEST_CASE("the results of a named ticket wait for their reader only if asked to") {
         const Broker own;
         good(own.cmq({"queue", "create", "q", "--results=on"}));
         const auto worker = own.start_cmq({"receive", "q", "--follow", "--", "cat"});
-        const std::vector<std::string> send{"send",       "q",       "x",       "--results",
-                                            "--ticket=n", "--rerun", "--detach"};
-        good(own.cmq(send));
+        good(own.cmq({"send", "q", "x", "--ticket=n", "--detach"}));
         good(own.cmq({"wait", "q"}));
-        shell(own, R"("$0" results q n --await-reader | sleep 1)");
-        CHECK(has(good(own.cmq(send)).err, "nothing ran"));
+        const auto* no_reader = R"({ "$0" results q n --await-reader; echo $? > status; } | sleep 1
+            cat status)";
+        CHECK(good(shell(own, no_reader)).out != "0\n");
         const auto* late_reader = R"({ "$0" results q n; touch ended; } | {
             until [ -e ended ] || [ $((n += 1)) -gt 900 ]; do sleep 0.1; done; ls ended; cat; })";
         CHECK(good(shell(own, late_reader)).out == "ended\nx");
-        CHECK_FALSE(has(good(own.cmq(send)).err, "nothing ran"));
     }
 
     TEST_CASE("a cancelled job does not run again when its worker is stopped") {

@@ -328,8 +328,7 @@ TEST_SUITE("cli") {
         CHECK(has(good(send).err, "nothing ran"));
     }
 
-    TEST_CASE(
-        "old results say their age and expire, and --rerun starts afresh once they are printed") {
+    TEST_CASE("old results say their age and expire, and --rerun starts afresh once they end") {
         const Broker own;
         good(own.cmq({"queue", "create", "q", "--results=on", "--retention=3d"}));
         const auto worker = own.start_cmq({"receive", "q", "--follow", "--", "sh"});
@@ -342,9 +341,7 @@ TEST_SUITE("cli") {
         await("the job", [&] {
             return own.cmq({"results", "q", "-o", "template={done}"}).out == "1\n";
         });
-        CHECK(has(send({"--rerun", "--detach"}).err, "first: cmq results q nightly --delete"));
-        CHECK(good(own.cmq({"results", "q", "nightly"})).out == "1\n");
-        CHECK(send({"--rerun"}).out == "1\n");
+        CHECK(send({}).out == "1\n");
         CHECK(own.cmq({"send", "q", "--file=missing", "--results", "--ticket=nightly", "--rerun"})
                   .status == 2);
         CHECK(good(own.cmq({"results", "q", "nightly"})).out == "1\n");
@@ -361,29 +358,81 @@ TEST_SUITE("cli") {
         CHECK(send({}).out == "3\n");
     }
 
-    TEST_CASE("a detached batch with --rerun runs again once any command has printed it") {
-        const Broker own;
-        good(own.cmq({"queue", "create", "q", "--results=on"}));
-        const auto worker = own.start_cmq({"receive", "q", "--follow", "--", "sh"});
-        const auto send = [&](const std::string& jobs, Words words) {
-            words.insert(words.begin(), {"send", "q", "--lines", "--results", "--ticket=n",
-                                         "--detach", "--attempts=1"});
-            return own.cmq(words, jobs);
+    TEST_CASE("--rerun resumes a night that timed out, and starts afresh once it has ended") {
+        create("nights");
+        const auto send = [](const std::string& jobs, Words words) {
+            words.insert(words.begin(),
+                         {"send", "nights", "--lines", "--ticket=n", "--attempts=1"});
+            return broker().cmq(words, jobs);
         };
-        const std::string count = "echo >> nights; wc -l < nights\n";
-        for (const auto* night : {"1\n", "2\n", "3\n"}) {
-            CHECK_FALSE(has(good(send(count, {"--rerun"})).err, "nothing ran"));
-            CHECK(good(own.cmq({"results", "q", "n"})).out == night);
-        }
-        CHECK(has(send("echo other\n", {}).err, "send with --rerun"));
-        good(send("false\nsleep 1\n", {"--rerun", "--halt=1"}));
-        const auto refused = send("echo other\n", {"--rerun"});
+        const auto tickets = [] {
+            return good({"results", "nights", "-o", "template={done} {failed} {waiting}"}).out;
+        };
+        good(send("echo 1\nfalse\n", {"--rerun", "--detach"}));
+        CHECK(send("echo 1\nfalse\n", {"--rerun", "--timeout=1s"}).status == 5);
+        CHECK(send("echo 2\n", {"--rerun"}).status == 7);
+        CHECK(tickets() == "0 0 2\n");
+        work("nights");
+        CHECK(tickets() == "1 1 0\n");
+        const auto refused = send("echo 2\n", {});
         CHECK(refused.status == 7);
-        CHECK(has(refused.err, "first: cmq results q n --delete"));
-        CHECK(has(refused.err, "print it once it has finished, and send again"));
-        CHECK(own.cmq({"results", "q", "n"}).status == 1);
-        good(send("echo other\n", {"--rerun"}));
-        CHECK(good(own.cmq({"results", "q", "n"})).out == "other\n");
+        CHECK(has(refused.err, "--rerun"));
+        for (int night = 0; night < 2; ++night) {  // Nobody reads the results.
+            good(send("echo 2\n", {"--rerun", "--detach"}));
+            CHECK(tickets() == "0 0 1\n");
+            work("nights");
+        }
+        CHECK(good({"results", "nights", "n"}).out == "2\n");
+    }
+
+    TEST_CASE("--rerun resumes a ticket whose input has not ended") {
+        create("unended");
+        const auto sender = start_sender("unended", "echo a\n", {"--ticket=n"});
+        sender->signal(SIGKILL);
+        sender->finish();
+        work("unended");
+        good({"send", "unended", "--lines", "--ticket=n", "--rerun", "--detach"},
+             "echo a\necho b\n");
+        CHECK(good({"results", "unended", "-o", "template={done} {waiting}"}).out == "1 1\n");
+    }
+
+    TEST_CASE("--rerun is refused in format 19, before a job is sent") {
+        const Broker old({}, {}, cmq_previous_binary());
+        good(old.cmq({"queue", "create", "q", "--results=on"}));
+        CHECK(old.cmq({"send", "q", "x", "--ticket=n", "--rerun", "--detach"}).status == 7);
+        CHECK(good(old.cmq({"results", "q"})).out.empty());
+    }
+
+    TEST_CASE("--ticket, --halt and --attempts imply --results") {
+        create("implied");
+        const auto worker = broker().start_cmq({"receive", "implied", "--follow", "--", "cat"});
+        for (const auto* option : {"--ticket=t", "--halt=1", "--attempts=1"})
+            CHECK(good({"send", "implied", "output", option}).out == "output");
+        CHECK(has(good({"results", "implied", "-o", "table"}).out, "ALL SENT"));
+    }
+
+    TEST_CASE("--failed prints only the unsuccessful jobs, and keeps the exit status") {
+        create("sifted");
+        good({"send", "sifted", "--lines", "--ticket=t", "--attempts=1", "--detach"},
+             "echo a\nexit 3\necho c\nexit 4\n");
+        good({"send", "sifted", "echo fine", "--ticket=fine", "--detach"});
+        work("sifted");
+        CHECK(failing({"results", "sifted", "t", "--failed", "-o", "template={input}"}, 10,
+                      "2 of 4") == "exit 3\nexit 4\n");
+        const auto listed = failing({"results", "sifted", "t", "--failed", "-o", "json"}, 10, "");
+        CHECK(nlohmann::json::parse(listed)["results"].size() == 2);
+        CHECK(broker().json({"results", "sifted", "fine", "--failed"})["results"].empty());
+    }
+
+    TEST_CASE("a waiting sender names the job that has run longest") {
+        create("stuck", {"--visibility-timeout=1h"});
+        auto options = broker().options();
+        const auto log = broker().directory() / "stuck";
+        options.error_file = log;
+        const Process sender({cmq_binary(), "send", "stuck", "slow-input", "--ticket=t"}, options);
+        auto id = good({"receive", "stuck", "--wait=5m", "--no-ack", "-o", "template={id}"}).out;
+        id.pop_back();
+        await("the job", [&] { return has(read_file(log), id + " (slow-input)"); });
     }
 
     TEST_CASE("a sender prints later results after another reader has closed its ticket") {
@@ -473,7 +522,12 @@ TEST_SUITE("cli") {
 
     TEST_CASE("options that do not fit a batch are refused, and -0 gets a warning") {
         create("unfit");
-        failing({"send", "unfit", "x", "--halt=1"}, 2, "--results");
+        for (const auto* option : {"--unordered", "--redeliveries=1", "--await-reader"})
+            failing({"send", "unfit", "x", option}, 2, "--results");
+        failing({"send", "unfit", "x", "--halt=1", "--transaction"}, 2, "--transaction");
+        failing({"results", "unfit", "--failed"}, 2, "TICKET");
+        failing({"results", "unfit", std::string(32, 'a'), "--failed"}, 2, "named ticket");
+        failing({"results", "unfit", "t", "--failed", "--retry", "--detach"}, 2, "--failed");
         failing({"send", "unfit", "x", "--results", "--rerun"}, 2, "--ticket");
         failing({"send", "unfit", "x", "--results", "--detach"}, 2, "--ticket");
         failing({"send", "unfit", "x", "--results", "--ticket=a b"}, 2, "64 letters");

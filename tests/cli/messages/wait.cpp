@@ -1,6 +1,7 @@
 // `cmq wait QUEUE`: the end of a script that has sent work.
 #include <doctest/doctest.h>
 
+#include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
@@ -66,6 +67,27 @@ TEST_SUITE("cli") {
         const auto done = good(jobs.cmq({"wait", "jobs"}));
         CHECK(done.out.empty());
         CHECK(done.err == "cmq: left 1 delayed message in \"jobs\"\n");
+    }
+
+    SCENARIO("wait and peek show the longest-running job, and only a key that may peek its input") {
+        const Jobs jobs({"--visibility-timeout", "1h"});
+        good(jobs.cmq({"clock", "freeze"}));
+        auto id = good(jobs.cmq({"send", "jobs", "old-input"})).out;
+        id.pop_back();
+        good(jobs.cmq({"receive", "jobs", "--no-ack"}));
+        good(jobs.cmq({"clock", "advance", "7m"}));
+        good(jobs.cmq({"send", "jobs", "new-input"}));
+        good(jobs.cmq({"receive", "jobs", "--no-ack"}));
+        check_left(jobs.look(), id + " (old-input), for 7m on cmq");
+        const auto without_peek = jobs.look_with("send:jobs");
+        check_left(without_peek, id);
+        CHECK_FALSE(has(without_peek.err, "input"));
+        const auto peeked = jobs.json({"queue", "peek", "jobs"})["messages"];
+        CHECK(peeked[0]["in_flight_for"] == 420);
+        CHECK(peeked[1]["in_flight_for"] == 0);
+        const auto table = good(jobs.cmq({"queue", "peek", "jobs", "-o", "table"})).out;
+        CHECK_MESSAGE(has(table, " 7m "), table);
+        CHECK_FALSE(has(table, "127.0.0.1:0"));
     }
 
     SCENARIO("wait refuses a missing queue, and an empty name") {

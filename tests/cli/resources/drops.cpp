@@ -37,6 +37,8 @@ struct Site : Broker {
         const auto shown = show(name);
         CHECK(shown["dropped"] == count);
         CHECK(shown["dropped_by_reason"] == Json{{reason, count}});
+        const auto* noun = has(name, ".") ? "subscription" : "queue";
+        CHECK_FALSE(has(good(cmq({noun, "show", name, "-o", "table"})).out, "final_answer"));
         CHECK(has(log(), "messages_dropped namespace=1 queue=" + name + " reason=" + reason));
     }
 };

@@ -75,6 +75,7 @@ Json messages_in(const Broker& broker, const std::string& queue) {
     auto messages = Json::parse(seen.out)["messages"];
     for (auto& message : messages) message.erase("delay");   // what is left of it
     for (auto& message : messages) message.erase("holder");  // only the leader knows it (M23)
+    for (auto& message : messages) message.erase("in_flight_for");
     return messages;
 }
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <nlohmann/json.hpp>
 
+#include "api/plain_words.h"
 #include "tests/chaos/faked_clock.h"
 #include "tests/chaos/nodes.h"
 #include "tests/support/await.h"
@@ -478,7 +479,8 @@ TEST_SUITE("cli") {
             if (!has(loss.setup, "--retention")) site.keep_everything();
             site.person.follow("messages-dropped");
             site.must("cmq clock advance 50m");
-            CHECK(has(site.person.finding("messages-dropped", "what"), loss.reason));
+            CHECK(has(site.person.finding("messages-dropped", "what"),
+                      cmq::broker::drop_reason_text(loss.reason)));
             site.must(std::string("cmq clock advance 10m; ") + loss.cause + "cmq wait");
             CHECK(site.person.finding("messages-dropped").empty());
             site.check_month(dropped);

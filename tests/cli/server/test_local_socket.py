@@ -76,6 +76,9 @@ def test_endpoints_and_addresses_keep_their_forms(cmq, broker):
     cmq("receive", "orders")
     consumer, = cmq.json("queue", "consumers", "orders")["consumers"]
     assert consumer["address"] == THROUGH_SOCKET
+    for words in (["queue", "consumers", "orders"], ["audit"]):
+        table = cmq(*words, "-o", "wide")
+        assert "local socket" in table and THROUGH_SOCKET not in table
 
 
 def test_a_context_uses_it(cmq):

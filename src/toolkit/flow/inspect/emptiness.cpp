@@ -1,9 +1,11 @@
 #include "flow/inspect/emptiness.h"
 
 #include <algorithm>
+#include <bit>
 #include <optional>
 #include <utility>
 
+#include "api/attributes.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/outcome_text.h"
@@ -20,6 +22,34 @@ std::string work_left(const client::QueueDetails& queue, const std::string& caus
            std::to_string(queue.in_flight) + " in flight, " +
            std::to_string(queue.retrying.value_or(0)) + " waiting for a retry" +
            (cause.empty() ? "" : "; " + cause);
+}
+
+/// Returns why the queue delivers nothing; empty if no cause is found.
+std::string obstacle_to_delivery(client::Client& client, const std::string& name,
+                                 const client::QueueDetails& queue) {
+    if (queue.attributes.pause != 0) return "the queue is paused; see: cmq queue resume --help";
+    if (const auto& target = queue.attributes.dead_letters; !target.empty())
+        if (const auto dead = client.queue(target);
+            dead && std::cmp_greater_equal(dead->undeleted(), dead->attributes.max_messages))
+            return "the dead-letter queue " + in_quotes(target) +
+                   " is full, and jobs that have used up their attempts wait for it";
+    if (queue.ready == 0) return {};
+    const auto list = client.admin().consumers(name);
+    if (list && !list->withholdings.empty()) return withholding_text(list->withholdings.front());
+    if (queue.in_flight > 0) return {};
+    const auto is_receiving = [](const auto& one) { return one.waiting + one.held > 0; };
+    if (!list || std::ranges::any_of(list->consumers, is_receiving)) return {};
+    return "no worker is receiving from " + in_quotes(name);
+}
+
+std::string running_text(const client::RunningJob& job, const std::string& queue) {
+    constexpr std::size_t input_width = 80;
+    auto text = "the longest-running job is " + job.id;
+    if (job.input) text += " (" + shortened(printable(*job.input), input_width) + ')';
+    if (job.in_flight_for) text += ", for " + to_text(*job.in_flight_for);
+    if (job.holder) text += " on " + printable(holder_text(*job.holder, Format::table));
+    if (broker::subscription_in(queue)) return text;
+    return text + "; to stop it: cmq cancel --running " + queue + ' ' + job.id;
 }
 
 }  // namespace
@@ -43,22 +73,18 @@ std::string left_behind(const client::QueueDetails& details, const std::string& 
            " blocked by delayed messages in FIFO groups";
 }
 
-std::string cause_of_stall(client::Client& client, const std::string& name) {
+StallCause cause_of_stall(client::Client& client, const std::string& name) {
     const auto queue = client.queue(name);
     if (!queue) return {};
-    if (queue->attributes.pause != 0) return "the queue is paused; see: cmq queue resume --help";
-    if (const auto& target = queue->attributes.dead_letters; !target.empty())
-        if (const auto dead = client.queue(target);
-            dead && std::cmp_greater_equal(dead->undeleted(), dead->attributes.max_messages))
-            return "the dead-letter queue " + in_quotes(target) +
-                   " is full, and jobs that have used up their attempts wait for it";
-    if (queue->ready == 0) return {};
-    const auto list = client.admin().consumers(name);
-    if (list && !list->withholdings.empty()) return withholding_text(list->withholdings.front());
-    if (queue->in_flight > 0) return {};
-    const auto is_receiving = [](const auto& one) { return one.waiting + one.held > 0; };
-    if (!list || std::ranges::any_of(list->consumers, is_receiving)) return {};
-    return "no worker is receiving from " + in_quotes(name);
+    const auto obstacle = obstacle_to_delivery(client, name, *queue);
+    // The cause is only a hint, so a request that fails leaves the job unnamed.
+    const auto job =
+        queue->in_flight > 0 ? client.longest_running(name).value_or(std::nullopt) : std::nullopt;
+    if (!job) return {obstacle, obstacle};
+    const auto seconds = job->in_flight_for.value_or(std::chrono::seconds{0}).count();
+    const auto doublings = std::bit_width(static_cast<std::uint64_t>(seconds));
+    return {(obstacle.empty() ? "" : obstacle + "; ") + running_text(*job, name),
+            obstacle + ' ' + job->id + ' ' + std::to_string(doublings)};
 }
 
 Status await_empty(client::Client& client, const std::string& queue, Steady deadline,
@@ -78,13 +104,13 @@ Status await_empty(client::Client& client, const std::string& queue, Steady dead
         }
         const auto now = scheduler.steady();
         if (now >= deadline)
-            return fail(Code::timed_out, work_left(its, cause_of_stall(client, queue)));
+            return fail(Code::timed_out, work_left(its, cause_of_stall(client, queue).text));
         if (std::exchange(undeleted, its.undeleted()) > its.undeleted()) stalled_since = now;
         if (now >= stalled_since + stall_time) {
             stalled_since = now;
             const auto cause = cause_of_stall(client, queue);
-            if (std::exchange(told, cause) != cause)
-                notices << "cmq: waiting: " << printable(work_left(its, cause)) << std::endl;
+            if (std::exchange(told, cause.identity) != cause.identity)
+                notices << "cmq: waiting: " << printable(work_left(its, cause.text)) << std::endl;
         }
         scheduler.pause(
             std::min(pause, std::chrono::ceil<std::chrono::milliseconds>(deadline - now)));

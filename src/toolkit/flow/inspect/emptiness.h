@@ -31,8 +31,15 @@ std::string left_behind(const client::QueueDetails& details, const std::string& 
 /// How long a queue may make no progress before a waiting CLI command looks for the cause.
 inline constexpr std::chrono::seconds stall_time{5};
 
-/// Returns why queue `name` delivers nothing; empty if no cause is found or access is denied.
-std::string cause_of_stall(client::Client& client, const std::string& name);
+struct StallCause {
+    std::string text{};  // empty if no cause is found or access is denied
+    /// Changes when the cause is worth printing again. For a job that keeps running, that is each
+    /// time that its duration has doubled.
+    std::string identity{};
+};
+
+/// Returns why queue `name` makes no progress, and names the job that has run longest.
+StallCause cause_of_stall(client::Client& client, const std::string& name);
 
 /// Waits until the queue is empty. If the queue makes no progress, prints the cause to `notices`.
 /// errors  timed_out: the queue is not empty at `deadline`; any broker error, with advice added.

@@ -136,32 +136,37 @@ Error with_quota_advice(const Context& context, client::Client& client, const st
     return error;
 }
 
-void ResultOptions::describe(Arguments& arguments, const std::string& partner) {
+void ResultOptions::describe(Arguments& arguments) {
     constexpr broker::Range failures{1, broker::halt_failures.most, 1};
-    arguments
-        .option("--halt", halt,
-                "cancel the remaining jobs once this many have failed their last attempt (for a "
-                "single attempt, use send --attempts 1; with a dead-letter queue, use queue set "
-                "--max-receives 1)",
-                count_within(failures))
-        .partner = partner;
-    arguments.flag("--unordered", is_unordered, "print each result as soon as its job has ended")
-        .partner = partner;
-    arguments
-        .flag("--await-reader", awaits_reader, "wait until all results were read from the pipe")
-        .partner = partner;
+    arguments.option(
+        "--halt", halt,
+        "cancel the remaining jobs once this many have failed their last attempt (for a "
+        "single attempt, use send --attempts 1; with a dead-letter queue, use queue set "
+        "--max-receives 1)",
+        count_within(failures));
+    arguments.flag("--unordered", is_unordered, "print each result as soon as its job has ended");
+    arguments.flag(
+        "--await-reader", awaits_reader,
+        "wait until all results were read from the pipe (the default for an unnamed ticket)");
+    arguments.flag(
+        "--no-await-reader", ignores_reader,
+        "delete a result of an unnamed ticket once it is written, even if it is never read");
 }
 
 Status ResultOptions::check(const Form& form, const std::string& ticket) const {
-    if (is_detached && (is_unordered || awaits_reader))
+    if (awaits_reader && ignores_reader)
+        return fail(Code::invalid, "give only one of --await-reader and --no-await-reader");
+    if (is_detached && (is_unordered || awaits_reader || ignores_reader))
         return fail(
             Code::invalid,
             "--detach does not wait for results; give --await-reader and --unordered to the "
             "command that collects the results");
+    if (is_detached && only_failed)
+        return fail(Code::invalid, "--detach prints no results, so leave out --failed");
     CMQ_TRY(check_template_keys(form.pattern, result_keys(), "is not a key of a result"));
     if (!broker::is_ticket(ticket)) return {};
     return check_template_keys(form.pattern, keys_of(result_record({}, Format::pattern)),
-                               "needs a named ticket: cmq send --results --ticket NAME");
+                               "needs a named ticket: cmq send --ticket NAME");
 }
 
 ResultCollector::ResultCollector(Context& context, Form form, client::Client& client,
@@ -182,17 +187,19 @@ ResultCollector::ResultCollector(Context& context, Form form, client::Client& cl
       output_(std::move(output)),
       deadline_(reader_deadline(context, clock), options.reader_time),
       reader_(*output_, clock, progress_, "result",
-              options.awaits_reader ? ReaderWait::Exception::never
-                                    : ReaderWait::Exception::until_first_read,
+              options.awaits_reader || (!is_named_ && !options.ignores_reader)
+                  ? ReaderWait::Mode::always
+                  : ReaderWait::Mode::never,
               deadline_) {
-    if (is_named_)
-        reader_.explain(options.awaits_reader ? "of --await-reader" : "its pipe is full");
+    if (is_named_) reader_.explain("of --await-reader");
     output_->while_write_waits([this] { return reader_.keeps_writing(); });
     if (const auto settings = context.settings(); settings && context.has_given("output"))
         resume_command_ += " -o " + shell_word(settings->value("output"));
     if (options.halt) resume_command_ += " --halt " + std::to_string(*options.halt);
     if (options.is_unordered) resume_command_ += " --unordered";
+    if (options.only_failed) resume_command_ += " --failed";
     if (options.awaits_reader) resume_command_ += " --await-reader";
+    if (options.ignores_reader) resume_command_ += " --no-await-reader";
 }
 
 /// Ids rise, so one that does not was deduplicated, and has no result of its own.
@@ -235,8 +242,9 @@ void ResultCollector::poll(const std::function<bool()>& has_other_work) {
 void ResultCollector::explain_stall() {
     if (clock_.steady() < stalled_since_ + stall_time) return;
     stalled_since_ = clock_.steady();
-    if (const auto cause = cause_of_stall(client_, queue_); !cause.empty())
-        progress_.say_news("waiting: " + cause);
+    const auto cause = cause_of_stall(client_, queue_);
+    if (!cause.text.empty() && std::exchange(told_stall_, cause.identity) != cause.identity)
+        progress_.say("waiting: " + cause.text);
 }
 
 Result<client::ResultPage> ResultCollector::read_page() {
@@ -331,7 +339,6 @@ Status ResultCollector::await_reader() {
         return unread_.empty();
     });
     follow_deadline();
-    if (reader_.gives_up_on(unread_.size())) note_read(UINT64_MAX);
     if (unread_.empty()) return {};
     if (reader_.is_late()) return fail(Code::timed_out, reader_too_slow);
     return fail(Code::io,
@@ -350,7 +357,7 @@ Status ResultCollector::acknowledge() {
     return {};
 }
 
-Status ResultCollector::print_result(const client::JobResult& result) {
+Status ResultCollector::write_result(const client::JobResult& result) {
     auto& out = context_.out;
     const bool is_terminal = form_.reader == Reader::terminal;
     if (form_.format == Format::plain) {
@@ -365,7 +372,7 @@ Status ResultCollector::print_result(const client::JobResult& result) {
         if (is_terminal) progress_.clear();
         const auto record = result_record(result, form_.format);
         if (form_.format == Format::json)
-            out << (printed_ == 0 ? "{\"version\":1,\"results\":[\n" : ",")
+            out << (has_written_ ? "," : "{\"version\":1,\"results\":[\n")
                 << json_line(record, Standing::in_list) << '\n';
         else
             print(out, record, form_);
@@ -373,13 +380,19 @@ Status ResultCollector::print_result(const client::JobResult& result) {
     if (auto flushed = context_.flush(); !flushed)
         return reader_.is_late() ? fail(Code::timed_out, reader_too_slow) : flushed;
     follow_deadline();
+    has_written_ = true;
+    return {};
+}
+
+Status ResultCollector::print_result(const client::JobResult& result) {
+    const auto complaint = complaint_about(result);
+    if (!options_.only_failed || !complaint.empty()) CMQ_TRY(write_result(result));
     ++printed_;
     const auto name =
         "job " + std::to_string(result.job) + " (" + printable(result.body_start) + ')';
     if (result.run.is_open)
         progress_.say("warning: " + name +
                       " left its output pipe open, so later output is missing");
-    const auto complaint = complaint_about(result);
     ++(complaint.empty() ? good_ : bad_);
     if (result.ran_no_program() && ++without_program_ == 1) first_without_program_ = name;
     if (is_halted_ && result.outcome == "cancelled")
@@ -391,7 +404,7 @@ Status ResultCollector::print_result(const client::JobResult& result) {
 
 void ResultCollector::end_output() {
     if (form_.format == Format::json && !options_.is_detached)
-        context_.out << (printed_ == 0 ? "{\"version\":1,\"results\":[]}\n" : "]}\n");
+        context_.out << (has_written_ ? "]}\n" : "{\"version\":1,\"results\":[]}\n");
     if (without_program_ > 0)
         progress_.say(
             "warning: no output and no exit status for " + counted(without_program_, "job") +
@@ -422,7 +435,7 @@ Status ResultCollector::finish() {
     }
     if (auto read = await_reader(); collected) collected = std::move(read);
     if (!is_waiting_ && unread_.empty()) {
-        close_ticket();
+        if (!is_named_ && acknowledge()) (void)ticket_.close();  // An empty ticket also expires.
         return verdict();
     }
     const bool is_ahead = !is_named_ && (window_end_ > through_ + window_.size() ||
@@ -434,17 +447,7 @@ Status ResultCollector::finish() {
     return {};
 }
 
-void ResultCollector::close_ticket() {
-    if (!is_named_ && acknowledge()) (void)ticket_.close();  // It is empty, and otherwise expires.
-    using enum client::Ticket::PrintedBy;
-    const bool is_news = is_sender_ ? !counts_.is_printed : is_named_ && counts_.is_read == false;
-    if (!is_news || !context_.flush()) return;
-    if (const auto marked = ticket_.mark_printed(printed_, is_sender_ ? sender : anybody); !marked)
-        progress_.say("warning: --rerun may print these results again: " + marked.error().message);
-}
-
 Status ResultCollector::retry() {
-    is_sender_ = true;
     std::uint64_t count = 0, removed = 0;
     Status queued;
     for (std::optional<std::uint64_t> next = 0; next && queued;)
@@ -559,8 +562,8 @@ Status BatchSender::flush() {
 }
 
 Status BatchSender::restart_once() {
-    const auto by = std::exchange(restarts_, std::nullopt);
-    return by ? results_.ticket_.restart(*by) : Status{};
+    if (std::exchange(start_, Start::resume) == Start::resume) return {};
+    return results_.ticket_.rerun();
 }
 
 Status BatchSender::send(std::span<const OutgoingMessage> jobs) {

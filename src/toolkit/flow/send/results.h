@@ -40,11 +40,12 @@ Error with_quota_advice(const Context& context, client::Client& client, const st
 
 struct ResultOptions {
     std::optional<std::int64_t> halt{};  // the number of failures that cancels the other jobs
-    bool is_unordered = false, is_detached = false, awaits_reader = false;
+    bool is_unordered = false, is_detached = false;
+    bool awaits_reader = false, ignores_reader = false;  // --await-reader, --no-await-reader
+    bool only_failed = false;  // The results of successful jobs are counted, but not printed.
     TimeLimit::ReaderTime reader_time = TimeLimit::ReaderTime::counted;
 
-    /// Declares the command-line options. If `partner` names an option, they apply only with it.
-    void describe(Arguments& arguments, const std::string& partner = {});
+    void describe(Arguments& arguments);  // declares the command-line options
     Status check(const Form& form, const std::string& ticket) const;
 };
 
@@ -86,9 +87,9 @@ private:
     /// that the broker already has are still read, because only then are their results printed.
     bool refuses_input() const { return is_halted_ && printable_ >= counts_.jobs; }
     void explain_stall();
+    Status write_result(const client::JobResult& result);
     Status print_result(const client::JobResult& result);
     void end_output();
-    void close_ticket();
     Status verdict();
 
     Context& context_;
@@ -114,6 +115,7 @@ private:
     std::uint64_t sent_ = 0, last_id_ = 0;
     std::uint64_t closed_jobs_ = 0;  // sent jobs whose results another client took and deleted
     std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, cancelled_ = 0, without_program_ = 0;
+    bool has_written_ = false;                          // A result has gone to standard output.
     std::optional<std::uint64_t> collected_earlier_{};  // number of results taken by earlier runs
     std::string first_without_program_;
     std::uint64_t through_ = 0;  // The results of all jobs up to this number are printed.
@@ -126,9 +128,10 @@ private:
     /// The last job number whose result has left the stdout pipe but is unacknowledged; 0 if none.
     std::uint64_t unacknowledged_ = 0;
     bool is_waiting_ = false;  // Some results are still outstanding.
-    bool is_halted_ = false, is_sender_ = false;
+    bool is_halted_ = false;
     Steady next_look_{};  // when to poll for results even if more jobs are waiting to be sent
     Steady stalled_since_ = clock_.steady();
+    std::string told_stall_{};        // the identity of the latest cause that was printed
     std::optional<Error> failure_{};  // the error that ended the collection of results
 };
 
@@ -136,14 +139,11 @@ private:
 /// has. Sending stops at the first refused job, so the user can fix the input and send it again.
 class BatchSender {
 public:
-    using Restart = std::optional<client::Ticket::PrintedBy>;
+    /// `afresh` first deletes an earlier batch of the same name, if it has ended.
+    enum class Start : std::uint8_t { resume, afresh };
 
-    /// With `restarts`, an earlier batch of the same name is deleted and its jobs run again,
-    /// provided that its results were already printed.
-    explicit BatchSender(ResultCollector& results, Restart restarts = {})
-        : results_(results), restarts_(restarts) {
-        results.is_sender_ = true;
-    }
+    explicit BatchSender(ResultCollector& results, Start start = Start::resume)
+        : results_(results), start_(start) {}
 
     Status add(OutgoingMessage job);
     /// Sends the jobs that were added, and waits while the queue is full.
@@ -158,7 +158,7 @@ private:
     Status restart_once();
 
     ResultCollector& results_;
-    Restart restarts_;
+    Start start_;
     std::vector<OutgoingMessage> waiting_{};
     std::size_t waiting_bytes_ = 0;
 };

@@ -122,7 +122,7 @@ private:
         // No more may come before these are deleted, and a pause for the rate may be long.
         if (!receiving::may_run_ahead(ends_.from) || rate_.is_given())
             CMQ_TRY(outbox_.send_waiting());
-        if (taken_ < ends_.from.ready) rate_.keep(environment_, begun_, taken_);
+        if (taken_ < ends_.to_move()) rate_.keep(environment_, begun_, taken_);
         return {};
     }
 
@@ -222,8 +222,9 @@ Status Moving::run(client::Moved& all) const {
         auto answer = explain(client, "move messages from", queue,
                               client.move_messages(queue, to, *from, count, oversize));
         lost_at = answer ? Steady::max() : std::min(lost_at, environment.scheduler.steady());
-        // A repeated move doubles nothing, but the count of the first one is lost.
-        if (!answer && answer.error().code == Code::unknown_outcome &&
+        // A repeated move doubles nothing, but the count of the first one is lost, so it could
+        // exceed --count.
+        if (!answer && answer.error().code == Code::unknown_outcome && !is_counted &&
             await_retry(in_outage, answer.error(), lost_at)) {
             environment.progress.say_news(
                 "warning: an answer was lost, so more messages may move than are counted");
@@ -246,9 +247,10 @@ Status Moving::run(client::Moved& all) const {
                         advanced_at))
             continue;
         if (!moved.full.empty())
-            return fail(
-                all.count > 0 ? Code::partial : Code::exists,
-                "queue \"" + moved.full + "\" is full; make room, then continue with: " + again);
+            return fail(all.count > 0 ? Code::partial : Code::exists,
+                        "queue \"" + moved.full +
+                            "\" is full; make room, then continue with: " + again +
+                            (is_counted ? " --count " + std::to_string(target - all.count) : ""));
         CMQ_TRY(check_arrival(moved, all.count));
         from = moved.next;
         environment.progress.show(all.count, share_of(all.count, target));
@@ -275,7 +277,7 @@ Transferred transfer_messages(Ends& ends, const Environment& environment, const 
                               std::optional<std::chrono::milliseconds> timeout, std::ostream& err) {
     receiving::Rules rules{
         .queue = ends.queue,
-        .end = receiving::End::when_drained(ends.from.ready),
+        .end = receiving::End::when_drained(ends.to_move()),
         .use = receiving::Rules::Use::forward,
         .batch = rate.at_once(receiving::batch_max),
         .renewal_min = stream_patience,  // An outage of the target lasts longer than some leases.

@@ -4,6 +4,7 @@
 // sent and deleted, in this order: after a crash some may be in both queues, but none is lost.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -46,6 +47,7 @@ struct Moving {
     std::string again;      // the command line that the user can run to resume after an error
     client::Client::Oversize oversize = client::Client::Oversize::refuse;
     client::Options options{};  // the options of `client`, needed for --retry-for
+    bool is_counted = false;    // The user has limited `target` with --count.
 
     Status run(client::Moved& all) const;
 };
@@ -59,7 +61,10 @@ struct Ends {
     std::string queue;           // the source queue, as the user named it
     /// Opens the client that renews leases at the source.
     std::function<Result<client::Client>(client::Options)> connect = client::Client::open;
+    std::uint64_t most = UINT64_MAX;  // the --count of a drain
 
+    /// Returns how many messages a drain moves.
+    std::uint64_t to_move() const { return std::min(from.ready, most); }
     Outbox::Pace pace() const {
         return to.attributes.fifo ? Outbox::Pace::single : Outbox::Pace::ahead;
     }
