@@ -38,7 +38,7 @@ struct Send : Putting {
         arguments
             .option("--colsep", csv.separator,
                     "with --csv, the regular expression between the table's columns, such as ';' "
-                    "or '\\t' (default: a comma)")
+                    "or '\\t' (default: the comma, semicolon, tab or bar that fits every row)")
             .placeholder("REGEX")
             .goes_with("--csv");
     }
