@@ -352,7 +352,7 @@ def test_a_running_job_is_shown_and_cancelled_by_rights(operator):
     assert shown[1]["holder"]["keyId"] == operator.id
 
     cancel = {"msgId": first["msgId"], **queue}
-    refused(own.cmq("CancelMessage", running="true", **cancel), "receive:stuck")
+    assert own.cmq("CancelMessage", running="true", **cancel).error == FORBIDDEN
     assert operator.cmq("CancelMessage", **cancel).error == 11070
     operator.must("CancelMessage", running="true", **cancel)
     assert own.must("PeekLongestRunning", **queue)["msgId"] == second["msgId"]

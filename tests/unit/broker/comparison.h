@@ -244,6 +244,8 @@ private:
         if (has_history_ && random_.below(3) == 0)
             return on_history(random_.below(5) == 0 ? model_backlog : name);
         if (is_named_ && random_.below(24) == 0) return on_dead_letters();
+        if (is_named_ && state_->format() >= format_20 && random_.below(12) == 0)
+            return on_running_jobs(name);
         if (has_results_ && random_.below(4) == 0) return on_jobs(name);
         const auto chance = random_.below(24);
         if (chance >= 16 && chance <= 17 && has_more_) edit(name);
@@ -336,6 +338,65 @@ private:
         if (kind == 1)
             while (!run(Receive{names[2], 16}).empty()) continue;
         change_ticket(retried);
+    }
+
+    /// Lets workers hang, fail jobs for good or run batches, and senders time out.
+    void on_running_jobs(const char* name) {
+        send(name);
+        const auto deliveries = run(some_receive(name, 4));
+        const auto kind = random_.below(5);
+        if (kind == 0 && !deliveries.empty()) run(DeleteMessages{name, handles_in(deliveries)});
+        for (const auto& one : deliveries) {
+            if (kind == 1 || kind == 2)
+                run(ChangeVisibility{name, one.handle.value, 0, {}, "exit status 3", kind == 2});
+            if (kind == 3 && random_.below(2) == 0) run(CancelMessage{name, one.id, {}, true});
+        }
+        if (kind == 4) time_out(name);
+        if (!model_.queues().contains(name)) return;
+        run(CancelMessage{name, some_message(model_.queues().at(name)), {}, true});
+        compare_running(model_.queues().at(name));
+    }
+
+    /// The sender leaves without a word. The next one comes before or after the jobs have ended.
+    void time_out(const char* name) {
+        using enum TicketOperation;
+        const auto jobs = count_of(name, &ModelQueue::jobs_sent);
+        if (jobs == 0) return;
+        if (random_.below(4) != 0) run(ChangeTicket{name, "friday", end_input, jobs});
+        if (random_.below(2) == 0)
+            while (consume_batch(name)) continue;
+        run(ChangeTicket{name, "friday", rerun});
+        unseen_->erase(count_of(name, &ModelQueue::jobs_sent) == 0 ? "afresh" : "resumed");
+    }
+
+    /// Compares what workers hear of cancels, and senders of the job that has run longest.
+    void compare_running(ModelQueue queue) {
+        CheckCancelled check{queue.name};
+        CancelledHandles expected;
+        for (const auto& [id, handle, is_cancelled] : queue.receipts) {
+            check.ids.push_back(id.value);
+            check.handles.push_back(handle);
+            if (is_cancelled && !queue.leased(handle))
+                expected.handles.push_back(std::to_string(handle));
+        }
+        if (!expected.handles.empty()) unseen_->erase("stopped");
+        if (std::get<CancelledHandles>(ask(queue.name, check, now_).value()).handles !=
+            expected.handles)
+            note("other runs are cancelled", Tick{});
+
+        const ModelMessage* longest = nullptr;
+        for (const auto& message : queue.messages)
+            if (message.phase == ModelMessage::Phase::leased &&
+                (!longest || message.lease < longest->lease))
+                longest = &message;
+        const auto page =
+            std::get<Peeked>(ask(queue.name, PeekLongestRunning{queue.name}, now_).value());
+        std::optional<std::chrono::seconds> time;
+        if (longest && longest->last_received)
+            time = std::chrono::floor<std::chrono::seconds>(now_ - *longest->last_received);
+        if (page.items.size() != (longest ? 1 : 0) ||
+            (longest && (page.items[0].id != longest->id || page.items[0].in_flight_for != time)))
+            note("another message has run longest, or for another time", Tick{});
     }
 
     /// Makes some of the calls of a sender that ends, and of the next one with --rerun.

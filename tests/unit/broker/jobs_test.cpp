@@ -151,6 +151,47 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.consume(200) == 159);
     }
 
+    SCENARIO("a cancel reaches every earlier delivery of a running job, and not its retry") {
+        JobQueue broker({.visibility_timeout = 30, .max_receives = 5, .dead_letters = "dead"});
+        broker.send_jobs(1);
+        const auto lost = broker.take(1).at(0);
+        broker.now += 31s;
+        const auto running = broker.take(1).at(0);
+        CHECK(running.attempt.follows_timeout);
+        CHECK(refused(broker.apply(CancelMessage{"q", running.id})) == Reason::not_delayed);
+        REQUIRE(broker.apply(CancelMessage{"q", running.id, {}, true}));
+        CHECK(broker.counts().cancelled == 1);
+
+        broker.change_ticket(TicketOperation::retry);
+        const auto retried = broker.take(1).at(0);
+        const auto id = running.id.value;
+        const CheckCancelled check{
+            "q", {lost.handle.value, running.handle.value, retried.handle.value}, {id, id, id}};
+        const auto cancelled = [&] {
+            const auto answer = broker.state->ask({broker.space, check}, broker.now);
+            return std::get<CancelledHandles>(answer.value()).handles.size();
+        };
+        broker.now += 31s;
+        CHECK(cancelled() == 2);
+        REQUIRE(broker.apply(CancelMessage{"q", retried.id, {}, true}));
+        CHECK(cancelled() == 3);
+    }
+
+    SCENARIO("from format 20, a job fails for good without a dead-letter queue") {
+        for (const auto format : {format_19, format_20}) {
+            JobQueue broker({}, format);
+            broker.send_jobs(1);
+            REQUIRE(broker.apply(Send{"q", 0, {}, {"no job"}}));
+            std::vector<bool> accepted;
+            for (const auto& one : broker.take(2))
+                accepted.push_back(
+                    broker.apply(ChangeVisibility{"q", one.handle.value, 0, {}, {}, true})
+                        .has_value());
+            CHECK(accepted == std::vector{format == format_20, false});
+            CHECK(broker.counts().failed == (format == format_20 ? 1 : 0));
+        }
+    }
+
     SCENARIO("from format 18, a daily repeat does not keep a ticket alive") {
         for (const auto format : {successor_format, outcome_format}) {
             JobQueue broker({.retention = 60 * 3'600}, format);

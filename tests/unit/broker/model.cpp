@@ -50,6 +50,9 @@ struct Describe {
                     text(one.enqueued) + " " + text(one.next_visible) + " " +
                     text(one.first_received) + " " + std::to_string(one.receives) + "]";
             if (one.report && one.report->is_redriven) line += " redriven";
+            if (one.attempt.is_redelivery) line += " redelivered";
+            if (one.attempt.is_last) line += " last";
+            if (one.attempt.follows_timeout) line += " after a timeout";
         }
         return line;
     }
@@ -280,6 +283,30 @@ void ModelQueue::cancel(const ModelMessage& message) {
     ++ledger[Ending::deleted];
 }
 
+DeliveryAttempt ModelQueue::attempt_of(const ModelMessage& message) {
+    const auto* job = pending(message);
+    const bool ends_job = job && attributes.dead_letters.empty() &&
+                          message.receives >= job->result.attempts_max + job->result.redeliveries;
+    const bool is_again = message.receives > message.earlier + 1;
+    return {is_again, ends_job || is_dead(message) || (job && job->result.is_cancelled),
+            is_again && message.reason == "timeout"};
+}
+
+bool ModelQueue::cancel_received(MessageId message_id) {
+    const ModelMessage* found = nullptr;
+    for (const auto& message : messages) {
+        const bool has_lease = message.held() && message.handle != 0;
+        if (message.id != message_id || message.phase == Phase::done ||
+            (message.is_moved && !has_lease))
+            continue;
+        if (!found || (found->is_moved && message.lease < found->lease)) found = &message;
+    }
+    if (!found || found->receives == 0) return false;
+    for (auto& receipt : receipts) receipt.is_cancelled |= receipt.id == message_id;
+    cancel(*found);
+    return true;
+}
+
 void ModelQueue::cancel_halted() {
     if (!std::exchange(ticket.is_cancelling, false)) return;
     for (const auto& job : jobs)
@@ -365,6 +392,13 @@ void ModelQueue::note_lease_end(std::uint64_t handle, const char* ended_by, Leas
         if (its_handle == handle) known = outcome;
 }
 
+LeaseOutcome ModelQueue::fail(ModelMessage& message) {
+    conclude(message, JobOutcome::failed);
+    mark_deleted(message);
+    ++ledger[Ending::final_answer];
+    return {outcomes::failed};
+}
+
 LeaseOutcome ModelQueue::come_back(ModelMessage& message, Stamp at,
                                    std::optional<std::int64_t> wait, bool has_lapsed) {
     auto* job = pending(message);
@@ -375,10 +409,7 @@ LeaseOutcome ModelQueue::come_back(ModelMessage& message, Stamp at,
                  message.receives >= job->result.attempts_max + job->result.redeliveries))) {
         if (has_format_19 && !attributes.dead_letters.empty())
             return {outcomes::dead_lettered, 0, attributes.dead_letters};
-        conclude(message, JobOutcome::failed);
-        mark_deleted(message);
-        ++ledger[Ending::final_answer];
-        return {outcomes::failed};
+        return fail(message);
     }
     if (is_dead(message) && !attributes.sqs_redrive)
         return {outcomes::dead_lettered, 0, attributes.dead_letters};
@@ -610,6 +641,8 @@ void ModelQueue::lease(ModelMessage& message, bool by_sqs, Stamp now) {
     turns[lane_of(message)] = ++leases + 1;
     message.lease = leases;
     if (!message.first_received) message.first_received = now;
+    message.last_received.reset();
+    if (has_format_20 || message.receives == message.earlier + 1) message.last_received = now;
 }
 
 ModelQueue::Lane ModelQueue::lane_of(const ModelMessage& message) const {
@@ -959,6 +992,9 @@ Outcome Model::on(ModelQueue& queue, const Receive& receive, const Outcome& actu
             if (queue.lease_outcomes.size() > recent_handles_max) queue.lease_outcomes.pop_front();
             deliveries.push_back({message.id, Handle{message.handle}, message.body, message.born,
                                   message.until, *message.first_received, message.receives});
+            deliveries.back().attempt = queue.attempt_of(message);
+            queue.receipts.push_back({message.id, message.handle});
+            if (queue.receipts.size() > recent_handles_max) queue.receipts.pop_front();
             if (const auto* job = queue.pending(message))
                 deliveries.back().report = ReportWanted{.is_redriven = job->result.is_redriven};
         }
@@ -1000,7 +1036,8 @@ Outcome Model::on(ModelQueue& queue, const ChangeVisibility& change, Stamp now) 
     if (message && !message->by_sqs) message = queue.leased(change.handle);
     if (message == nullptr) return refusal(Reason::handle_invalid);
     if (change.delay && change.timeout > 0) return refusal(Reason::delay_out_of_range);
-    if (change.dead_letter && queue.attributes.dead_letters.empty())
+    const bool fails_job = change.dead_letter && queue.attributes.dead_letters.empty();
+    if (fails_job && !(queue.has_format_20 && queue.pending(*message)))
         return refusal(Reason::dead_letters);
     const bool is_dead =
         change.dead_letter || (queue.is_dead(*message) && !queue.attributes.sqs_redrive);
@@ -1027,9 +1064,10 @@ Outcome Model::on(ModelQueue& queue, const ChangeVisibility& change, Stamp now) 
     queue.note_run(*message, change.report, index_);
     if (queue.has_outcomes || !queue.attributes.dead_letters.empty())
         message->reason = change.reason.empty() ? "released" : change.reason;
-    const auto outcome =
-        change.dead_letter ? LeaseOutcome{outcomes::dead_lettered, 0, queue.attributes.dead_letters}
-                           : queue.come_back(*message, now, change.delay);
+    const auto outcome = fails_job            ? queue.fail(*message)
+                         : change.dead_letter ? LeaseOutcome{outcomes::dead_lettered, 0,
+                                                             queue.attributes.dead_letters}
+                                              : queue.come_back(*message, now, change.delay);
     queue.note_lease_end(change.handle, lease_ends::release, outcome);
     if (outcome.outcome == outcomes::dead_lettered) bury(queue, *message, now);
     // This drops a failed job, unless a rewind can bring it back.
@@ -1090,6 +1128,7 @@ void Model::bury(ModelQueue& queue, const ModelMessage& message, Stamp now) {
 }
 
 Outcome Model::on(ModelQueue& queue, const CancelMessage& command, Stamp now) {
+    if (command.may_be_running && queue.cancel_received(command.id)) return Done{};
     const auto found = std::ranges::find(queue.messages, command.id, &ModelMessage::id);
     const bool is_delayed =
         found != queue.messages.end() && found->phase == ModelMessage::Phase::delayed;
@@ -1164,15 +1203,13 @@ Moved Model::retry_jobs(ModelQueue& queue, const ChangeTicket& command) {
 Outcome Model::on(ModelQueue& queue, const ChangeTicket& command, Stamp now) {
     using enum TicketOperation;
     auto& ticket = queue.ticket;
-    if (queue.jobs_sent == 0 && command.operation != restart &&
+    if (queue.jobs_sent == 0 && command.operation != rerun && command.operation != restart &&
         command.operation != restart_if_read)
         return refusal(Reason::ticket_missing);
     Moved changed;
     switch (command.operation) {
         case retry:
             return retry_jobs(queue, command);
-        case rerun:
-            return refusal(Reason::out_of_range);  // It is not modelled, so a comparison fails.
         case set_halt:
             ticket.count(command.halt_after, ticket.failed);
             break;
@@ -1187,6 +1224,10 @@ Outcome Model::on(ModelQueue& queue, const ChangeTicket& command, Stamp now) {
                 break;
             ticket.is_printed |= command.operation == mark_printed;
             ticket.is_read = true;
+            return Moved{1};
+        case rerun:
+            if (!queue.have_all_jobs_ended() || !(ticket.is_complete || ticket.is_halted())) break;
+            queue.drop_ticket();
             return Moved{1};
         case restart:
         case restart_if_read:

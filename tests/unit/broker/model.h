@@ -53,6 +53,7 @@ struct ModelMessage {
     Stamp deleted{};                  // the second in which it counts as deleted
     bool is_old = false;    // A rewind period has passed since its send, while it was deleted.
     Stamp missed_before{};  // Once it is lost, a restore from an earlier time is incomplete.
+    std::optional<Stamp> last_received{};  // unknown for a redelivery before format 20
 
     Position position() const { return requeued.value_or(Position{eligible, sequence, 0}); }
     bool ready() const { return phase == Phase::fresh || phase == Phase::returned; }
@@ -112,7 +113,15 @@ struct ModelQueue {
     Stamp lost_until{};  // A restore from any earlier time misses a deleted message.
     Stamp cleared{};     // by a purge, or by the limit of a backlog
     std::deque<std::pair<std::uint64_t, LeaseOutcome>> lease_outcomes;  // of the latest handles
+    struct Receipt {
+        MessageId id;
+        std::uint64_t handle;
+        bool is_cancelled = false;
+    };
+    std::deque<Receipt> receipts;  // of the latest deliveries
 
+    DeliveryAttempt attempt_of(const ModelMessage& message);
+    bool cancel_received(MessageId message_id);  // false: no such message was received
     ModelJob* pending(const ModelMessage& message);
     void note_run(const ModelMessage& message, const std::optional<Report>& report = {},
                   LogIndex index = {});
@@ -138,6 +147,7 @@ struct ModelQueue {
     std::size_t present() const { return messages.size() - count(Phase::done); }
     /// Time. Returns dead letters, in the order in which they became that.
     std::vector<ModelMessage> pass(Stamp now);
+    LeaseOutcome fail(ModelMessage& message);  // a job, for good
     /// The caller moves the message if the outcome says that it is a dead letter.
     LeaseOutcome come_back(ModelMessage& message, Stamp at, std::optional<std::int64_t> wait,
                            bool has_lapsed = false);

@@ -49,11 +49,13 @@ TEST_SUITE("unit/broker") {
 
     TEST_CASE("random commands give named tickets the history that the model gives") {
         std::set<std::string> unseen{
-            "<extended", "<retry",     "<deadLettered", "<deadLetterAtNextReceive",
-            "<failed",   "<cancelled", "<gone",         "<notHeld",
-            "release>",  "timeout>",   "takeBack>",     "withheld",
-            "halted",    "printed",    "redriven",      "removed",
-            "edited",    "leased",     "olderRelease"};
+            "<extended",      "<retry",     "<deadLettered", "<deadLetterAtNextReceive",
+            "<failed",        "<cancelled", "<gone",         "<notHeld",
+            "release>",       "timeout>",   "takeBack>",     "withheld",
+            "halted",         "printed",    "redriven",      "removed",
+            "edited",         "leased",     "olderRelease",  "stopped",
+            "afresh",         "resumed",    " redelivered",  " last",
+            "after a timeout"};
         for (const std::uint64_t seed : {1U, 5U, 7U}) {
             CAPTURE(seed);
             CHECK(Comparison(seed, Planted::none, seed % 5 == 0 ? Order::ranked : Order::plain,

@@ -165,6 +165,8 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<ChangeTicket>([](auto& c) { c.halt_after = 0; }) == 18);
         CHECK(ChangeTicket{"q", "t", TicketOperation::restart}.traits().format == outcome_format);
         CHECK(ChangeTicket{"q", "t", TicketOperation::mark_read}.traits().format == format_19);
+        CHECK(ChangeTicket{"q", "t", TicketOperation::rerun}.traits().format == format_20);
+        CHECK(version_with<CancelMessage>([](auto& c) { c.may_be_running = true; }) == 20);
     }
 
     TEST_CASE("traits: only receives and commands that name what they change can be repeated") {
