@@ -132,9 +132,7 @@ struct QueueFacts {
     std::optional<std::chrono::seconds> failing_for{};
     std::optional<std::uint64_t> body_bytes{};  // for a schedule: the size of the body it sends
     bool delay_fits = false;                    // The delivery delay is below the retention.
-    /// For a dead-letter queue: one of its next 64 messages came here because its visibility
-    /// timeout expired in the source queue. Since format version 19.
-    bool has_timed_out_letter = false;
+    bool retired = false;       // Holds the place of a fact that nodes of 0.6.0 send and expect.
     std::uint64_t tickets = 0;  // batches of jobs whose results it stores. Since format version 20
 };
 

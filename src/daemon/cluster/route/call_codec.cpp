@@ -129,7 +129,7 @@ auto members(is<broker::QueueFacts> auto& r) {
                     r.most_received, r.receives, r.blocks_group, r.damaged, r.drops, r.accepted,
                     r.waits_by_design, r.attempt.id, r.attempt.receives, r.attempt.state,
                     r.attempt.age, r.consumer_seen, r.throughput, r.expiry, r.oldest, r.failing_for,
-                    r.body_bytes, r.delay_fits, r.has_timed_out_letter);
+                    r.body_bytes, r.delay_fits, r.retired);
 }
 auto members(is<broker::ShardFacts> auto& r) {
     return std::tie(r.queues, r.next, r.is_partial, r.namespaces, r.key_warnings, r.file_operators);
