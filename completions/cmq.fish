@@ -541,7 +541,7 @@ complete -c cmq -n '__cmq_begins send' -l timeout -x -d 'time limit for the whol
 complete -c cmq -n '__cmq_begins send' -l namespace -xa '(__cmq_names namespace list)' -d 'act in this namespace; other namespaces require an operator key'
 complete -c cmq -n '__cmq_begins send' -l csv -d 'send each row of a table of up to 16 MiB as a message, for cmq receive --replace --csv; nothing is sent if a row is malformed'
 complete -c cmq -n '__cmq_begins send' -l skip-header -d 'with --csv, do not send the first row'
-complete -c cmq -n '__cmq_begins send' -l colsep -x -d 'with --csv, the regular expression between the table'\''s columns, such as '\'';'\'' or '\''\t'\'' (default: a comma)'
+complete -c cmq -n '__cmq_begins send' -l colsep -x -d 'with --csv, the regular expression between the table'\''s columns, such as '\'';'\'' or '\''\t'\'' (default: the comma, semicolon, tab or bar that fits every row)'
 complete -c cmq -n '__cmq_begins send' -l delay -x -d 'delay delivery by this long, 0s to 365d'
 complete -c cmq -n '__cmq_begins send' -l at -x -d 'deliver at this time, up to a year ahead: local ('\''tomorrow 09:00'\''), RFC 3339 (2030-01-31T09:00:00+01:00) or Unix seconds; a time in the past means at once'
 complete -c cmq -n '__cmq_begins send' -l transaction -d 'hide the message from consumers until `cmq transaction commit`; it is dropped if still pending after 15 days; cannot be used with --delay or a FIFO queue'
