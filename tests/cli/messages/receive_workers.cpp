@@ -114,7 +114,7 @@ public:
         auto options = broker_.options();
         options.error_file = file(".log");
         workers_.push_back(std::make_unique<Process>(
-            isolated(worker_words(queue_, {"--follow"},
+            isolated(worker_words(queue_, {"--follow", "--no-await-reader"},
                                   "fail() { echo >> $CMQ_QUEUE.failures; exit 127; }; " + script)),
             options));
     }
@@ -281,7 +281,7 @@ TEST_SUITE("cli") {
         "kill -9 of a worker ends its program, and a child that survives reads the whole body") {
         good({"queue", "create", "large", "--max-message-size", "1MiB"});
         good({"send", "large", "--exact"}, numbered_lines(100'000));
-        Process worker(worker_words("large", {}, R"sh(
+        Process worker(worker_words("large", {"--no-await-reader"}, R"sh(
             exec 3<&0
             (await killed; wc -c <&3) &
             echo begun
@@ -603,7 +603,7 @@ TEST_SUITE("cli") {
             touch(queue);
             const auto ended = worker.finish();
             CHECK(ended.status == 1);
-            check_said(ended, "standard output is closed");
+            check_said(ended, rest == "true" ? "standard output is closed" : "was not printed");
             CHECK(counts_of(queue) == (rest == "true" ? "4 0 0\n" : "5 0 0\n"));
         }
     }

@@ -833,14 +833,14 @@ TEST_SUITE("unit/flow") {
     }
 
     SCENARIO("a deadline leaves no message hidden, and uses up no attempt") {
-        simulation::for_seeds(10, [](std::uint64_t seed) {
-            INFO("SEED=", seed);
+        for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+            CAPTURE(seed);
             ConsumerRun it({.messages = 3'000, .max_receives = 1}, seed);
             it.options.end = End::never();
             it.set_timeout(std::chrono::milliseconds{50 + it.time.below(100)});
             CHECK((it.run() == Code::timed_out));
             CHECK(it.broker.view().ready == 3'000 - it.output.lines.size());
-        });
+        }
     }
 
     SCENARIO("without its broker, a consumer keeps one time limit, and obeys a signal") {
