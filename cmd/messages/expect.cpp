@@ -1,5 +1,6 @@
 // `cmq expect` asserts that messages arrive, or do not.
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <functional>
 #include <map>
@@ -13,6 +14,7 @@
 #include "cmd/commands.h"
 #include "cmd/messages/flow_report.h"
 #include "cmd/messages/junit.h"
+#include "cmd/server/service_log.h"
 #include "config/files.h"
 #include "config/lookalikes.h"
 #include "config/variables.h"
@@ -186,8 +188,11 @@ Status take_strictness(testing::Settings& strictness, const std::string& name,
                        const config::Yaml& value) {
     if (name == "ignore") return parse_value(value.line(), strictness.ignored);
     if (name == "strict" || name == "fail_on_warning") {
-        auto& is_on = name == "strict" ? strictness.is_strict : strictness.fails_on_warning;
-        is_on |= CMQ_TRY(config::parse_truth(value.line()));
+        const bool is_on = CMQ_TRY(config::parse_truth(value.line()));
+        if (name == "strict")
+            strictness.is_strict |= is_on;
+        else if (!strictness.fails_on_warning)
+            strictness.fails_on_warning = is_on;
         return {};
     }
     auto& period = name == "lease_grace" ? strictness.lease_grace : strictness.quiet_period;
@@ -210,7 +215,7 @@ Result<std::vector<Expectation>> read_expectations(const fs::path& file, const P
     if (list->kind != config::Yaml::Kind::list || list->items.empty())
         return tl::unexpected(config::wrong_at(
             name, list->place, "a list is needed: - queue: orders (alone, or under expect:)"));
-    config::warn_of_lookalikes(root, name, err);
+    CMQ_TRY(config::check_lookalikes(root, name));
     if (list != &root)
         CMQ_TRY(read_keys(
             root, {"expect", "strict", "fail_on_warning", "ignore", "quiet_period", "lease_grace"},
@@ -238,11 +243,17 @@ Status run_watched(const Context& context, const Interrupt& interrupt, const Wor
     return fail(Code::timed_out, program[0] + " did not exit within --timeout, and was stopped");
 }
 
+/// Returns the last lines of the services of a `cmq with` that this command runs under.
+std::string output_of_services() {
+    const char* directory = std::getenv("CMQ_WITH");
+    return directory ? read_service_logs(directory) : "";
+}
+
 struct Expect final : Command {
     Expect() : Command("expect", "Assert that messages arrive, or that none do") {}
     Expectation given;
     std::vector<std::string> conditions, program;
-    bool consumes = false;
+    bool consumes = false, fails_on_warning = false, passes_on_warning = false;
     testing::Settings strictness;
     Pairs variables;
     fs::path file, ready_file, junit;
@@ -252,10 +263,10 @@ struct Expect final : Command {
                           {"--count", "--exactly", "--match", "--none", "--no-extra", "--order-by",
                            "--unique-by", "--consume"});
         arguments.heading("Topics", {"--topic", "--tag", "--binding-key"});
-        arguments.heading("Time", {"--within", "--settle", "--advance"});
-        arguments.heading("Strict mode", {"--strict", "--ends-empty", "--ignore", "--quiet-period",
-                                          "--lease-grace"});
-        arguments.heading("Warnings", {"--fail-on-warning"});
+        arguments.heading("Time", {"--within", "--settle", "--advance", "--ignore"});
+        arguments.heading("Strict mode",
+                          {"--strict", "--ends-empty", "--quiet-period", "--lease-grace"});
+        arguments.heading("Warnings", {"--fail-on-warning", "--no-fail-on-warning"});
         arguments.heading("Files", {"--file", "--var", "--ready-file", "--junit"});
     }
 
@@ -266,6 +277,9 @@ struct Expect final : Command {
             "them immediately. The queue is not changed unless --consume is given. If the "
             "expectation is not met, it reports what arrived instead and exits with 11. If "
             "messages were missed, it exits with 12; see cmq-testing(7).");
+        arguments.about(
+            "On a development broker, --exactly, --none and --no-extra then wait until the broker "
+            "is idle, and fail if it is still busy after another --within.");
         arguments.about(
             "With --topic, the command watches messages published from now on. A program after -- "
             "runs once watching has started, and --within counts from its exit; if the program "
@@ -325,8 +339,7 @@ struct Expect final : Command {
         arguments.flag(
             "--consume", consumes,
             "delete the expected messages once the expectation is met; other messages are kept");
-        arguments.flag("--fail-on-warning", strictness.fails_on_warning,
-                       "treat every warning as a failed expectation");
+        describe_warnings(arguments);
         arguments
             .option("--file", file,
                     "read a list of expectations from this YAML file; each names a `queue` or a "
@@ -362,19 +375,18 @@ struct Expect final : Command {
         CMQ_TRY(check_junit(junit, file));
         CMQ_TRY(begin_junit(junit));
         auto done = run_expectations(context);
-        if (!done) explain_unfinished_junit(junit, done.error().message);
+        if (!done) explain_unfinished_junit(junit, done.error().message, output_of_services());
         return done;
     }
 
     Status run_expectations(Context& context) {
+        if (fails_on_warning && passes_on_warning)
+            return fail(Code::invalid,
+                        "give only one of --fail-on-warning and --no-fail-on-warning");
+        if (fails_on_warning || passes_on_warning) strictness.fails_on_warning = fails_on_warning;
         Warnings warnings(context.err);
         const auto all = CMQ_TRY(expectations(warnings));
-        if (!strictness.is_strict &&
-            (strictness.quiet_period || strictness.lease_grace || !strictness.ignored.empty() ||
-             std::ranges::any_of(all, &Expectation::ends_empty)))
-            return fail(Code::invalid,
-                        "--ends-empty, --ignore, --quiet-period and --lease-grace, and their keys "
-                        "in a file, need --strict");
+        CMQ_TRY(check_strictness(all));
         // The file of an earlier run would mislead programs that wait for this one.
         std::error_code none;
         if (fs::is_regular_file(ready_file, none))
@@ -394,6 +406,26 @@ struct Expect final : Command {
 private:
     using Results = std::vector<Result<expect::Outcome>>;
 
+    void describe_warnings(Arguments& arguments) {
+        arguments.flag("--fail-on-warning", fails_on_warning,
+                       "treat every warning as a failed expectation (the default with --strict)");
+        arguments.flag("--no-fail-on-warning", passes_on_warning, "only print warnings");
+    }
+
+    Status check_strictness(const std::vector<Expectation>& all) const {
+        if (strictness.is_strict) return {};
+        if (strictness.quiet_period || strictness.lease_grace ||
+            std::ranges::any_of(all, &Expectation::ends_empty))
+            return fail(Code::invalid,
+                        "--ends-empty, --quiet-period and --lease-grace, and their keys in a file, "
+                        "need --strict");
+        if (strictness.ignored.empty() || std::ranges::any_of(all, &Expectation::awaits_idle))
+            return {};
+        return fail(Code::invalid,
+                    "--ignore and its key in a file need --strict, or else --exactly, --none or "
+                    "--no-extra with a --within above 0s and no --advance");
+    }
+
     void describe_strictness(Arguments& arguments) {
         arguments.flag("--strict", strictness.is_strict,
                        "freeze a development broker's clock, check the expectations at the end, "
@@ -402,7 +434,8 @@ private:
                        "with --strict, require that the queue is empty at the end");
         arguments
             .option("--ignore", strictness.ignored,
-                    "with --strict, allow drops, refusals and leftovers in this queue; repeatable")
+                    "do not wait for this queue to be idle; with --strict, instead allow drops, "
+                    "refusals and leftovers in it; repeatable")
             .placeholder("QUEUE")
             .offers(Offer::queue);
         arguments
@@ -419,9 +452,6 @@ private:
     Result<std::vector<Expectation>> expectations(Warnings& warnings) {
         std::ostringstream lines;
         auto all = expectations(lines);
-        if (all)
-            for (const auto& expectation : *all)
-                for (const auto& condition : expectation.conditions) condition.warn(lines);
         warnings.add_lines(lines.str());
         return all;
     }
@@ -447,8 +477,9 @@ private:
             return fail(
                 Code::invalid,
                 "with --file, write what is expected into the file: the only other options allowed "
-                "are --consume, --ready-file, --junit, --var, --fail-on-warning, and --strict with "
-                "its settings");
+                "are --consume, --ready-file, --junit, --var, --ignore, --[no-]fail-on-warning, "
+                "and "
+                "--strict with its settings");
         return read_expectations(file, variables, strictness, err);
     }
 
@@ -500,7 +531,7 @@ private:
         }
         if (done && !interrupt.happened())
             for (const auto& doubt : expecting.doubts()) warnings.add(doubt);
-        const auto warned = strictness.fails_on_warning ? warnings.as_failure() : std::nullopt;
+        const auto warned = failure_of(warnings);
         const bool is_sound = done && ran && (!rest || rest->failure.empty()) && !warned;
         if (consumes && is_sound && !interrupt.happened()) delete_expected(expecting, results);
         if (interrupt.happened()) {
@@ -514,8 +545,15 @@ private:
         if (rest) outcomes.push_back(told(context, rest->name, *rest));
         if (warned) outcomes.push_back(told(context, warned->name, *warned));
         if (done && flow) flow->add_to(outcomes, context.err);
-        CMQ_TRY(finish_junit(junit, outcomes));
+        CMQ_TRY(finish_junit(junit, outcomes, output_of_services()));
         return done;
+    }
+
+    std::optional<expect::Outcome> failure_of(const Warnings& warnings) const {
+        auto failed = strictness.is_warning_fatal() ? warnings.as_failure() : std::nullopt;
+        if (failed && !strictness.fails_on_warning)
+            failed->failure += "\n     to accept warnings in strict mode, add --no-fail-on-warning";
+        return failed;
     }
 
     /// Deletes nothing unless all expectations are met.

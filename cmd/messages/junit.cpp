@@ -17,9 +17,10 @@ namespace {
 
 namespace fs = std::filesystem;
 
-std::string unfinished_report(const std::string& cause = {}) {
+std::string unfinished_report(const std::string& cause = {}, const std::string& output = {}) {
     const auto text = "did not finish" + (cause.empty() ? "" : ": " + cause);
-    return expect::junit_report({{.name = "cmq expect", .failure = text, .is_error = true}});
+    return expect::junit_report({{.name = "cmq expect", .failure = text, .is_error = true}},
+                                output);
 }
 
 /// Follows symbolic links. Returns nothing for a pipe, a device, or a descriptor as /dev/stdout,
@@ -107,14 +108,16 @@ Status begin_junit(const fs::path& file) {
     return replaceable_target(file) ? write_report(file, unfinished_report()) : Status{};
 }
 
-void explain_unfinished_junit(const fs::path& file, const std::string& cause) {
+void explain_unfinished_junit(const fs::path& file, const std::string& cause,
+                              const std::string& output) {
     // The caller prints the cause, too, and has already failed.
     if (replaceable_target(file) && config::read_text(file).value_or("") == unfinished_report())
-        (void)write_report(file, unfinished_report(cause));
+        (void)write_report(file, unfinished_report(cause, output));
 }
 
-Status finish_junit(const fs::path& file, const std::vector<expect::Outcome>& outcomes) {
-    return file.empty() ? Status{} : write_report(file, expect::junit_report(outcomes));
+Status finish_junit(const fs::path& file, const std::vector<expect::Outcome>& outcomes,
+                    const std::string& output) {
+    return file.empty() ? Status{} : write_report(file, expect::junit_report(outcomes, output));
 }
 
 }  // namespace cmq::cmd

@@ -2,7 +2,7 @@
 //
 // From the start of a run the report says "did not finish", so that an aborted run never leaves the
 // report of an earlier run. A pipe or a device cannot be rewritten, so it gets only the final
-// report. All functions do nothing for an empty path.
+// report. All functions do nothing for an empty path. `output` is shown with each failed test.
 #pragma once
 
 #include <filesystem>
@@ -23,9 +23,10 @@ Status check_junit(const std::filesystem::path& file, const std::filesystem::pat
 /// Creates `file` and its directory, with a report that says "did not finish". Can fail with `io`.
 Status begin_junit(const std::filesystem::path& file);
 /// Adds `cause` to the report in `file`, but only if the report says "did not finish".
-void explain_unfinished_junit(const std::filesystem::path& file, const std::string& cause);
+void explain_unfinished_junit(const std::filesystem::path& file, const std::string& cause,
+                              const std::string& output = {});
 /// Writes the JUnit report of a finished test run. Fails with `io` if `file` cannot be written.
-Status finish_junit(const std::filesystem::path& file,
-                    const std::vector<expect::Outcome>& outcomes);
+Status finish_junit(const std::filesystem::path& file, const std::vector<expect::Outcome>& outcomes,
+                    const std::string& output);
 
 }  // namespace cmq::cmd

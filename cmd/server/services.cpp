@@ -9,6 +9,7 @@
 
 #include "base/descriptor.h"
 #include "base/text.h"
+#include "broker/catalog/confirmation.h"
 #include "cli/errors.h"
 #include "cli/text.h"
 #include "client/admin.h"
@@ -26,7 +27,50 @@ bool accepts_connection(int family, const Address& address) {
     return ::connect(probe.get(), generic, sizeof address) == 0 || errno == EINPROGRESS;
 }
 
+/// Returns nothing if the subscription is confirmed or deleted.
+Result<std::optional<client::SubscriptionDetails>> find_if_pending(client::Client& client,
+                                                                   const PendingWebhook& webhook) {
+    const client::SkippingFaults skipping(client);
+    auto found = client.topics().subscription(webhook.topic, webhook.name);
+    if (!found && found.error().code != Code::not_found) return tl::unexpected(found.error());
+    if (!found || found->attributes.confirmation != broker::confirmation::pending)
+        return std::nullopt;
+    return *std::move(found);
+}
+
 }  // namespace
+
+Result<std::vector<PendingWebhook>> find_pending_webhooks(client::Client& client) {
+    const client::SkippingFaults skipping(client);
+    const auto all = CMQ_TRY(client.topics().all_subscriptions(""));
+    std::vector<PendingWebhook> pending;
+    for (const auto& one : all) {
+        const auto url = parse_url(one.to);
+        if (!url) continue;
+        const auto dot = one.name.rfind('.');
+        const PendingWebhook webhook{one.name.substr(0, dot), one.name.substr(dot + 1), url->port};
+        if (CMQ_TRY(find_if_pending(client, webhook))) pending.push_back(webhook);
+    }
+    return pending;
+}
+
+/// Every change of a subscription repeats the request, so a setting is set to its present value.
+Result<std::vector<ReadyCondition>> repeat_confirmation_requests(
+    client::Client& client, const std::vector<PendingWebhook>& webhooks,
+    const std::vector<ReadyCondition>& ready) {
+    const client::SkippingFaults skipping(client);
+    std::vector<ReadyCondition> conditions;
+    for (const auto& webhook : webhooks) {
+        const auto present = CMQ_TRY(find_if_pending(client, webhook));
+        if (!present) continue;
+        client::SubscribeOptions same;
+        same.attributes.parallel = present->attributes.parallel;
+        CMQ_TRY(client.topics().set_subscription(webhook.topic, webhook.name, same));
+        if (std::ranges::count(ready, webhook.port, &ReadyCondition::port) > 0)
+            conditions.push_back({.webhook = webhook});
+    }
+    return conditions;
+}
 
 Result<ReadyCondition> ReadyCondition::parse(const std::string& text) {
     constexpr std::string_view prefix = "queue:";
@@ -39,6 +83,7 @@ Result<ReadyCondition> ReadyCondition::parse(const std::string& text) {
 }
 
 Result<bool> ReadyCondition::is_met(client::Client& client) const {
+    if (webhook) return !CMQ_TRY(find_if_pending(client, *webhook)).has_value();
     if (port != 0) {
         const sockaddr_in ipv4{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
         const sockaddr_in6 ipv6{AF_INET6, htons(port), 0, in6addr_loopback, 0};
@@ -52,6 +97,9 @@ Result<bool> ReadyCondition::is_met(client::Client& client) const {
 }
 
 std::string ReadyCondition::what_is_missing() const {
+    if (webhook)
+        return "the webhook on port " + std::to_string(webhook->port) +
+               " has not confirmed the SNS subscription " + webhook->topic + '.' + webhook->name;
     return port != 0 ? "nothing listens on port " + std::to_string(port)
                      : "the queue " + in_quotes(queue) + " has no consumer or does not exist";
 }
@@ -61,7 +109,8 @@ Status ServiceGroup::start(const std::string& command) {
     auto label = shortened(printable(command), label_width);
     if (std::ranges::count(services_, label, &Member::label) > 0)
         label += " #" + std::to_string(services_.size() + 1);
-    auto& service = services_.emplace_back(Member{command, label});
+    auto& service = services_.emplace_back(
+        Member{command, label, ServiceLog(variables_.at("CMQ_WITH"), services_.size() + 1)});
     const auto printer = [&service](int to) {
         return [&service, to](std::string_view bytes) {
             service.print(to, bytes);
@@ -85,8 +134,10 @@ void ServiceGroup::Member::print(int to, std::string_view bytes) {
     for (const char byte : bytes) {
         if (byte == '\n' || line.size() == line_bytes_max) {
             const std::lock_guard lock(printing);
+            const auto labelled = '[' + label + "] " + line;
+            log.add(labelled);
             // A service keeps running if nobody reads our output.
-            (void)write_fully(to, '[' + label + "] " + line + '\n');
+            (void)write_fully(to, labelled + '\n');
             last_lines.push_back(std::exchange(line, {}));
             if (last_lines.size() > last_lines_max) last_lines.pop_front();
         }

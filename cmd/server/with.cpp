@@ -158,7 +158,9 @@ public:
     void show_warnings(std::ostream& err) const {
         const auto said = config::read_text(directory_ / "1.log").value_or("");
         for (const auto line : split(said, '\n'))
-            if (line.starts_with("cmq: warning: ")) err << line << '\n';
+            if (line.starts_with("cmq: warning: ") ||
+                line.find(" seed_entry_skipped ") != line.npos)
+                err << line << '\n';
     }
 
     /// Repeats what the brokers have logged for --strict-aws, each warning once.
@@ -258,6 +260,9 @@ struct With final : Command {
             "status is 1. At the end, the services and their descendants get SIGTERM, and SIGKILL "
             "five seconds later. Other processes that the command leaves behind cause a warning. "
             "If `cmq with` is killed, so are the command, the services and their descendants.");
+        arguments.about(
+            "Once the services are ready, SNS webhooks that --init has subscribed are asked again "
+            "to confirm. The command waits for the confirmation of those on a port of --ready.");
         arguments
             .option("--service", service_commands,
                     "run this shell command in the background while the main command runs; repeat "
@@ -290,10 +295,6 @@ struct With final : Command {
             "command exits. The exit status is that of the command. Several instances can run at "
             "the same time. A `cmq` worker that the command leaves behind ends with the broker.");
         arguments.about(
-            "AWS clients from before July 2023, such as Debian 12's boto3 and aws, ignore the "
-            "endpoint variables and would call Amazon. Give them the value of AWS_ENDPOINT_URL_SQS "
-            "as their endpoint URL; cmq-programs(7) shows how.");
-        arguments.about(
             "With --data, --port or --http-port, a context is saved for the broker, as with `cmq "
             "serve --dev`, so that commands in other terminals can reach the broker.");
         arguments.about(
@@ -302,12 +303,10 @@ struct With final : Command {
             "contains the key, and CMQ_HTTP_ENDPOINT is for clients that cannot be given a CA "
             "file. `cmq serve --dev --print-env` sets the same variables.");
         arguments.about(
-            "Amazon SQS and SNS clients find the broker through AWS_ENDPOINT_URL_SQS and "
-            "AWS_ENDPOINT_URL_SNS, and ask it for their account through AWS_ENDPOINT_URL_STS. AWS "
-            "credentials and a region are also set. Credentials, a region and an STS endpoint that "
-            "are already in the environment are kept; the broker accepts any credentials. The STS "
-            "endpoint is also left unchanged if AWS_ENDPOINT_URL, AWS_PROFILE or AWS_ROLE_ARN is "
-            "set. See cmq-sqs-reference(7).");
+            "Amazon's clients get the broker's key, a region, and the broker as the endpoint of "
+            "all services. Your own AWS credentials, profiles and roles are withheld. Clients from "
+            "before July 2023, such as Debian 12's boto3, must be given the value of "
+            "AWS_ENDPOINT_URL as their endpoint. See cmq-sqs-reference(7).");
         arguments.about(
             "CMQ_WITH names a directory with one data directory per node: 1, 2 and so on. `cmq "
             "stop --data $CMQ_WITH/2` stops a node, and `kill -9 $(head -1 $CMQ_WITH/2/lock)` "
@@ -371,6 +370,7 @@ struct With final : Command {
         if (!data.empty()) data = fs::absolute(data).lexically_normal();
         if (!account_id.empty()) ::setenv("CMQ_ACCOUNT_ID", account_id.c_str(), 1);
         if (strict_aws) ::setenv("CMQ_STRICT_AWS", "true", 1);
+        unset_amazon_credentials();
         auto given = take_variables();
         given.erase("CMQ_INVITE");
         given.erase("CMQ_CONTEXT");  // names another broker, as do those that are replaced below
@@ -397,9 +397,10 @@ struct With final : Command {
         // Ctrl-C also reaches the services, so their end is no failure then.
         if (const auto report = services.stop(); !report.empty() && !is_interrupted) {
             context.err << report;
-            explain_unfinished_junit(junit_file_of(words), report.substr(report.find(' ') + 1));
+            explain_junit(report.substr(report.find(' ') + 1), brokers);
             context.status = exit_code::failed;
         }
+        if (!status) explain_junit(status.error().message, brokers);
         brokers.show_leniencies(context.err);
         warn_of_leftovers(context.err, brokers);
         if (keeps && context.status != exit_code::done)
@@ -407,6 +408,11 @@ struct With final : Command {
                         << printable(brokers.keep().string()) << '\n';
         CMQ_TRY(status);
         return {};
+    }
+
+    void explain_junit(const std::string& cause, const Brokers& brokers) const {
+        explain_unfinished_junit(junit_file_of(words), cause,
+                                 read_service_logs(brokers.directory()));
     }
 
     Result<std::vector<ReadyCondition>> check_services() const {
@@ -465,8 +471,20 @@ struct With final : Command {
                             "port " + std::to_string(condition.port) +
                                 " of --ready is already in use; stop the program "
                                 "that listens there, which an earlier run may have left");
+        std::vector<PendingWebhook> webhooks;  // They were subscribed before they could listen.
+        if (init) webhooks = CMQ_TRY(find_pending_webhooks(client));
         for (const auto& command : service_commands) CMQ_TRY(services.start(command));
         const auto deadline = SystemClock().steady() + ready_timeout;
+        CMQ_TRY(await_conditions(client, services, conditions, signals, deadline));
+        if (is_interrupted || services.has_failed()) return {};
+        const auto confirmations =
+            CMQ_TRY(repeat_confirmation_requests(client, webhooks, conditions));
+        return await_conditions(client, services, confirmations, signals, deadline);
+    }
+
+    Status await_conditions(client::Client& client, const ServiceGroup& services,
+                            const std::vector<ReadyCondition>& conditions, const sigset_t& signals,
+                            std::chrono::steady_clock::time_point deadline) {
         const timespec pause{0, std::chrono::nanoseconds(start_poll).count()};
         for (const auto& condition : conditions)
             for (;;) {

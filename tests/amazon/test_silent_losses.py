@@ -79,10 +79,10 @@ def look_up_with_tencents_api(name):
 
 
 def test_a_misspelt_look_up_is_a_warning(aws):
-    with strict_run(*NO_ORDERS) as run:
+    with strict_run(*NO_ORDERS, "--no-fail-on-warning") as run:
         look_up(aws, "ordres")
     check(run, 0, f"cmq: warning: ordres: {MISSING}")
-    with strict_run(*NO_ORDERS, "--fail-on-warning") as run:
+    with strict_run(*NO_ORDERS) as run:
         look_up(aws, "ordres")
         look_up(aws, "orders.dlq")
         look_up_with_tencents_api("odrers")
@@ -122,7 +122,7 @@ def test_a_publish_for_an_unconfirmed_webhook_is_a_warning(aws, server):
     with strict_run("--topic", "news", "--fail-on-warning") as run:
         publish("mail")
     check(run, 11, f"cmq: warning: news: {LOST}", f"topic news[ 0-9]+{LOST}")
-    with strict_run(*NO_ORDERS) as run:
+    with strict_run(*NO_ORDERS, "--no-fail-on-warning") as run:
         publish("mail")
     check(run, 0, f"cmq: warning: news: {LOST}")
     with strict_run(*NO_ORDERS, "--ignore", "news") as run:

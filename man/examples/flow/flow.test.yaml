@@ -1,5 +1,4 @@
 strict: true
-fail_on_warning: true
 expect:
   - name: two orders are billed, once each
     queue: invoices

@@ -231,7 +231,7 @@ std::vector<std::string> Judge::samples() const {
     return lines;
 }
 
-std::string junit_report(const std::vector<Outcome>& outcomes) {
+std::string junit_report(const std::vector<Outcome>& outcomes, const std::string& output) {
     const auto errors = std::ranges::count_if(outcomes, &Outcome::is_error);
     const auto failed = std::ranges::count_if(outcomes, [](const auto& outcome) {
         return !outcome.failure.empty() && !outcome.is_error;
@@ -249,7 +249,9 @@ std::string junit_report(const std::vector<Outcome>& outcomes) {
         const auto first = failure.substr(0, failure.find('\n'));
         const std::string element = is_error ? "error" : "failure";
         cases += ">\n    <" + element + " message=\"" + escaped(first) + "\">" + escaped(failure) +
-                 "</" + element + ">\n  </testcase>\n";
+                 "</" + element + ">\n";
+        if (!output.empty()) cases += "    <system-out>" + escaped(output) + "</system-out>\n";
+        cases += "  </testcase>\n";
     }
     return "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=\"cmq expect\" tests=\"" +
            std::to_string(outcomes.size()) + "\" failures=\"" + std::to_string(failed) +

@@ -37,6 +37,9 @@ struct Expectation {
     std::uint64_t wanted() const { return is_none ? 0 : exactly.value_or(count.value_or(1)); }
     /// Returns whether one more match than `wanted` is a failure.
     bool has_limit() const { return is_none || no_extra || exactly; }
+    /// Returns whether, outside strict mode, a pass must be followed by a wait for an idle broker.
+    /// `advance` includes such a wait, and a `within` of 0 asks only about the present.
+    bool awaits_idle() const { return has_limit() && advance.count() == 0 && within.count() > 0; }
     std::string text() const;  // `3 messages in "orders" where /type == "paid"`
 };
 
@@ -103,6 +106,7 @@ struct Outcome {
     bool is_error = false;  // it could not be judged
     std::string success{};  // what follows "ok:"; empty: `name`
 };
-std::string junit_report(const std::vector<Outcome>& outcomes);
+/// Returns JUnit XML. Each outcome that is not met gets `output` as its standard output.
+std::string junit_report(const std::vector<Outcome>& outcomes, const std::string& output = {});
 
 }  // namespace cmq::expect

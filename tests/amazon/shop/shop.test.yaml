@@ -1,5 +1,4 @@
 strict: true
-fail_on_warning: true
 expect:
   - name: each order is billed once, in order
     queue: invoices

@@ -37,7 +37,7 @@ public:
     /// The script, which ends in `cmq expect`, passes with this warning unless that is forbidden.
     void check_warning(const std::string& script, const std::string& text) const {
         const std::string purge = "for q in jobs out failed; do cmq queue purge $q --yes; done; ";
-        check(purge + script, 0, {"cmq: warning: " + text});
+        check(purge + script + " --no-fail-on-warning", 0, {"cmq: warning: " + text});
         check(purge + script + " --fail-on-warning", 11,
               {"expected no warning (--fail-on-warning)\n     " + text});
     }
@@ -193,7 +193,7 @@ TEST_SUITE("cli") {
         test.check(publish, 11, {"news: a message was published, but the only subscriber is"});
         test.check(test.strict("{topic: news, tag: x, none: true}") +
                        R"( -- sh -c '! "$0" publish news a' "$0")",
-                   0, {"warning: news: a message was published, but the only subscriber is"});
+                   11, {"warning: news: a message was published, but the only subscriber is"});
         test.check("cmq subscribe news filtering --tag x; " + test.strict("{topic: news}") +
                        R"( --fail-on-warning -- "$0" publish news a)",
                    0, {});
@@ -212,12 +212,12 @@ TEST_SUITE("cli") {
     SCENARIO("a warning names what is due between the end of the run and a deadline") {
         const StrictTest test("schedules:\n  tick: {to: ticks, every: 40m, body: tick}\n");
         const std::string first = "{queue: failed, none: true, advance: 1h}, ";
-        test.check(test.strict(first + "{name: few, queue: ticks, no_extra: true, advance: 1h}"), 0,
-                   {"warning: few: advance adds up to 2h here", "(tick: next run in 40m)"});
+        test.check(test.strict(first + "{name: few, queue: ticks, no_extra: true, advance: 1h}"),
+                   11, {"warning: few: advance adds up to 2h here", "(tick: next run in 40m)"});
         const auto command = test.strict(first + "{queue: out, none: true, advance: 1h}, " +
                                          "{queue: jobs, none: true, match: == b}");
         test.check(command + " --fail-on-warning", 0, {});
-        test.check("cmq send jobs a --delay 90m; " + command, 0,
+        test.check("cmq send jobs a --delay 90m; " + command, 11,
                    {"more is due (jobs: 1 message delayed"});
     }
 

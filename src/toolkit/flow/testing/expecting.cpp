@@ -84,7 +84,23 @@ Expecting::Expecting(client::Client& client, const Interrupt& interrupt, std::os
         if (held && (last || !is_silence(last.error().code))) last = start(index);
         record_.entries[index].health = last;
     }
-    if (watches_any()) envelopes_.start();
+    if (!watches_any()) return;
+    envelopes_.start();
+    record_.awaits_idle = !record_.settings.is_strict &&
+                          std::ranges::any_of(expectations, &expect::Expectation::awaits_idle) &&
+                          can_await_idle();
+}
+
+/// A production broker may never be idle. Other errors recur in the turn, which reports them.
+bool Expecting::can_await_idle() {
+    const client::SkippingFaults skipping(client_);
+    if (!client_.admin().is_development().value_or(false)) return false;
+    const auto activity = client_.admin().activity();
+    if (activity || activity.error().code != Code::forbidden) return true;
+    warnings_.add(
+        "a message may still be on its way: only an operator key can wait for the broker to be "
+        "idle");
+    return false;
 }
 
 testing::Time Expecting::now() const {
@@ -310,7 +326,7 @@ Status Expecting::run_turn(std::size_t index) {
     const bool is_strict = !turn.entry, reads_activity = is_strict || turn.advance.count() > 0;
     for (auto reported = turn.began; !interrupt_.happened();) {
         testing::Observation seen{now(), now()};
-        if (reads_activity) seen = CMQ_TRY(observe());
+        if (reads_activity || turn.met) seen = CMQ_TRY(observe());
         const auto& activity = seen.activity;
         if (is_strict && std::max({activity.items.size(), activity.incidents.size(),
                                    activity.remarks.size()}) >= broker::activity_items_max)

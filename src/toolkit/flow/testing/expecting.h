@@ -97,6 +97,7 @@ private:
 
     Time now() const;
     Status start(std::size_t index);
+    bool can_await_idle();
     Status start_hold();
     void renew_hold();
     Result<testing::Observation> observe();

@@ -191,6 +191,11 @@ std::string describe_failure(Record& record, std::size_t index, const std::strin
     if (turn.entry || !entry.judge.is_met_at_end())  // Otherwise only `ends_empty` has failed.
         for (const auto& lines : {entry.judge.difference(), entry.judge.samples()})
             for (const auto& line : lines) text += "\n     " + line;
+    if (turn.met && turn.was_too_busy)
+        return text +
+               detail("more may arrive, because the broker was still busy after " +
+                      format_duration(turn.within) + ": " + describe_activity(turn.work)) +
+               hint(record, "raise within, or --ignore a queue whose work does not matter here");
     const auto left = left_for(record, entry);
     if (!left.empty()) return text + detail("left over: " + left) + closing_lines(record, {});
     const auto ahead = ahead_of(record, entry, std::move(activity));

@@ -25,9 +25,12 @@ namespace cmq::cmd::testing {
 using Time = std::chrono::milliseconds;
 
 struct Settings {
-    bool is_strict = false, fails_on_warning = false;
+    bool is_strict = false;
+    std::optional<bool> fails_on_warning{};
     std::optional<Time> quiet_period{}, lease_grace{};  // if unset, the defaults apply
     std::vector<std::string> ignored{};
+
+    bool is_warning_fatal() const { return fails_on_warning.value_or(is_strict); }
 };
 
 /// A snapshot of the broker. `asked` and `answered` are real times since the test began. The queues
@@ -91,6 +94,10 @@ struct Turn {
     /// Only recurring schedules are due, so the test advances the clock without waiting in between.
     bool runs_schedules_only = false;
     bool was_too_busy = false, has_ended_at_warning = false;
+    /// When the assertion was met, if it now only waits for the broker to be idle.
+    std::optional<Time> met{};
+    std::optional<std::uint64_t> progress_when_met{};  // the broker's work counter
+    broker::Activity work{};                           // what keeps that wait from ending
     expect::Judge::Verdict verdict = expect::Judge::Verdict::open;
 };
 
@@ -123,6 +130,8 @@ struct Record {
     /// Sets of queues. `ignored`: not checked. `named`: checked, and messages may remain in them.
     /// `ending_empty`: checked, and must be empty at the end.
     std::set<std::string> ignored, named, ending_empty;
+    /// Assertions that forbid messages wait for an idle broker, even without --strict or `advance`.
+    bool awaits_idle = false;
     Time advanced{0};  // how far this run has moved the broker's clock
     Turn turn;
     Observation last;

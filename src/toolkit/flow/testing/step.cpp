@@ -83,10 +83,39 @@ Step advance_clock(Record& record) {
     return next;
 }
 
+Step end_with(Turn& turn, Verdict verdict) {
+    turn.verdict = verdict;
+    return end_of_turn;
+}
+
+/// With `advance`, the broker is idle already.
 Step judge_entry(Record& record) {
     auto& turn = record.turn;
-    turn.verdict = record.entries[*turn.entry].judge.verdict(record.last.asked - turn.began);
-    return turn.verdict == Verdict::open ? long_wait : end_of_turn;
+    auto& entry = record.entries[*turn.entry];
+    const auto verdict = entry.judge.verdict(record.last.asked - turn.began);
+    if (verdict == Verdict::open) return long_wait;
+    const bool awaits_idle = record.awaits_idle && entry.expectation.awaits_idle();
+    if (verdict == Verdict::failed || !awaits_idle) return end_with(turn, verdict);
+    turn.met = record.last.asked;
+    return look_again;
+}
+
+/// The broker presumes a consumer for two seconds after a receive, which may outlast `within`. If
+/// no message was received during the whole wait, that consumer has gone.
+Step await_idle_broker(Record& record) {
+    auto& turn = record.turn;
+    const auto& activity = record.last.activity;
+    if (!turn.progress_when_met) turn.progress_when_met = activity.progress;
+    const bool is_over = record.last.asked - *turn.met >= turn.within;
+    const bool has_consumer_gone = is_over && turn.progress_when_met == activity.progress;
+    turn.work = activity;
+    std::erase_if(turn.work.items, [&](const broker::ActivityItem& item) {
+        return !item.is_work() || record.is_ignored(item.name) ||
+               (item.kind == ActivityKind::receiving && has_consumer_gone);
+    });
+    if (turn.work.items.empty()) return end_with(turn, Verdict::met);
+    turn.was_too_busy = is_over;
+    return is_over ? end_with(turn, Verdict::failed) : short_wait;
 }
 
 /// A maximum age alone is no reason to move, as a consumer may be about to start.
@@ -164,9 +193,11 @@ Step step(Record& record, Observation observation) {
     const auto has_failed = [](const Entry& one) { return !one.health || one.has_failed(); };
     if (record.faults().empty() && std::ranges::none_of(record.entries, has_failed))
         turn.sound = now;
-    if (turn.entry && record.entries[*turn.entry].has_failed()) return judge_entry(record);
+    if (turn.entry && record.entries[*turn.entry].has_failed())
+        return end_with(turn, Verdict::failed);
+    if (turn.met) return await_idle_broker(record);
     // The report is clearer once the broker has acted on the last step.
-    turn.has_ended_at_warning = record.has_abandoned && record.settings.fails_on_warning &&
+    turn.has_ended_at_warning = record.has_abandoned && record.settings.is_warning_fatal() &&
                                 std::ranges::count(record.last.activity.items, ActivityKind::firing,
                                                    &broker::ActivityItem::kind) == 0;
     const auto load = load_of(record);

@@ -5,7 +5,8 @@
 //
 // By default, expectations are checked one by one. While the broker is idle, the test advances the
 // broker's clock to the next timer, within the `advance` limit. Leases do not expire when it does
-// so. The check then ends once the expectation is met or `within` has passed.
+// so. The check then ends once the expectation is met or `within` has passed. If a further message
+// would break it, a development broker must also become idle, within another `within`.
 //
 // With --strict, all are checked at once, and the clock stands still unless the test advances it.
 // That may expire a lease that nobody renewed for --lease-grace, unless `cmq receive` is still
@@ -37,7 +38,8 @@ void begin_turn(Record& record, std::size_t index, Time now);
 
 /// Decides whether the test waits, moves the broker's clock or ends; the caller must then do so.
 /// Stores the observation and the decision in `record`. The caller may leave `observation.activity`
-/// empty if the test runs without --strict and the current assertion uses no simulated time.
+/// empty if the test runs without --strict, the current assertion uses no simulated time, and
+/// `record.turn.met` is unset.
 Step step(Record& record, Observation observation);
 
 /// Ends the check of the current assertion; call it even after an error. Returns true if there is a
