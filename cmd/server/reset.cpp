@@ -143,6 +143,8 @@ Result<Description> description_of_seed(const Seed& seed, const Description& at_
         wanted = CMQ_TRY(read_description(seed.file, seed.variables, err));
     else if (seed.file != at_start.file)
         return fail(Code::invalid, seed.file.string() + ": the seed cannot be read again");
+    for (const auto& why : wanted.misread)
+        err << "cmq: warning: " << printable(why) << "; this entry is skipped\n";
     return wanted;
 }
 
@@ -174,11 +176,13 @@ Status return_to_seed(Context& context, const Words& other_nodes, Description wa
     return {};
 }
 
-Status request_reset(const client::Endpoint& endpoint, const client::Options& options) {
+Status request_reset(client::Endpoint endpoint, const client::Options& options) {
     constexpr std::chrono::minutes timeout{10};
+    endpoint.path = server::Resets::path;
+    const auto form = client::signed_form("Reset", {}, options.signer, endpoint.authority(),
+                                          endpoint.path, {SystemClock().wall()});
     auto connection = CMQ_TRY(client::Connection::open(endpoint, {.ca_file = options.ca_file}));
-    const auto answer =
-        CMQ_TRY(connection.post_json(server::Resets::path, "{}", {timeout, {}, options.deadline}));
+    const auto answer = CMQ_TRY(connection.post(form, {timeout, {}, options.deadline}));
     if (answer.status == 200) return {};
     const auto json = nlohmann::json::parse(answer.body, nullptr, false);
     if (answer.status == 404 || !json.is_object())
@@ -201,7 +205,8 @@ struct ResetCommand final : Command {
             "Ports, keys and queue URLs stay, and consumers of the remaining queues keep running.");
         arguments.about(
             "Works only on brokers started by `cmq serve --dev` or `cmq with`. The HTTP request "
-            "POST /_cmq/reset does the same, and needs no key. See cmq-testing(7).");
+            "POST /_cmq/reset does the same, and needs no key from the broker's own user. See "
+            "cmq-testing(7).");
         arguments.connects(Schemes::http);
         arguments.example("cmq with --queue jobs -- sh -c 'cmq send jobs old; cmq reset'",
                           "send a message, then return to an empty queue");
@@ -210,7 +215,8 @@ struct ResetCommand final : Command {
     Status run(Context& context) override {
         const auto options = CMQ_TRY(context.client_options());
         auto client = CMQ_TRY(client::Client::open(options));
-        // The reset is not signed. This call fails for a wrong key, and for a production broker.
+        // The broker's own user could reset it with any key. This call fails for a wrong key, and
+        // for a production broker.
         CMQ_TRY(client.admin().forget_faults());
         Status reset = fail(Code::invalid, "a reset needs an https or http endpoint");
         for (const auto& endpoint : CMQ_TRY(client::parse_endpoints(options.endpoints))) {

@@ -131,7 +131,8 @@ struct Serve final : Command, ServeOptions {
         arguments
             .option("--listen", listen,
                     "address to listen on; localhost means 127.0.0.1 and ::1; 0.0.0.0 and :: mean "
-                    "all addresses (default with --dev: localhost)")
+                    "all addresses. With --dev, this also lets other users in without a key "
+                    "(default with --dev: localhost)")
             .placeholder("ADDRESS");
         arguments.option(
             "--port", port,
@@ -343,6 +344,7 @@ struct Serve final : Command, ServeOptions {
         }
         if (!seed.empty()) {
             const auto wanted = CMQ_TRY(read_description(seed, seed_variables, context.err));
+            log_conflicts(wanted.misread);
             auto client = client_of(context, served.access);
             log_conflicts(CMQ_TRY(apply_file(client, wanted, Occasion::seed)));
         }
@@ -360,6 +362,7 @@ struct Serve final : Command, ServeOptions {
         auto local = CMQ_TRY(prepare_node(*files, *this));
         const auto& options = local.options;
         if (!seed.empty()) seeded = CMQ_TRY(read_description(seed, seed_variables, context.err));
+        log_conflicts(seeded.misread);
         CMQ_TRY(check_can_start(*files, *this, local));
         if (!options.seeds.empty())
             offer_context(

@@ -25,6 +25,7 @@ struct Served {
     int process = 0;
     bool has_console = true;
     bool strict_aws = false;
+    bool own_user_only = false;
 };
 
 /// Whether `file` may be replaced. errors  invalid: another program wrote it.

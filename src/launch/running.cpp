@@ -41,6 +41,7 @@ std::optional<Served> read_running(const fs::path& data) {
         served.process = json.at("pid").get<int>();
         served.has_console = json.value("console", false);
         served.strict_aws = json.value("strict_aws", false);
+        served.own_user_only = json.value("own_user_only", false);
         // JSON holds only UTF-8, and a path or an id may be any bytes.
         served.access.secret_id = hex_decode(served.access.secret_id).value_or("");
         served.access.secret_key_file =
@@ -84,6 +85,7 @@ void record_running(const Served& served) {
     json["pid"] = served.process;
     json["console"] = served.has_console;
     json["strict_aws"] = served.strict_aws;
+    json["own_user_only"] = served.own_user_only;
     // Not synced: the file means nothing after a crash.
     const auto file = running_file(served.data);
     std::ofstream out(file);

@@ -191,6 +191,7 @@ Status prepare_dev(store::Files& files, const ServeOptions& asked, LocalBroker& 
     options.dev = true;
     options.on_reset = [] { ::kill(::getpid(), reset_signal); };
     options.listen = "localhost";
+    options.own_user_only = asked.listen.empty();
     options.names = asked.names;
     options.strict_aws = asked.emulator.strict;
     if (!asked.emulator.account_id.empty())
@@ -316,7 +317,8 @@ Status open_node(store::Files& files, const ServeOptions& asked, LocalBroker& lo
                     local.node->others(),
                     ::getpid(),
                     options.console,
-                    options.strict_aws};
+                    options.strict_aws,
+                    options.own_user_only};
     return {};
 }
 
@@ -392,7 +394,8 @@ std::vector<const char*> options_not_in_force(const ServeOptions& asked, const S
     if (!asked.emulator.account_id.empty() &&
         bare_value(asked.emulator.account_id) != access.account_id)
         options.push_back("--account-id");
-    if (!asked.listen.empty() && asked.listen != served.listen) options.push_back("--listen");
+    if (!asked.listen.empty() && (asked.listen != served.listen || served.own_user_only))
+        options.push_back("--listen");
     if (asked.emulator.strict && !served.strict_aws) options.push_back("--strict-aws");
     if (asked.pages.no_console && served.has_console) options.push_back("--no-console");
     if (!asked.names.empty() && !net::is_for(chain, asked.names)) options.push_back("--name");

@@ -176,7 +176,7 @@ def test_the_image_says_when_its_queues_are_ready(cmq):
         cmq.spawn("/bin/sh", ROOT / "src/packaging/image/usr/bin/cmq-start", "--print-env", variables=settings,
                   stdout=file)
     before = wait_until(output.read_text, lambda: re.match(r"(?s)(.*\n)Ready\.\n", output.read_text()))[1]
-    exported = dict(line.split("'")[:2] for line in before.splitlines())
+    exported = dict(line.split("'")[:2] for line in before.splitlines() if line.startswith("export "))
     assert exported["export CMQ_ACCOUNT_ID="] == "123456789012"
     at = exported["export CMQ_HTTP_ENDPOINT="]
     assert value(at, "/?Action=ListQueues", "QueueUrl") == at + "/123456789012/jobs"

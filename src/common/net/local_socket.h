@@ -1,10 +1,10 @@
 // net/local_socket.h: the Unix socket by which the CLI reaches `cmq serve --dev` without TLS.
 //
-// The socket has a private directory in /tmp, as many programs cannot copy a data directory with a
-// socket in it. The private directory is named after a hash of these facts about the broker: URL,
-// network namespace, the files ca.pem and certificate.pem, and the inode of their directory. So a
-// client finds no socket if it wants another URL, if it runs in a container with its own network,
-// or if a certificate has changed since the broker started.
+// The socket has an abstract name (unix(7)), so a killed broker leaves no file. The name is a hash
+// of these facts about the broker: URL, the files ca.pem and certificate.pem, and the inode of
+// their directory. So a client finds no socket if it wants another URL, or if a certificate has
+// changed since the broker started. Any user of the network namespace can connect to such a name,
+// or take it first, so each side checks that the other is its own user.
 //
 // The broker greets each new connection with one byte, and HTTP follows. A client waits for that
 // byte, so it sends no request to a broker that hangs, and can safely try another node.
@@ -21,16 +21,16 @@
 
 namespace cmq::net {
 
-/// Returns the Unix socket path for the local broker that serves `url`. Returns nothing unless
+/// Returns the Unix socket name for the local broker that serves `url`. Returns nothing unless
 /// ca.pem (`ca_file`) and certificate.pem are in one directory, owned by this user with mode 0700.
-std::optional<std::filesystem::path> local_socket_path(const std::string& url,
-                                                       const std::filesystem::path& ca_file);
+std::optional<std::string> local_socket_name(const std::string& url,
+                                             const std::filesystem::path& ca_file);
 
-/// Returns whether `path` is a socket of this user in a private directory, and not a link to one.
-bool is_own_socket(const std::filesystem::path& path);
+/// Listens on the Unix socket with the abstract name `name`. errors  io.
+Result<Descriptor> listen_locally(const std::string& name);
 
-/// Listens on the Unix socket `path`, replacing any socket that a killed broker left. errors  io.
-Result<Descriptor> listen_locally(const std::filesystem::path& path);
+/// Returns whether this process's user is at the other end of the Unix socket `socket`.
+bool has_own_peer(int socket);
 
 /// Writes the one-byte greeting that shows a newly accepted client that the broker is alive.
 void greet_local_client(int socket);

@@ -42,9 +42,15 @@ bool names_own_host(const Request& request, const Options& options) {
            std::ranges::any_of(options.names, is_same);
 }
 
+bool is_from_other_user(const Request& request, const Options& options) {
+    return options.own_user_only && !(request.is_own_user && request.is_own_user());
+}
+
 Checked<void> check_unsigned(const Request& request, const Options& options) {
     if (options.development_key.empty())
         return refuse(errors::no_signature, "The request must be signed with Signature Version 4.");
+    if (is_from_other_user(request, options))
+        return refuse(errors::no_signature, std::string(other_user_advice));
     if (is_from_foreign_page(request, options))
         return refuse(errors::no_signature,
                       "A request from a browser must be signed, unless the broker allows its "

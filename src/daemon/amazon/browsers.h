@@ -1,4 +1,5 @@
-// amazon/browsers.h: keeps web pages away from a development broker, which needs no credentials.
+// amazon/browsers.h: keeps web pages and other users away from a development broker, which needs no
+// credentials.
 //
 // Any page can make a browser send a form or a GET to this machine. The headers Origin, Referer,
 // Sec-Fetch-Site or User-Agent reveal such a request. A page can pass those checks by making its
@@ -7,6 +8,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "amazon/conversation.h"
 #include "amazon/failure.h"
@@ -18,8 +20,16 @@ bool is_from_foreign_page(const Request& request, const Options& options);
 /// Returns whether the Host header is an IP address, a configured name, or a local-only name.
 bool names_own_host(const Request& request, const Options& options);
 
+/// Returns whether `request` needs a valid signature because of the user who sent it.
+bool is_from_other_user(const Request& request, const Options& options);
+/// Tells such a user how to reach the broker.
+inline constexpr std::string_view other_user_advice =
+    "Only the user who runs this development broker may do without its key. Run the client as that "
+    "user, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the broker's key. A broker of cmq "
+    "serve --dev admits all users with --listen localhost.";
+
 /// Checks whether a request without a signature may be served. Fails if the broker does not run in
-/// development mode (--dev), or if an untrusted web page may have sent the request.
+/// development mode (--dev), or if another user or an untrusted web page may have sent it.
 Checked<void> check_unsigned(const Request& request, const Options& options);
 
 /// Returns the CORS header lines that let a web page read the response, each preceded by CRLF.

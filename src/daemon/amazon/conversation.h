@@ -40,6 +40,8 @@ struct Request {
     std::string_view method, path, query, body;  // raw
     const HeaderFields& headers;
     bool secure = false;
+    /// Returns whether the broker's own user or root sent the request. Null: that is unknown.
+    std::function<bool()> is_own_user{};
 
     std::string_view header(std::string_view name) const { return headers.find(name); }
 };
@@ -87,6 +89,8 @@ struct Options {
     std::function<bool(const std::string& host)> refuses_host{};
     /// Set by --strict-aws: see amazon/leniencies.h.
     std::optional<RecentEvents> strict{};
+    /// Only the broker's own user and root may do without a valid signature.
+    bool own_user_only = false;
 };
 
 /// Used by one thread at a time.

@@ -214,10 +214,12 @@ Checked<Claim> claim_of(const Request& request, const auth::Parameters& query) {
 Checked<auth::Caller> verify(Claim claim, const Request& request, const auth::Parameters& query,
                              const auth::Credentials& credentials, const Options& options,
                              Stamp now) {
-    const bool takes_any =
-        !options.development_key.empty() && !may_come_from_web_page(claim, request, options);
+    const bool is_other_user = is_from_other_user(request, options);
+    const bool takes_any = !options.development_key.empty() && !is_other_user &&
+                           !may_come_from_web_page(claim, request, options);
     auto known = credentials.share(claim.key_id);
     if (!known && takes_any) known = credentials.share(options.development_key);
+    if (!known && is_other_user) return refuse(errors::unknown_key, std::string(other_user_advice));
     // The text goes to logs, and an unknown id may be a secret.
     if (!known)
         return refuse(errors::unknown_key,

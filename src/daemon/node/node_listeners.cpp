@@ -80,7 +80,7 @@ void offer_socket(net::Server& https, net::Loops& loops, store::Files& files,
                   const Options& options) {
     const auto url = "https://" + net::local_authority(options.listen, https.port());
     const auto parsed = parse_url(url);
-    const auto socket = net::local_socket_path(url, options.ca_file);
+    const auto socket = net::local_socket_name(url, options.ca_file);
     if (socket && parsed && has_own_certificate(files, options, parsed->host))
         (void)https.add_socket(loops, *socket);  // Without it, commands use HTTPS.
 }
@@ -117,6 +117,7 @@ Status Node::Parts::start_listeners() {
     const auto any_key = options.dev && !options.keys.empty() ? options.keys.front().id : "";
     amazon::Options amazon_options{options.amazon_timestamp_window, any_key, options.cors_origins,
                                    options.names, options.account_id};
+    amazon_options.own_user_only = options.own_user_only;
     if (!options.push.private_networks) amazon_options.refuses_host = net::is_private_host;
     if (options.strict_aws) amazon_options.strict = recent_events(service->faults, *engine, clock);
     amazon_api =
@@ -279,7 +280,8 @@ std::optional<std::uint16_t> Node::Parts::port_of(std::string_view name) const {
 void Node::Parts::on_request(net::Request&& request, net::Responder&& answer) {
     if (auto allowed = amazon_api->preflight(request)) return answer.send(*std::move(allowed));
     if (options.on_reset && request.path == server::Resets::path) {
-        if (service->resets.add(request, std::move(answer), amazon_api->options()))
+        if (service->resets.add(request, std::move(answer), amazon_api->options(),
+                                *keys->keyring().table(), clock.wall()))
             options.on_reset();
         return;
     }

@@ -90,6 +90,7 @@ struct Options {
     bool strict_aws = false;                  // with `dev`: see amazon::Options::strict
     bool awaits_seed = false;                 // it is not ready before Node::set_seed_conflicts
     std::shared_ptr<ClusterRecord> cluster_record{};  // with a configuration file
+    bool own_user_only = false;  // with `dev`: see amazon::Options::own_user_only
 };
 
 }  // namespace cmq::node

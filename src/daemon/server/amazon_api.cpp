@@ -85,9 +85,11 @@ private:
 /// Faults are errors that a client asked for, to test itself (server/faults.h).
 void AmazonApi::Visit::begin(net::Request&& request) {
     using enum protocol::Fault::Kind;
-    auto turn = conversation_.begin(amazon_request_of(request), *api_.keyring_.table(),
-                                    api_.options_, service_.clock.wall());
-    cors_fields_ = amazon::cors_fields(amazon_request_of(request), api_.options_);
+    auto seen = amazon_request_of(request);
+    if (api_.options_.own_user_only) seen.is_own_user = [this] { return answer_->is_own_user(); };
+    auto turn =
+        conversation_.begin(seen, *api_.keyring_.table(), api_.options_, service_.clock.wall());
+    cors_fields_ = amazon::cors_fields(seen, api_.options_);
     if (conversation_.action() == "ReceiveMessage")
         label_ = broker::make_label(broker::program_in_agent(request.header("User-Agent")));
     remote_ = std::move(request.remote);
@@ -98,8 +100,7 @@ void AmazonApi::Visit::begin(net::Request&& request) {
                               {"detail", conversation_.failure()}});
         if (conversation_.claimed_key().empty()) {  // The key may have been deleted.
             amazon::Conversation again(random_for_request());
-            again.begin(amazon_request_of(request), *api_.keyring_.former(), api_.options_,
-                        service_.clock.wall());
+            again.begin(seen, *api_.keyring_.former(), api_.options_, service_.clock.wall());
             note_refusal(again);
         }
     }

@@ -6,6 +6,7 @@
 
 #include "amazon/browsers.h"
 #include "base/clock.h"
+#include "wire/form.h"
 
 namespace cmq::server {
 namespace {
@@ -21,12 +22,42 @@ net::Response reset_response(int status, const std::string& error, std::string f
     return response;
 }
 
+/// Returns whether the body is a form that an operator has signed, as `cmq reset` does.
+bool is_signed_by_operator(const net::Request& request, const auth::Credentials& keys, Stamp now,
+                           std::chrono::seconds window) {
+    const auto form = protocol::parse_form(request.body);
+    if (!form) return false;
+    const protocol::Fields fields(*form);
+    auth::Claim claim{request.method,
+                      request.header("Host"),
+                      request.path,
+                      &*form,
+                      fields.find("SecretId").value_or(""),
+                      fields.find("Signature").value_or(""),
+                      {}};
+    claim.timestamp = fields.number("Timestamp").value_or(std::nullopt).value_or(0);
+    const auto caller = auth::verify(claim, keys, now, window);
+    return caller && caller->key->rights.role == broker::Role::cluster_operator;
+}
+
 }  // namespace
 
-bool Resets::add(const net::Request& request, net::Responder answer,
-                 const amazon::Options& options) {
-    const amazon::Request seen{request.method, request.path,    request.query,
-                               request.body,   request.headers, request.secure};
+bool Resets::add(const net::Request& request, net::Responder answer, const amazon::Options& options,
+                 const auth::Credentials& keys, Stamp now) {
+    const auto counts_as_own_user = [&] {
+        return answer.is_own_user() ||
+               is_signed_by_operator(request, keys, now, options.timestamp_window);
+    };
+    const amazon::Request seen{request.method,  request.path,   request.query,     request.body,
+                               request.headers, request.secure, counts_as_own_user};
+    if (amazon::is_from_other_user(seen, options)) {
+        answer.send(reset_response(403,
+                                   "only the user who runs this broker may send this request; run "
+                                   "the client as that user, or run cmq reset with the broker's "
+                                   "key; a broker of cmq serve --dev admits all users with "
+                                   "--listen localhost"));
+        return false;
+    }
     if (!amazon::check_unsigned(seen, options)) {
         answer.send(reset_response(403,
                                    "a web page may have sent this request; allow its origin and "

@@ -1,8 +1,8 @@
 #include "cli/access.h"
 
+#include <array>
 #include <cstdlib>
 #include <ostream>
-#include <string_view>
 
 #include "base/text.h"
 
@@ -14,14 +14,31 @@ bool is_set(const char* name) {
     return value && *value;
 }
 
-/// Whether the user has chosen an endpoint for STS, or may assume a role, which a broker cannot
-/// grant. An endpoint that also serves SQS is an earlier broker.
-bool has_own_sts() {
-    const char* sts = std::getenv("AWS_ENDPOINT_URL_STS");
-    const char* sqs = std::getenv("AWS_ENDPOINT_URL_SQS");
-    if (sts && *sts) return !sqs || std::string_view(sts) != sqs;
-    return is_set("AWS_ENDPOINT_URL") || is_set("AWS_ROLE_ARN") || is_set("AWS_PROFILE") ||
-           is_set("AWS_DEFAULT_PROFILE");
+/// These would let Amazon's clients find other credentials, or ignore the broker's address.
+constexpr std::array withheld_variables{"AWS_PROFILE",
+                                        "AWS_DEFAULT_PROFILE",
+                                        "AWS_CREDENTIAL_FILE",
+                                        "AWS_CREDENTIAL_PROFILES_FILE",
+                                        "AWS_ACCESS_KEY",
+                                        "AWS_SECRET_KEY",
+                                        "AMAZON_ACCESS_KEY_ID",
+                                        "AMAZON_SECRET_ACCESS_KEY",
+                                        "AWS_SESSION_TOKEN",
+                                        "AWS_SECURITY_TOKEN",
+                                        "AMAZON_SESSION_TOKEN",
+                                        "AWS_CREDENTIAL_EXPIRATION",
+                                        "AWS_BEARER_TOKEN_BEDROCK",
+                                        "AWS_ROLE_ARN",
+                                        "AWS_ROLE_SESSION_NAME",
+                                        "AWS_WEB_IDENTITY_TOKEN_FILE",
+                                        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+                                        "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+                                        "AWS_CONTAINER_AUTHORIZATION_TOKEN",
+                                        "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+                                        "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"};
+
+bool serves_amazon_clients(const Access& access) {
+    return !access.secret_key.empty() && !access.http_endpoint.empty();
 }
 
 }  // namespace
@@ -32,14 +49,14 @@ std::vector<std::pair<std::string, std::string>> variables_of(const Access& acce
         {"CMQ_SECRET_ID", access.secret_id},   {"CMQ_SECRET_KEY_FILE", access.secret_key_file},
         {"CMQ_SECRET_KEY", access.secret_key}, {"CMQ_HTTP_ENDPOINT", access.http_endpoint}};
     all.emplace_back("CMQ_ACCOUNT_ID", access.account_id);
-    if (!access.secret_key.empty() && !access.http_endpoint.empty()) {
-        all.emplace_back("AWS_ENDPOINT_URL_SQS", access.http_endpoint);
-        all.emplace_back("AWS_ENDPOINT_URL_SNS", access.http_endpoint);
-        if (!has_own_sts()) all.emplace_back("AWS_ENDPOINT_URL_STS", access.http_endpoint);
-        if (!is_set("AWS_ACCESS_KEY_ID") && !is_set("AWS_PROFILE")) {
-            all.emplace_back("AWS_ACCESS_KEY_ID", access.secret_id);
-            all.emplace_back("AWS_SECRET_ACCESS_KEY", access.secret_key);
-        }
+    if (serves_amazon_clients(access)) {
+        // The first is for all other services, whose calls then fail at the broker.
+        for (const std::string service : {"", "_SQS", "_SNS", "_STS"})
+            all.emplace_back("AWS_ENDPOINT_URL" + service, access.http_endpoint);
+        all.emplace_back("AWS_ACCESS_KEY_ID", access.secret_id);
+        all.emplace_back("AWS_SECRET_ACCESS_KEY", access.secret_key);
+        for (const auto* name : {"AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE"})
+            all.emplace_back(name, "/dev/null");
         const char* region = is_set("AWS_REGION")           ? std::getenv("AWS_REGION")
                              : is_set("AWS_DEFAULT_REGION") ? std::getenv("AWS_DEFAULT_REGION")
                                                             : "us-east-1";
@@ -50,9 +67,18 @@ std::vector<std::pair<std::string, std::string>> variables_of(const Access& acce
     return all;
 }
 
+void unset_amazon_credentials() {
+    for (const auto* name : withheld_variables) ::unsetenv(name);
+}
+
 void print_environment(std::ostream& out, const Access& access) {
     for (const auto& [name, value] : variables_of(access))
         out << "export " << name << '=' << shell_quoted(value) << '\n';
+    if (serves_amazon_clients(access)) {
+        out << "unset";
+        for (const auto* name : withheld_variables) out << ' ' << name;
+        out << '\n';
+    }
     out.flush();
 }
 

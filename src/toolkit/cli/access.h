@@ -21,12 +21,16 @@ struct Access {
 };
 
 /// Returns the environment variables by which clients find the broker, omitting unknown values. If
-/// `secret_key` is set, the AWS SDK variables are included. An AWS key or region that is already in
-/// this process's environment is not overridden, as other services may need it.
+/// `secret_key` is set, the AWS SDK variables are included. They replace the caller's key, files
+/// and endpoints, so that a test cannot reach Amazon with them. Only a region is not overridden.
 std::vector<std::pair<std::string, std::string>> variables_of(const Access& access);
 
-/// Prints shell `export` lines that give clients the broker's endpoints and credentials. It prints
-/// no `unset` lines, so the shell's other variables stay as they are.
+/// Removes Amazon's profiles, tokens, roles and container credentials from this process's
+/// environment, so that its children do not inherit them.
+void unset_amazon_credentials();
+
+/// Prints shell `export` lines that give clients the broker's endpoints and credentials. If they
+/// include the AWS SDK variables, a last line does what `unset_amazon_credentials` does.
 void print_environment(std::ostream& out, const Access& access);
 
 }  // namespace cmq::cmd

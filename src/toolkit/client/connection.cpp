@@ -231,7 +231,7 @@ struct Connection::Parts {
     Options options;
     std::optional<ServerTrust> trust{};
     std::unique_ptr<httplib::ClientImpl> http;
-    bool is_local = false;    // `http` uses the Unix socket of a development broker.
+    bool is_local = false;    // `http` tries the Unix socket of a development broker.
     bool is_written = false;  // the whole body of the present request
     Time used_at{};
     bool has_answered = false;
@@ -276,10 +276,8 @@ Result<Connection> Connection::open(Endpoint endpoint, Options options) {
     std::error_code ignored;  // whatever it is, the file cannot be used
     if (where.secure && !ca_file.empty() && !std::filesystem::exists(ca_file, ignored))
         return fail(Code::invalid, "CA file " + ca_file.string() + " does not exist");
-    if (where.secure && parts->options.prefers_socket) {
-        const auto socket = net::local_socket_path(where.url(), ca_file);
-        parts->is_local = socket && net::is_own_socket(*socket);
-    }
+    parts->is_local = where.secure && parts->options.prefers_socket &&
+                      net::local_socket_name(where.url(), ca_file).has_value();
     CMQ_TRY(parts->make_client());
     return Connection(std::move(parts));
 }

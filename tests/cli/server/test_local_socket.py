@@ -1,6 +1,6 @@
 """When commands use the Unix socket of a development broker, and when HTTPS.
 
-They use the socket only if it serves their endpoint and CA, is private, and belongs to their user.
+They use the socket only if it serves their endpoint and CA, and belongs to their user.
 The audit log shows the way that a command took: a client of the socket has port 0.
 """
 
@@ -19,7 +19,7 @@ from pathlib import Path
 import pytest
 
 from broker import Broker
-from needs import need
+from needs import need, need_to_run
 from waiting import TIMEOUT, wait_until
 
 THROUGH_SOCKET = "127.0.0.1:0"
@@ -43,16 +43,23 @@ def way(cmq, *options):
 
 
 def sockets(broker):
-    """Returns the paths at which the broker listens. Their directories are removed after the case."""
+    """Returns the addresses of the Unix sockets at which the broker listens."""
     held = set()
     for descriptor in Path(f"/proc/{broker.process.pid}/fd").iterdir():
         with contextlib.suppress(FileNotFoundError):
             held.add(os.readlink(descriptor))
     rows = (line.split() for line in Path("/proc/net/unix").read_text().splitlines())
-    paths = {Path(row[7]) for row in rows if len(row) > 7 and f"socket:[{row[6]}]" in held}
-    for path in paths:
-        broker.cmq.callback(shutil.rmtree, path.parent, ignore_errors=True)
-    return list(paths)
+    return list({row[7].replace("@", "\0") for row in rows if len(row) > 7 and f"socket:[{row[6]}]" in held})
+
+
+@contextlib.contextmanager
+def as_nobody():
+    need(os.geteuid() == 0, "root")
+    os.seteuid(NOBODY)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
 
 
 def failure_to_connect(cmq, *options):
@@ -97,11 +104,30 @@ def test_requests_need_their_signature(cmq, broker):
     wait_until("the refusal in the log", lambda: f"remote={THROUGH_SOCKET}" in broker.log.read_text())
 
 
-def test_it_is_private_and_ends_with_the_broker(broker):
-    path, = sockets(broker)
-    assert [file.stat().st_mode & 0o777 for file in (path, path.parent)] == [0o600, 0o700]
-    broker.stop()
-    assert not path.parent.exists()
+def test_it_has_no_file_and_ends_with_the_broker(broker):
+    address, = sockets(broker)
+    assert address.startswith("\0cmq-")
+    broker.kill()
+    assert address[1:] not in Path("/proc/net/unix").read_text()
+
+
+def test_with_leaves_nothing_in_tmp(cmq):
+    private = ["unshare", "--map-root-user", "--mount", "sh", "-ec"]
+    need_to_run([*private, "mount -t tmpfs none /tmp"], "user and mount namespaces")
+    # The binary may be in /tmp, so it is opened first.
+    script = 'exec 3< "$0"; mount -t tmpfs none /tmp; mkdir /tmp/bin; cat <&3 > /tmp/bin/cmq; chmod +x /tmp/bin/cmq'
+    script += "; /tmp/bin/cmq with -- /tmp/bin/cmq queue list >&2; ls -A /tmp"
+    assert cmq.execute(*private, script, cmq.binary).stdout == "bin\n"
+
+
+def test_it_greets_only_its_own_user(broker):
+    address, = sockets(broker)
+    for user, greeting in (contextlib.nullcontext(), b"\n"), (as_nobody(), b""):
+        with socket.socket(socket.AF_UNIX) as client:
+            client.settimeout(TIMEOUT)
+            with user:
+                client.connect(address)
+            assert client.recv(1) == greeting
 
 
 def test_a_killed_broker_can_be_copied_and_started_again(cmq, broker):
@@ -176,26 +202,10 @@ def test_https_for_a_certificate_of_another_ca(cmq, broker):
 
 
 def test_https_for_a_directory_that_others_can_enter(cmq, broker):
-    for directory in broker.data / "identity", sockets(broker)[0].parent:
-        for mode in 0o710, 0o701, 0o755:
-            directory.chmod(mode)
-            assert way(cmq) == "https"
-        directory.chmod(0o700)
-
-
-def test_https_for_a_link_in_place_of_the_socket(cmq, broker):
-    path, = sockets(broker)
-    path.symlink_to(path.rename(path.with_name("moved")))
-    assert way(cmq) == "https"
-
-
-def test_https_for_a_socket_without_a_listener(cmq, broker):
-    path, = sockets(broker)
-    path.unlink()
-    assert way(cmq) == "https"
-    with socket.socket(socket.AF_UNIX) as stale:
-        stale.bind(str(path))
-    assert way(cmq) == "https"
+    for mode in 0o710, 0o701, 0o755:
+        (broker.data / "identity").chmod(mode)
+        assert way(cmq) == "https"
+    (broker.data / "identity").chmod(0o700)
 
 
 def test_https_for_a_production_broker(cmq):
@@ -205,23 +215,21 @@ def test_https_for_a_production_broker(cmq):
     assert (way(cmq), sockets(production)) == ("https", [])
 
 
-@pytest.mark.parametrize("owned", ["identity", "directory", "socket"])
-def test_https_for_a_file_of_another_user(cmq, broker, owned):
+def test_https_for_a_directory_of_another_user(cmq, broker):
     need(os.geteuid() == 0, "root")
-    path, = sockets(broker)
-    os.chown({"identity": broker.data / "identity", "directory": path.parent, "socket": path}[owned], NOBODY, NOBODY)
+    os.chown(broker.data / "identity", NOBODY, NOBODY)
     assert way(cmq) == "https"
 
 
 def test_https_for_a_listener_of_another_user(cmq, broker):
-    need(os.geteuid() == 0, "root")
-    path, = sockets(broker)
-    path.unlink()
+    address, = sockets(broker)
+    broker.stop()
     with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind(str(path))
-        os.seteuid(NOBODY)
-        try:
-            listener.listen()
-        finally:
-            os.seteuid(0)
-        assert way(cmq) == "https"
+        listener.bind(address)
+        with as_nobody():
+            listener.listen(0)
+        broker.start().use()
+        assert (way(cmq), sockets(broker)) == ("https", [])  # The first command fills the backlog.
+        listener.settimeout(TIMEOUT)
+        with listener.accept()[0] as client:
+            assert client.recv(1) == b""

@@ -1,12 +1,14 @@
 #include "net/serve/connection.h"
 
 #include <poll.h>
+#include <unistd.h>
 
 #include <array>
 #include <boost/asio/post.hpp>
 
 #include "base/bytes.h"
 #include "base/text.h"
+#include "net/peer_user.h"
 #include "net/serve/http_parser.h"
 #include "net/serve/send_progress.h"
 
@@ -356,6 +358,16 @@ void Connection::hand_over(Request request) {
     request.session = session_;
     request.remote = guest_.remote;
     listener_->handle(std::move(request), Responder(std::move(pending)));
+}
+
+bool Connection::is_own_user() {
+    if (guest_.is_local) return true;  // Acceptor::pass_on has checked that.
+    if (!has_asked_user_ && !closed_) {
+        const auto user = peer_user_of(guest_.descriptor);
+        is_own_user_ = user && (*user == ::geteuid() || *user == 0);
+        has_asked_user_ = true;
+    }
+    return is_own_user_;
 }
 
 void Connection::refuse(int status, std::string what) {

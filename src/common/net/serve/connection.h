@@ -33,6 +33,8 @@ public:
     std::shared_ptr<Share> share() const { return share_.lock(); }  // null: its loop ends
     bool hands_over() const { return processing_; }  // a request, at this moment; on the loop
 
+    bool is_own_user();  // See Responder::is_own_user.
+
     void complete(Pending& pending, Response&& response, Pending::Written&& written);
     /// Sends a packet that answers no request. Not for HTTP, where responses are matched by their
     /// order.
@@ -113,9 +115,11 @@ private:
     bool last_ = false;     // takes no more requests
     bool ended_ = false;    // the last response is written, or being written
     bool surplus_ = false;  // bytes were received that will not be used, or may still come
-    // These two share a byte, as an idle connection must be small.
+    // These share a byte, as an idle connection must be small.
     bool lingering_ : 1 = false;   // all is answered; the rest is read and dropped
     bool is_delayed_ : 1 = false;  // by Limits::denials_per_second, until the next check_deadline
+    bool has_asked_user_ : 1 = false;
+    bool is_own_user_ : 1 = false;  // valid if `has_asked_user_`
 };
 
 /// Adds `connection` to `holders`. When its turn comes it is closed, unless `turn`, which is one of

@@ -79,11 +79,11 @@ Result<std::uint16_t> Acceptor::listen(const std::string& address, std::uint16_t
 }
 
 /// Asio needs the protocol only for addresses, and those of a Unix socket are never asked for.
-Status Acceptor::listen(const std::filesystem::path& socket) {
-    auto listening = CMQ_TRY(listen_locally(socket));
+Status Acceptor::listen_at_socket(const std::string& name) {
+    auto listening = CMQ_TRY(listen_locally(name));
     Failure failure;
     acceptor_.assign(tcp::v4(), listening.get(), failure);
-    if (failure) return fail(Code::io, socket.string() + ": " + failure.message());
+    if (failure) return fail(Code::io, name + ": " + failure.message());
     listening.release();
     is_local_ = true;
     return {};
@@ -114,6 +114,7 @@ void Acceptor::on_accepted(Failure failure, std::size_t loop, Accepted socket) {
 }
 
 void Acceptor::pass_on(std::size_t loop, Accepted socket) {
+    if (is_local_ && !has_own_peer(socket.native_handle())) return;  // closes the socket
     close_on_exec(socket.native_handle());
     auto remote = is_local_ ? "127.0.0.1:0" : remote_of(socket);
     Failure ignored;  // it is then slower, or fails at its first read

@@ -48,8 +48,9 @@ public:
     /// `address` as listen_addresses returns it. Returns the port; 0 picks any free one.
     /// errors  busy: it is taken; invalid: the machine has no such address; io.
     Result<std::uint16_t> listen(const std::string& address, std::uint16_t port);
-    /// Listens on a Unix socket instead (net/local_socket.h). Its clients count as 127.0.0.1:0.
-    Status listen(const std::filesystem::path& socket);
+    /// Listens on a Unix socket instead (net/local_socket.h), for this user only. Its clients count
+    /// as 127.0.0.1:0.
+    Status listen_at_socket(const std::string& name);
     void accept(Take take);  // from now on
     void stop();             // any thread; afterwards `take` runs once more at most
     /// Stops listening, but first takes the connections that the system has accepted already:

@@ -1,7 +1,5 @@
 #include "net/serve/server.h"
 
-#include <unistd.h>
-
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
 
@@ -46,6 +44,11 @@ void Responder::send_made(Callback<Response()>&& make, Callback<void(bool)>&& wr
 
 void Responder::pause_connection() const { pending_->pauses = true; }
 
+bool Responder::is_own_user() const {
+    const auto connection = pending_->connection.lock();
+    return connection && connection->is_own_user();
+}
+
 void Responder::cut() const {
     if (pending_->is_sent.exchange(true)) return;
     auto connection = pending_->connection.lock();
@@ -81,7 +84,6 @@ struct Server::Parts {
     std::shared_ptr<Listener> listener = std::make_shared<Listener>();
     std::vector<std::shared_ptr<Share>> shares;        // one a loop
     std::vector<std::shared_ptr<Acceptor>> acceptors;  // one an address
-    std::filesystem::path socket;                      // empty: it has no Unix socket
     bool stopped = false;
 };
 
@@ -154,10 +156,9 @@ Status Server::probe(Loops& loops, const Options& options) {
 
 std::uint16_t Server::port() const { return parts_->listener->port; }
 
-Status Server::add_socket(Loops& loops, const std::filesystem::path& socket) {
+Status Server::add_socket(Loops& loops, const std::string& name) {
     const auto acceptor = std::make_shared<Acceptor>(loops);
-    CMQ_TRY(acceptor->listen(socket));
-    parts_->socket = socket;
+    CMQ_TRY(acceptor->listen_at_socket(name));
     parts_->acceptors.push_back(acceptor);
     acceptor->accept(
         [shares = parts_->shares](std::size_t loop, Accepted accepted, std::string remote) {
@@ -183,8 +184,6 @@ void Server::dismiss() {
 
 void Server::stop() {
     if (std::exchange(parts_->stopped, true)) return;
-    if (!parts_->socket.empty() && ::unlink(parts_->socket.c_str()) == 0)
-        ::rmdir(parts_->socket.parent_path().c_str());
     parts_->listener->close();
     for (const auto& acceptor : parts_->acceptors) acceptor->stop();
     for (const auto& share : parts_->shares) asio::post(share->io, [share] { share->stop(); });

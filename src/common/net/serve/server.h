@@ -42,6 +42,9 @@ public:
     /// in the handler of an HTTP request whose answer is large and comes later: only answers that
     /// exist count as unread.
     void pause_connection() const;
+    /// Returns whether the client is a process of our own user or of root, on this machine. Call it
+    /// in the handler. Only the first call for a connection asks the kernel.
+    bool is_own_user() const;
     /// Ends the connection without an answer, as if it had been lost on the way.
     void cut() const;
     /// Sends the client a packet that answers no request. Also works after the answer.
@@ -88,9 +91,8 @@ public:
     ~Server();
 
     std::uint16_t port() const;
-    /// Also accepts connections without TLS on a Unix socket (net/local_socket.h), which `stop`
-    /// removes. To be called once at most. errors  io.
-    Status add_socket(Loops& loops, const std::filesystem::path& socket);
+    /// Also accepts connections without TLS on a Unix socket (net/local_socket.h). errors  io.
+    Status add_socket(Loops& loops, const std::string& name);
     /// From now on the first HTTP response on each connection has this Alt-Svc field (RFC 7838),
     /// unless the client names another port: then it comes through a proxy or a port mapping. To be
     /// called once at most.
