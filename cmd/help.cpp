@@ -88,7 +88,7 @@ table on a terminal and plain in a pipe.
 
   table          columns with a header; unprintable characters are escaped
   wide           like table, but with the columns and rows that a terminal omits
-  plain          one line per result, tab-separated; a newline after each body
+  plain          one line per result, tab-separated; text ends with a newline
   json           one versioned object; durations in seconds, times in UTC
   ndjson         one JSON object per line
   raw            message bodies byte for byte, with no separator
@@ -101,7 +101,8 @@ In a template:
   \n \t \0 \\    newline, tab, NUL, backslash
   {{             a literal brace
 
-A newline is appended unless the template ends with \n or \0. Each command lists
+A newline is appended unless the template ends with \n or \0, or with a body
+that ends in a newline. Each command lists
 its keys in --help. This example saves each message to a file:
 
   cmq receive orders --drain -o 'template={id}\0{body}\0' |

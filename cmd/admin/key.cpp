@@ -407,7 +407,7 @@ struct KeyCreate final : Command {
             return fail(Code::invalid, "give either --ttl or --expires, not both");
         if (key.lifetime && !key.name.empty())
             return fail(Code::invalid, "give either --ttl or --name, not both");
-        warn_of_unquoted_time(context, "--expires", "description", key.description);
+        CMQ_TRY(check_time_is_quoted(context, "--expires", "description", key.description));
         if (!key.space && !key.lifetime) key.space = context.worker_namespace();
         auto client = CMQ_TRY(context.connect());
         CMQ_TRY(terms.add_to(key, client.broker_time(), context.err));

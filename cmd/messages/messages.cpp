@@ -164,7 +164,7 @@ struct ByHandleOrSelection {
 
 private:
     Status run_selected(Context& context, const Request& request) const {
-        CMQ_TRY(selection.check(context.err));
+        CMQ_TRY(selection.check());
         const auto& queue = action.queue;
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
@@ -446,9 +446,9 @@ struct EditBody final : Command {
                            old_sha256->find_first_not_of("0123456789abcdef") != std::string::npos))
             return fail(Code::invalid, "--if-sha256: " + in_quotes(*old_sha256) +
                                            " is not 64 lower-case hex digits");
-        warn_of_file_as_body(context, body, "- < FILE");
-        warn_of_dash_as_body(context, body);
-        if (body == "-") body = CMQ_TRY(read_all(context.in, broker::max_message_bytes.most));
+        CMQ_TRY(check_no_file_as_body(context, body, "- < FILE"));
+        if (means_standard_input(context, body))
+            body = CMQ_TRY(read_all(context.in, broker::max_message_bytes.most));
         auto client = CMQ_TRY(context.connect());
         const auto old = CMQ_TRY(find(client));
         auto done = client.edit_message(queue, {old.sequence, old.id},

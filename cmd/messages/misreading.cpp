@@ -65,48 +65,54 @@ Status check_ndjson_start(std::string_view line, const std::string& command) {
     return is_array ? wrong("a JSON array", advice) : Status{};
 }
 
-void warn_of_indented_json(const Context& context, std::string_view line,
-                           const std::string& command) {
+Status check_lines_start(std::string_view line, const std::string& command) {
     line = trimmed(line);
-    if (line == "{" || line == "[")
-        context.err << "cmq: warning: this looks like indented JSON, and each of its lines becomes "
-                       "a message; "
-                    << printable(advice_on_json(line, command)) << '\n';
+    if (line != "{" && line != "[") return {};
+    return fail(Code::invalid, "this is indented JSON, whose lines are not messages; " +
+                                   advice_on_json(line, command) +
+                                   "; to send the lines as they are, add --exact");
 }
 
-void warn_of_file_as_body(const Context& context, const std::string& body, std::string how) {
+bool means_standard_input(const Context& context, const std::string& body) {
+    return body == "-" && !follows_end_of_options(context.words, body);
+}
+
+Status check_no_file_as_body(const Context& context, const std::string& body, std::string how) {
     const auto file = file_named_by(body);
-    if (file.empty() || follows_end_of_options(context.words, body)) return;
+    if (file.empty() || follows_end_of_options(context.words, body)) return {};
     std::error_code missing;
     const auto status = std::filesystem::status(file, missing);
-    if (!std::filesystem::exists(status) || std::filesystem::is_directory(status)) return;
+    if (!std::filesystem::exists(status) || std::filesystem::is_directory(status)) return {};
     how.replace(how.find("FILE"), 4, shell_word(file));
-    context.err << "cmq: warning: the body is the text " << printable(in_quotes(body))
-                << "; for the file's contents, write " << printable(how) << '\n';
+    return fail(Code::invalid, in_quotes(body) + " names a file; for its contents, write " + how +
+                                   "; for this text, end the command with: -- " + shell_word(body));
 }
 
-void warn_of_dash_as_body(const Context& context, const std::string& body) {
-    if (body == "-" && follows_end_of_options(context.words, body))
-        context.err << "cmq: warning: \"-\" reads all of standard input, even after --; to pass "
-                       "any text as the body, pipe it in: printf %s \"$text\" | cmq ... -\n";
+Status check_no_null_option(const Context& context, const std::string& word) {
+    if (word != "-0" || follows_end_of_options(context.words, word)) return {};
+    return fail(Code::invalid,
+                "-0 is not an option; for input that is separated by NUL, write --null; for this "
+                "text, write it after --");
 }
 
-void warn_of_unquoted_time(const Context& context, const std::string& option, std::string_view name,
-                           const std::string& value) {
+Status check_time_is_quoted(const Context& context, const std::string& option,
+                            std::string_view name, const std::string& value) {
     const auto& words = context.words;
-    if (!looks_like_time_of_day(value)) return;
+    if (!looks_like_time_of_day(value)) return {};
     for (std::size_t at = 1; at < words.size(); ++at) {
         auto day = words[at - 1];
         if (day.starts_with(option + '='))
             day.erase(0, option.size() + 1);
         else if (at == 1 || words[at - 2] != option)
             continue;
-        if (words[at] == value && looks_like_day(day))
-            context.err << "cmq: warning: " << printable(in_quotes(value)) << " is taken as the "
-                        << name << ", not as the time of day; to give both to " << option
-                        << ", quote them: " << option << ' '
-                        << printable(shell_quoted(day + ' ' + value)) << '\n';
+        if (words[at] != value || !looks_like_day(day)) continue;
+        return fail(Code::invalid, in_quotes(value) + " would be the " + std::string(name) +
+                                       ", not the time of day; to give both to " + option +
+                                       ", write " + option + ' ' + shell_quoted(day + ' ' + value) +
+                                       "; for this text, end the command with: -- " +
+                                       shell_word(value));
     }
+    return {};
 }
 
 }  // namespace cmq::cmd

@@ -73,7 +73,7 @@ struct QueueRedrive final : Command {
     }
 
     Status run(Context& context) override {
-        CMQ_TRY(selection.check(context.err));
+        CMQ_TRY(selection.check());
         const auto form = CMQ_TRY(context.form());
         auto options = CMQ_TRY(context.client_options());
         rate.deadline = options.deadline;

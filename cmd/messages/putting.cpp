@@ -104,6 +104,9 @@ std::string_view unmet_by(const std::string& type, const std::string& value) {
 Status split_types(client::MessageAttributes& attributes) {
     client::MessageAttributes notes;
     for (auto& [name, value] : attributes) {
+        if (!is_utf8(value))
+            return fail(Code::invalid, "--attribute " + printable(name) +
+                                           ": the value is not UTF-8; convert it with iconv");
         const auto colon = name.find(':');
         if (colon == name.npos) continue;
         const auto option = "--attribute " + printable(name);
@@ -133,7 +136,8 @@ void Putting::describe_input(Arguments& arguments, Words keys) {
         "rejected. --exact and --file send arbitrary bytes unchanged. A line may be up to 8 "
         "MiB long; with --ndjson, it may have up to 1000 values and 8 levels of nesting.");
     arguments.optional("body", body,
-                       "message body; if omitted or -, it is read from standard input");
+                       "message body; if omitted or -, it is read from standard input; after --, "
+                       "it is always literal");
     arguments.flag("--lines", has_lines, "send each line of standard input as a message");
     arguments.flag("--null", has_nuls, "like --lines, but messages end with NUL");
     arguments.option("--file", file, "send the contents of this file as one message")
@@ -154,7 +158,7 @@ void Putting::describe_input(Arguments& arguments, Words keys) {
         "and '.'; NAME:TYPE=VALUE gives it an SQS or SNS data type, as in price:Number=12");
     arguments.flag("--exact", is_exact,
                    "send standard input byte for byte; by default it is read as text, and a "
-                   "trailing newline is dropped");
+                   "single line loses its newline");
     arguments.flag("--base64", is_base64,
                    "encode the body as base64, so that it can contain any bytes; receive it "
                    "with --base64");
@@ -168,16 +172,9 @@ void Putting::describe_input(Arguments& arguments, Words keys) {
 }
 
 Status Putting::run(Context& context) {
-    if (body == "-0" || target == "-0")
-        context.err << "cmq: warning: \"-0\" is taken as the " << (body == "-0" ? "body" : "name")
-                    << ", not as an option; for input that is separated by NUL, use --null\n";
+    CMQ_TRY(check_arguments(context));
     CMQ_TRY(check(context));
-    if (body) {
-        warn_of_file_as_body(context, *body, "--file FILE");
-        warn_of_dash_as_body(context, *body);
-        warn_of_unquoted_time(context, "--at", "body", *body);
-    }
-    add_trace();
+    read_trace_context();
     CMQ_TRY(split_types(common.attributes));
     auto form = CMQ_TRY(context.form());
     return deliver(context, std::move(form));
@@ -258,29 +255,62 @@ Status Putting::check(const Context& context) const {
     return {};
 }
 
-void Putting::add_trace() {
+Status Putting::check_arguments(const Context& context) const {
+    const auto not_utf8 = [](const std::string& option) {
+        return fail(Code::invalid, option + ": the value is not UTF-8; convert it with iconv");
+    };
+    if (!is_utf8(common.group)) return not_utf8("--group");
+    if (!is_utf8(common.routing_key)) return not_utf8("--routing-key");
+    if (!std::ranges::all_of(common.tags, is_utf8)) return not_utf8("--tag");
+    CMQ_TRY(check_no_null_option(context, target));
+    if (!body) return {};
+    CMQ_TRY(check_no_null_option(context, *body));
+    CMQ_TRY(check_no_file_as_body(context, *body, "--file FILE"));
+    return check_time_is_quoted(context, "--at", "body", *body);
+}
+
+void Putting::read_trace_context() {
     const char* const parent = std::getenv("TRACEPARENT");
     if (!parent || !is_trace_parent(parent)) return;
     const char* const state = std::getenv("TRACESTATE");
-    broker::add_trace_context(common.attributes, std::string(parent),
-                              broker::truncated_trace_state(state ? state : ""));
+    trace_parent_ = parent;
+    trace_state_ = broker::truncated_trace_state(state ? state : "");
+}
+
+Result<OutgoingMessage> Putting::completed(OutgoingMessage message) const {
+    if (!trace_parent_.empty())
+        broker::add_trace_context(message.options.attributes, trace_parent_, trace_state_);
+    if (!is_base64) return message;
+    const auto bytes = message.body.size();
+    message.body = base64_encode(message.body);
+    if (bytes > body_bytes_max || message.body.size() <= body_bytes_max) return message;
+    return fail(Code::invalid, "Base64 makes " + std::to_string(message.body.size()) +
+                                   " bytes of the body's " + std::to_string(bytes) +
+                                   ", and a message has at most 1 MiB; to send the bytes as they "
+                                   "are, write --exact in place of --base64");
+}
+
+bool Putting::has_literal_body(const Context& context) const {
+    return body && !means_standard_input(context, *body);
 }
 
 void Putting::say_reading(const Context& context) const {
-    if (file || body.value_or("-") != "-") return;
+    if (file || has_literal_body(context)) return;
     if (::isatty(context.in) && context.reader_of_err() == Reader::terminal)
         context.err << "cmq: reading from the terminal; Ctrl-D ends the input\n";
 }
 
-Result<std::string> Putting::read_single(const Context& context) const {
+Result<OutgoingMessage> Putting::read_single(const Context& context) const {
+    auto text = CMQ_TRY(read_body(context));
+    return completed({std::move(text), common});
+}
+
+Result<std::string> Putting::read_body(const Context& context) const {
     if (file) return read_file(*file, deadline_);
-    const bool is_argument = body.value_or("-") != "-";
+    const bool is_argument = has_literal_body(context);
     auto text = is_argument ? *body : CMQ_TRY(read_all(context.in, body_bytes_max, deadline_));
     if (takes_bytes()) return text;
-    if (!is_argument) {
-        text = decode_text(text, TextDecoder::Detection::bom);
-        if (text.ends_with('\n')) text.resize(text.size() - (text.ends_with("\r\n") ? 2 : 1));
-    }
+    if (!is_argument) text = body_of_text(decode_text(text, TextDecoder::Detection::bom));
     const auto checked = check_text(text);
     if (checked) return text;
     const auto before = std::string_view(text).substr(0, *find_invalid_utf8(text));
@@ -309,9 +339,8 @@ Result<RecordReader> Putting::open_records(const Context& context) const {
 }
 
 Status Putting::put_single(Context& context, Outbox& outbox) const {
-    auto text = CMQ_TRY(read_single(context));
-    if (outbox.add({is_base64 ? base64_encode(text) : std::move(text), common}))
-        (void)outbox.send_waiting();  // the outbox reports failures
+    auto message = CMQ_TRY(read_single(context));
+    if (outbox.add(std::move(message))) (void)outbox.send_waiting();  // the outbox reports failures
     return outbox.finish();
 }
 
@@ -348,7 +377,7 @@ Status Putting::send_stream(Context& context, client::Client& client, Progress::
         if (!*record && number == 1) return find(client);
         if (!*record) return outbox.send_waiting();
         if (number == 1)
-            if (const auto begun = check_first_record(context, **record); !begun)
+            if (const auto begun = check_first_record(**record); !begun)
                 return fail(Code::invalid, name_of_input(context.in) + ", line " +
                                                std::to_string(records.line()) + ": " +
                                                begun.error().message);
@@ -365,9 +394,9 @@ Status Putting::send_stream(Context& context, client::Client& client, Progress::
     }
 }
 
-Status Putting::check_first_record(const Context& context, std::string_view record) const {
+Status Putting::check_first_record(std::string_view record) const {
     const auto command = (path == "publish" ? "cmq publish " : "cmq send ") + shell_word(target);
-    if (has_lines) warn_of_indented_json(context, record, command);
+    if (has_lines && !is_exact) return check_lines_start(record, command);
     return has_objects ? check_ndjson_start(record, command) : Status{};
 }
 
@@ -392,9 +421,9 @@ Result<OutgoingMessage> Putting::message_of(Context& context, std::string record
                        "attribute; to keep both, add \"version\":1 to each line\n";
     parsed.line = message.line;
     adapt(context, parsed);
-    message.body = is_base64 ? base64_encode(parsed.body) : std::move(parsed.body);
+    message.body = std::move(parsed.body);
     message.options = std::move(parsed.options);
-    return message;
+    return completed(std::move(message));
 }
 
 void Putting::say_skipped(const Context& context, const RecordReader& records) const {

@@ -21,7 +21,7 @@ struct Putting : Command {
     std::string target;  // the name of the destination queue or topic
     std::optional<std::string> body;
     std::optional<std::filesystem::path> file;
-    client::SendOptions common;  // apply to all messages, unless an --ndjson line overrides them
+    client::SendOptions common;  // apply to all messages; see parse_ndjson for a line's own
     bool has_lines = false, has_nuls = false, has_objects = false, is_base64 = false;
     bool is_exact = false;
     bool has_rows = false;  // --csv was given
@@ -56,15 +56,16 @@ protected:
     Result<client::Client> connect(const Context& context);
     Outbox open_outbox(Context& context, client::Client& client, Outbox::Stored stored);
     void say_reading(const Context& context) const;
-    Result<std::string> read_single(const Context& context) const;
+    /// Returns the only message, from the argument, the file or standard input.
+    Result<OutgoingMessage> read_single(const Context& context) const;
     /// Opens the input. A CSV table is read and checked whole, so that a bad one sends nothing.
     Result<RecordReader> open_records(const Context& context) const;
     Status put_single(Context& context, Outbox& outbox) const;
     /// Sends each input record. A signal ends the reading; ids of stored messages are printed.
     Status put_stream(Context& context, client::Client& client, Progress::Where where,
                       Outbox& outbox, const Interrupt& interrupt);
-    /// Refuses or warns if `record` is only the first line of a multi-line JSON document.
-    Status check_first_record(const Context& context, std::string_view record) const;
+    /// Refuses a `record` that is only the first line of a multi-line JSON document.
+    Status check_first_record(std::string_view record) const;
     /// Returns a blank message with the record's `number` and line number, for error reports.
     static OutgoingMessage position(std::uint64_t number, const RecordReader& records);
     /// Returns `message` with its body and send options filled in from the input `record`.
@@ -76,12 +77,19 @@ private:
     const std::string object_;  // the help text that describes one JSON object of --ndjson input
     Deadline deadline_;
     bool has_warned_of_base64_ = false;
+    std::string trace_parent_, trace_state_;  // the W3C trace context; empty: none
 
     bool takes_bytes() const { return is_exact || is_base64; }
     /// Checks the input options. Refuses to read a terminal, as the body was probably forgotten.
     Status check(const Context& context) const;
-    /// Adds the W3C trace context in $TRACEPARENT and $TRACESTATE to all messages' attributes.
-    void add_trace();
+    /// Refuses arguments that are not UTF-8, or that were probably meant as something else.
+    Status check_arguments(const Context& context) const;
+    /// Reads the W3C trace context from $TRACEPARENT and $TRACESTATE.
+    void read_trace_context();
+    /// Returns `message` as it is sent: with the trace context and, with --base64, encoded.
+    Result<OutgoingMessage> completed(OutgoingMessage message) const;
+    bool has_literal_body(const Context& context) const;
+    Result<std::string> read_body(const Context& context) const;
     /// Refuses invalid UTF-8, which is usually a mistake, unless --exact or --base64 was given.
     Status check_text(std::string_view text) const;
     Records kind_of_records() const;

@@ -270,14 +270,14 @@ private:
 
     Status put_named(Context& context, BatchSender& batch, ResultCollector& results) {
         if (!is_stream()) {
-            auto text = CMQ_TRY(read_single(context));
-            return batch.add({is_base64 ? base64_encode(text) : std::move(text), common});
+            auto job = CMQ_TRY(read_single(context));
+            return batch.add(std::move(job));
         }
         auto records = CMQ_TRY(open_records(context));
         for (std::uint64_t number = 1;; ++number) {
             auto record = CMQ_TRY(records.next());
             if (!record) break;
-            if (number == 1) CMQ_TRY(check_first_record(context, *record));
+            if (number == 1) CMQ_TRY(check_first_record(*record));
             auto job = message_of(context, std::move(*record), position(number, records));
             if (!job)
                 return fail_in(has_nuls ? "job " + std::to_string(number)

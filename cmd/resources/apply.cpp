@@ -297,6 +297,7 @@ struct Apply final : Command {
 private:
     Status apply(Context& context) {
         const auto wanted = CMQ_TRY(read_description(file, variables, context.err));
+        if (!wanted.misread.empty()) return fail(Code::invalid, wanted.misread.front());
         if (!wanted.namespaces.empty() && context.has_given("namespace"))
             return fail(Code::invalid, "--namespace is for a file without namespaces");
         const bool is_empty = wanted.is_empty() && wanted.namespaces.empty();

@@ -439,8 +439,9 @@ protected:
         std::vector<expect::Condition> wanted;
         for (const auto& text : conditions)
             wanted.push_back(CMQ_TRY(expect::Condition::parse(text)));
-        for (const auto& condition : wanted) condition.warn(context.err);
-        MessagePrinter printer(context.out, form, Separator::line);
+        const bool is_single = extent.most == 1 || ids.size() == 1;
+        MessagePrinter printer(context.out, form,
+                               is_single ? Separator::line_after_text : Separator::line);
         Progress progress(context.err, context.progress_beside_results(), "printed");
         const auto asked = phase.empty()          ? "undeleted"
                            : phase == "all"       ? ""

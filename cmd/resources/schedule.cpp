@@ -57,9 +57,8 @@ struct ScheduleAdd final : Command {
                                            : "give either --every or --cron, not both");
         if (!schedule.time_zone.empty() && schedule.cron.empty())
             return fail(Code::invalid, "--time-zone is for --cron");
-        warn_of_file_as_body(context, schedule.body, "- < FILE");
-        warn_of_dash_as_body(context, schedule.body);
-        if (schedule.body == "-")
+        CMQ_TRY(check_no_file_as_body(context, schedule.body, "- < FILE"));
+        if (means_standard_input(context, schedule.body))
             schedule.body = CMQ_TRY(read_all(context.in, broker::schedule_body_bytes_max));
         if (schedule.body.size() > broker::schedule_body_bytes_max)
             return fail(Code::invalid, "the body of a schedule may have at most " +

@@ -118,7 +118,7 @@ struct SubscriptionSet final : SubscriptionCommand {
             "asks first; without a terminal it needs --yes, or the exit status is 7.");
         describe_names(arguments);
         describe_filter(arguments, given.tags, given.bindings);
-        arguments.flag("--all-tags", wants_all, "remove the tag filter; same as --tag ''");
+        arguments.flag("--all-tags", wants_all, "remove the tag filter");
         describe_target(arguments, given);
         arguments.option("--keep-old-secret", keep_old_secret,
                          "also sign a webhook's pushes with its previous secret for this long; 0s "
@@ -136,11 +136,8 @@ struct SubscriptionSet final : SubscriptionCommand {
         auto options = CMQ_TRY(checked(given, present));
         options.keep_old_secret = keep_old_secret;
         warn_of_secret(options.secret, given, context.err);
-        if (take_empty_tag(options)) {
-            context.err
-                << "cmq: warning: an empty --tag selects every message, as --all-tags does\n";
-            wants_all = true;
-        }
+        if (take_empty_tag(options))
+            return fail(Code::invalid, "--tag is empty; to select every message, write --all-tags");
         if (wants_all && !(options.tags.empty() && options.bindings.empty()))
             return fail(Code::invalid, "--all-tags cannot be used with --tag or --binding-key");
         if (!wants_all && options == client::SubscribeOptions{})

@@ -1,4 +1,4 @@
-// Command lines that succeed with another meaning than was probably intended get a warning.
+// Command lines that would have another meaning than was probably intended are refused.
 #include <doctest/doctest.h>
 
 #include <filesystem>
@@ -35,6 +35,13 @@ void check_misreading(const std::string& script, const std::string& said) {
     CHECK(has(outcome.err, said));
 }
 
+void check_refusal(const std::string& script, const std::string& said) {
+    const auto outcome = typed_in_shell(script + " >/dev/null || echo $?");
+    INFO(script, " said: ", outcome.err);
+    CHECK(outcome.out == "2\n");
+    CHECK(has(outcome.err, said));
+}
+
 std::string bodies_left_in(const std::string& queue) {
     return good({"receive", queue, "--drain", "-o", "template={body}"}).out;
 }
@@ -42,46 +49,57 @@ std::string bodies_left_in(const std::string& queue) {
 }  // namespace
 
 TEST_SUITE("cli") {
-    SCENARIO("misread: a body that names a file stays text, with a warning") {
+    SCENARIO("misread: a body that names a file is refused, except after --") {
         typed_in_shell("cmq queue create at; cmq topic create at; cmq subscribe at kept");
-        check_misreading("cmq send at '@an order'", "write --file 'an order'");
+        check_refusal("cmq send at '@an order'", "write --file 'an order'");
+        check_refusal("cmq send at '@an order'", "-- '@an order'");
         check_misreading("cmq send at --file 'an order'", "");
         check_misreading("cmq send at -- '@an order'", "");
-        CHECK(bodies_left_in("at") == "@an order\ncontents\n@an order\n");
+        CHECK(bodies_left_in("at") == "contents\n@an order\n");
 
-        check_misreading("cmq send at 'file://an order'", "write --file 'an order'");
-        check_misreading("cmq send at @-", "write --file /dev/stdin");
-        check_misreading("cmq publish at '@an order'", "write --file 'an order'");
-        check_misreading("cmq topic match at '@an order'", "write \"$(cat 'an order')\"");
-        check_misreading("cmq edit at $(cmq send at x) '@an order'", "write - < 'an order'");
-        check_misreading("cmq schedule add at '@an order' --every 1d --to at", "- < 'an order'");
+        check_refusal("cmq send at 'file://an order'", "write --file 'an order'");
+        check_refusal("cmq send at @-", "write --file /dev/stdin");
+        check_refusal("cmq publish at '@an order'", "write --file 'an order'");
+        check_refusal("cmq topic match at '@an order'", "write \"$(cat 'an order')\"");
+        check_refusal("cmq edit at $(cmq send at x) '@an order'", "write - < 'an order'");
+        check_refusal("cmq schedule add at '@an order' --every 1d --to at", "- < 'an order'");
         for (const std::string body : {"@alice", "@team", "@", "file://$PWD/an order", "an order"})
             check_misreading("cmq send at \"" + body + '"', "");
     }
 
-    SCENARIO("misread: a dash after -- still reads the input, with a warning") {
+    SCENARIO("misread: a dash after -- is the body") {
         typed_in_shell("cmq queue create dash; cmq topic create dash; cmq subscribe dash kept");
-        const std::string said = "reads all of standard input";
         check_misreading(
-            R"(printf 'a\n-\nb\nc\n' | while read -r line; do cmq send dash -- "$line"; done)",
-            said);
-        check_misreading(R"(text=-; printf %s "$text" | cmq send dash -)", "");
-        CHECK(bodies_left_in("dash") == "a\nb\nc\n-\n");
+            R"(printf 'a\n-\nb\nc\n' | while read -r line; do cmq send dash -- "$line"; done)", "");
+        check_misreading("echo input | cmq send dash -", "");
+        check_misreading("echo x | cmq edit dash $(cmq send dash x) -- -", "");
+        CHECK(bodies_left_in("dash") == "a\n-\nb\nc\ninput\n-\n");
 
-        check_misreading("echo x | cmq publish -- dash -", said);
-        check_misreading("echo x | cmq edit dash $(cmq send dash x) -- -", said);
-        check_misreading("echo x | cmq schedule add dash --every 1d --to dash -- -", said);
+        check_misreading("echo x | cmq publish -- dash -", "");
+        CHECK(good({"receive", "dash.kept"}).out == "-\n");
+        check_misreading("echo x | cmq schedule add dash --every 1d --to dash -- -", "");
+        CHECK(has(good({"apply", "--export"}).out, R"(body: "-")"));
     }
 
-    SCENARIO("misread: a time of day that lost its quotes gets a warning") {
+    SCENARIO("misread: indented JSON is not sent line by line, except with --exact") {
+        good({"queue", "create", "indented"});
+        const std::string send = R"(printf '{\n "a": 1\n}\n' | cmq send indented --lines)";
+        check_refusal(send, "jq -c .");
+        check_refusal(send, "--exact");
+        check_misreading(send + " --exact", "");
+        CHECK(bodies_left_in("indented") == "{\n \"a\": 1\n}\n");
+    }
+
+    SCENARIO("misread: a time of day that lost its quotes is refused") {
         good({"queue", "create", "later"});
-        check_misreading("cmq send later --at yesterday 09:00", "--at 'yesterday 09:00'");
+        check_refusal("cmq send later --at yesterday 09:00", "--at 'yesterday 09:00'");
+        check_misreading("cmq send later --at yesterday -- 09:00", "");
         CHECK(bodies_left_in("later") == "09:00\n");
-        check_misreading("cmq send later --at=Tomorrow 9:00:30", "--at 'Tomorrow 9:00:30'");
+        check_refusal("cmq send later --at=Tomorrow 9:00:30", "--at 'Tomorrow 9:00:30'");
         check_misreading("cmq send --at 2020-01-31 later 09:00", "");
-        check_misreading("cmq send later --at 2020-01-31 9am", "is taken as the body");
-        check_misreading("cmq key create --allow send:later --expires tomorrow 09:00",
-                         "is taken as the description");
+        check_refusal("cmq send later --at 2020-01-31 9am", "-- 9am");
+        check_refusal("cmq key create --allow send:later --expires tomorrow 09:00",
+                      "--expires 'tomorrow 09:00'");
         for (const std::string words :
              {"--at 'tomorrow 09:00' 09:00", "09:00 --at tomorrow", "--at tomorrow -- 09:00",
               "--at tomorrow '09:00 standup'", "--at tomorrow 12", "--dedup-id today 09:00"})

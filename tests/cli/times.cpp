@@ -35,14 +35,12 @@ void check_told(const Outcome& outcome, int status, const std::string& part) {
 }  // namespace
 
 TEST_SUITE("cli") {
-    SCENARIO("every option warns once of an unknown zone, and only for a local time") {
+    SCENARIO("every option refuses an unknown zone, and only for a local time") {
         const Broker own({}, {{"TZ", "Asia/Beijing"}});
         good(own.cmq({"queue", "create", "q", "--trace", "on"}));
         for (const auto& words : commands_at("2025-11-23T18:30")) {
-            const auto err = own.cmq(words).err;
-            INFO(words[0], ": ", err);
-            CHECK(count(err, "warning: TZ=Asia/Beijing") == 1);
-            CHECK(has(err, "is 2025-11-23T18:30:00.000Z"));
+            INFO(words[0]);
+            check_told(own.cmq(words), 2, "TZ=Asia/Beijing");
         }
         for (const auto* time : {"2025-11-23 18:30:00 UTC", "2025-11-23T19:30+01:00", "1763922600"})
             for (const auto& words : commands_at(time)) {
@@ -59,39 +57,34 @@ TEST_SUITE("cli") {
         }
     }
 
-    SCENARIO("the warning comes for just those values of TZ that silently mean UTC") {
+    SCENARIO("just those values of TZ are refused that would silently mean UTC") {
         need_time_zones();
         const Broker own;
         const TemporaryDirectory empty;
         good(own.cmq({"queue", "create", "q"}));
         const auto told = [&](const Broker::Environment& variables) {
             const CommandLine send{"send", "q", "x", "--at", "2025-11-23 09:00"};
-            return good(own.with(variables).cmq(send)).err;
+            return own.with(variables).cmq(send);
         };
         for (const auto* zone : {"Asia/Beijing", "\"Asia/Shanghai\"", "europe/berlin", "PST",
                                  ":Asia/Beijing", "Europe", "zone.tab", "+08:00", "AB-8"}) {
-            const auto err = told({{"TZ", zone}});
-            for (const auto* part : {"warning: TZ=", zone, "read as UTC", "a name from tzdata",
-                                     "is 2025-11-23T09:00:00"})
-                CHECK_MESSAGE(has(err, part), err);
+            for (const auto* part : {"TZ=", zone, "a name from tzdata"})
+                check_told(told({{"TZ", zone}}), 2, part);
         }
-        CHECK_FALSE(has(told({{"TZ", "\x1b[2J"}}), "\x1b"));
+        CHECK_FALSE(has(told({{"TZ", "\x1b[2J"}}).err, "\x1b"));
         for (const auto* zone : {"Asia/Shanghai", ":Asia/Shanghai", "Etc/GMT-8"}) {
-            CHECK(told({{"TZ", zone}}) ==
+            CHECK(good(told({{"TZ", zone}})).err ==
                   "cmq: --at: \"2025-11-23 09:00\" is 2025-11-23T01:00:00.000Z\n");
-            const auto err = told({{"TZ", zone}, {"TZDIR", empty.path().string()}});
-            for (const auto* part : {"read as UTC", "install tzdata", "is 2025-11-23T09:00:00"})
-                CHECK_MESSAGE(has(err, part), err);
+            check_told(told({{"TZ", zone}, {"TZDIR", empty.path().string()}}), 2, "install tzdata");
         }
         // These need no directory of zones.
         for (const auto* zone :
              {"CST-8", "<+08>-8", "/usr/share/zoneinfo/PRC", ":/usr/share/zoneinfo/Asia/Shanghai",
               "CET-1CEST,M3.5.0,M10.5.0/3", "PST8PDT", "", ":", "UTC", "utc", "UTC0", "Etc/UTC",
               "GMT", "Etc/GMT+0", "Zulu"}) {
-            const auto err = told({{"TZ", zone}, {"TZDIR", empty.path().string()}});
-            CHECK_MESSAGE(!has(err, "warning"), err);
+            good(told({{"TZ", zone}, {"TZDIR", empty.path().string()}}));
         }
-        CHECK_FALSE(has(told({{"TZDIR", empty.path().string()}}), "warning"));
+        good(told({{"TZDIR", empty.path().string()}}));
     }
 
     SCENARIO("a seed file takes the times that mean the same on every machine") {

@@ -52,7 +52,8 @@ TEST_SUITE("cli") {
             CHECK(good({"export", "kept", "--match", condition}).out.empty());
 
         good({"subscribe", "t", "s", "--tag", "paid"});
-        CHECK(has(good({"subscription", "set", "t.s", "--tag", ""}).err, "selects every message"));
+        check_refused({"subscription", "set", "t.s", "--tag", ""}, "--all-tags");
+        good({"subscription", "set", "t.s", "--all-tags"});
     }
 
     SCENARIO("typed input: the error of a seed says how to write it") {
@@ -141,7 +142,7 @@ TEST_SUITE("cli") {
         for (auto words :
              std::vector<Words>{{"expect", "--none", "--within", "0s"}, {"export"}, {"delete"}}) {
             words.insert(words.end(), {"curly", "--match", "/s ~ “failed”"});
-            CHECK(count(good(words).err, "curly quotes") == 1);
+            check_refused(words, "curly quotes");
         }
         CHECK_FALSE(has(good({"export", "curly", "--match", "/s ~ \"“a”\""}).err, "warning"));
         check_refused({"export", "curly", "--match", "/s == “failed”"}, "curly quotes");

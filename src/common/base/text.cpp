@@ -341,6 +341,10 @@ Result<Url> parse_url(std::string_view text) {
     } else {
         return wrong("must begin with http:// or https://");
     }
+    if (std::ranges::any_of(rest, [](unsigned char c) { return c > 0x7f; }))
+        return wrong(
+            "only ASCII is allowed; percent-encode other characters, as in %C3%BC, and write a "
+            "host name in Punycode (xn--)");
     const auto is_odd = [](char c) { return c <= ' ' || c == 0x7f || c == '#'; };
     if (std::ranges::any_of(rest, is_odd)) return wrong("no blanks, control characters or #");
     const auto path = std::min(rest.find_first_of("/?"), rest.size());

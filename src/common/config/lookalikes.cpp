@@ -11,7 +11,7 @@
 namespace cmq::config {
 namespace {
 
-// Each doubt_about function returns the text of a warning, or an empty one.
+// Each doubt_about function returns what is probably wrong, or an empty text.
 
 std::string doubt_about_filter(std::string_view key, std::string text) {
     std::ranges::replace(text, '\n', ',');
@@ -23,6 +23,7 @@ std::string doubt_about_filter(std::string_view key, std::string text) {
                 list += (list.empty() ? "" : ", ") + yaml_text(trimmed(part));
         return "this is one " + std::string(key) + "; for several, write [" + list + ']';
     }
+    if (text.find("${") != text.npos) return "a variable is not replaced; give --var NAME=VALUE";
     if (key == "tag")
         return text.find('*') == text.npos ? "" : "* is not a wildcard in a tag, but plain text";
     for (const auto word : split(text, '.'))
@@ -42,32 +43,40 @@ std::string doubt_about_condition(const Yaml& value) {
     return "# begins a comment, so the condition is only `" + text + "`; put quotes around it";
 }
 
+/// Returns a YAML list whose only item is `text`, in quotes.
+std::string quoted_list(const std::string& text) {
+    const auto item = yaml_text(text);
+    return item.starts_with('"') ? '[' + item + ']' : "[\"" + item + "\"]";
+}
+
 std::string doubt_about_value(std::string_view key, const Yaml& value, Yaml::Kind parent) {
     const bool is_item = parent == Yaml::Kind::list;
     if (key == "match") return doubt_about_condition(value);
     if (key == "tag" || key == "binding_key") {
         // An export writes unusual filters in this form.
         if (is_item && value.spelling.style == Spelling::Style::quoted) return {};
-        return doubt_about_filter(key, value.line());
+        const auto doubt = doubt_about_filter(key, value.line());
+        return doubt.empty() ? "" : doubt + "; for this text, write " + quoted_list(value.line());
     }
     if (is_body_key(key) && value.spelling.precedes_hash)
         return "# begins a comment, so the message ends before it; put quotes around the message";
     if (key == "messages" && !is_item && value.spelling.style == Spelling::Style::block &&
         value.line().find('\n') != std::string::npos)
-        return "these lines are one message; write a list, with - before each message";
+        return "these lines are one message; write a list, with - before each message, or with one "
+               "block as its item";
     return {};
 }
 
-void warn_of_items(const Yaml& parent, std::string_view parent_key, std::string_view file,
-                   std::ostream& err) {
+Status check_items(const Yaml& parent, std::string_view parent_key, std::string_view file) {
     for (std::size_t at = 0; at < parent.items.size(); ++at) {
         const auto& item = parent.items[at];
         const auto key = parent.keys.empty() ? parent_key : std::string_view(parent.keys[at].name);
         if (item.kind != Yaml::Kind::scalar)
-            warn_of_items(item, key, file, err);
+            CMQ_TRY(check_items(item, key, file));
         else if (const auto doubt = doubt_about_value(key, item, parent.kind); !doubt.empty())
-            warn_at(file, item.place, doubt, err);
+            return tl::unexpected(wrong_at(file, item.place, doubt));
     }
+    return {};
 }
 
 /// Whether `text` is like API_TOKEN=abc or `secret: abc`. The padding of Base64 does not count.
@@ -103,8 +112,8 @@ void warn_at(std::string_view file, Place place, std::string_view what, std::ost
 
 bool is_body_key(std::string_view key) { return key == "messages" || key == "body"; }
 
-void warn_of_lookalikes(const Yaml& root, std::string_view file, std::ostream& err) {
-    warn_of_items(root, {}, file, err);
+Status check_lookalikes(const Yaml& root, std::string_view file) {
+    return check_items(root, {}, file);
 }
 
 void warn_of_pasted_secret(std::string_view secret, std::string_view file, std::ostream& err) {

@@ -1,6 +1,6 @@
-// config/lookalikes.h: warns of likely mistakes in YAML files and secrets, such as a tag "a,b" that
-// was meant as a list. The text stays valid and is taken literally. No warning shows a secret, a
-// URL or a message body. config/variables.h warns of text that looks like a variable.
+// config/lookalikes.h: finds likely mistakes in YAML files and secrets, such as a tag "a,b" that
+// was meant as a list. No report shows a secret, a URL or a message body. config/variables.h warns
+// of text that looks like a variable.
 #pragma once
 
 #include <iosfwd>
@@ -15,8 +15,9 @@ void warn_at(std::string_view file, Place place, std::string_view what, std::ost
 /// Returns whether the values of a YAML key are message bodies, which may be scripts or templates.
 bool is_body_key(std::string_view key);
 
-/// Warns of YAML strings that look like lists or wildcards, or that lose text to a `#` or `!`.
-void warn_of_lookalikes(const Yaml& root, std::string_view file, std::ostream& err);
+/// Refuses YAML strings that look like lists or wildcards, or that lose text to a `#` or `!`.
+/// errors  invalid: with the place of the first such string, and what to write instead.
+Status check_lookalikes(const Yaml& root, std::string_view file);
 
 /// Warns of a secret that was probably copied together with the text around it.
 void warn_of_pasted_secret(std::string_view secret, std::string_view file, std::ostream& err);

@@ -62,24 +62,26 @@ bool is_utc_name(std::string_view zone) {
 }
 
 /// The C library reports no error for a zone that it cannot load: it uses UTC.
-void warn_of_unknown_zone(std::ostream& err) {
+Status check_local_zone() {
     const char* const variable = std::getenv("TZ");
-    if (!variable) return;
+    if (!variable) return {};
     const std::string zone = variable + (*variable == ':' ? 1 : 0);
     if (zone.empty() || zone[0] == '/' || is_utc_name(lower(zone)) || is_posix_rule(lower(zone)))
-        return;
+        return {};
     const char* const given = std::getenv("TZDIR");
     const std::string directory = given && *given ? given : "/usr/share/zoneinfo";
     std::string magic;
     std::ifstream file(directory + '/' + zone);
     file.width(4);
-    if (file >> magic && magic == "TZif") return;
+    if (file >> magic && magic == "TZif") return {};
     std::error_code ignored;  // a directory that cannot be examined has no usable zones
     const bool has_zones = std::filesystem::exists(directory + "/Europe", ignored);
-    err << "cmq: warning: TZ=" << printable(shell_word(variable)) << " is not a zone in "
-        << printable(directory) << ", so the time is read as UTC; "
-        << (has_zones ? "set TZ to a name from tzdata, such as Europe/Berlin\n"
-                      : "install tzdata, or give the time with its offset\n");
+    return fail(
+        Code::invalid,
+        "TZ=" + printable(shell_word(variable)) + " is not a zone in " + printable(directory) +
+            "; " +
+            (has_zones ? "set TZ to a name from tzdata, such as Europe/Berlin" : "install tzdata") +
+            ", or give the time with its offset");
 }
 
 }  // namespace
@@ -124,7 +126,7 @@ Result<Stamp> parse_time(std::string_view option, const std::string& text, std::
                                        " is not a time, either local (today, yesterday 14:30, "
                                        "2026-11-23 14:30) or with its zone (2026-11-23T10:00:00Z)" +
                                        std::string(hint));
-    warn_of_unknown_zone(err);
+    CMQ_TRY(check_local_zone());
     // The offsets of the day before and the day after differ if the clocks change in between.
     const auto first = *as_utc - utc_offset_at(*as_utc - std::chrono::days{1});
     const auto second = *as_utc - utc_offset_at(*as_utc + std::chrono::days{1});

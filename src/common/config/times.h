@@ -24,10 +24,10 @@ std::optional<std::chrono::milliseconds> parse_time_ago(std::string_view text);
 
 /// Parses `text`, the value of the command-line `option`: an absolute time, or a local one (a date,
 /// `today`, `yesterday` or `tomorrow`, with an optional time of day). Prints to `err` how a local
-/// time was interpreted, and a warning if the zone in TZ cannot be loaded.
+/// time was interpreted.
 ///
-/// errors  invalid: daylight saving skips or repeats the time; or the text is not a time, and then
-///         the message ends with `hint`.
+/// errors  invalid: the zone in TZ cannot be loaded; daylight saving skips or repeats the time; or
+///         the text is not a time, and then the message ends with `hint`.
 Result<Stamp> parse_time(std::string_view option, const std::string& text, std::ostream& err,
                          std::string_view hint = {}, Stamp now = SystemClock().wall());
 

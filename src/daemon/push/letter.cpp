@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <tuple>
+#include <utility>
 
 #include "amazon/envelope.h"
 #include "api/errors.h"
@@ -61,17 +62,44 @@ std::string failure_text(std::string_view text) {
     return shown.replace(end, shown.npos, ellipsis);
 }
 
-/// For web servers. The order of the members is that of the CMQ API.
+/// Adds the message's attributes, if it has any. The trace context has standard headers instead.
+/// Receivers decode a body with the Base64 mark, so the mark is left out beside text.
+void add_json_attributes(JsonWriter& json, const broker::Properties& properties, bool is_text) {
+    const bool is_notification = !properties.find(broker::notification_note).empty();
+    bool is_begun = false;
+    for (const auto& attribute : properties.attributes) {
+        const auto& [name, value] = attribute;
+        if (broker::is_trace_context(name, value) || (is_text && attribute == base64_mark))
+            continue;
+        if (is_notification && name.starts_with(amazon::text_note)) continue;
+        if (!std::exchange(is_begun, true)) json.begin_object("msgAttributes");
+        json.text(name, value);
+    }
+    if (is_begun) json.end_object();
+}
+
+/// For web servers. The members of the CMQ API come first, in its order.
 std::string json_of(const broker::PushTarget& target, const broker::Delivery& delivery,
-                    const broker::Body& body) {
+                    const broker::Body& body, const broker::Properties& properties) {
+    const bool is_text = is_utf8(body.text);
     JsonWriter json;
     json.begin_object()
         .number("TopicOwner", 0)
         .text("topicName", topic_of(target))
         .text("subscriptionName", name_of(target))
         .text("msgId", std::to_string(delivery.id.value));
-    protocol::add_json_body(json, body.text);
-    json.number("publishTime", milliseconds_of(delivery.enqueued) / 1'000).end_object();
+    if (is_text)
+        json.text("msgBody", body.text);
+    else
+        json.text("msgBody", base64_encode(body.text));
+    json.number("publishTime", milliseconds_of(delivery.enqueued) / 1'000);
+    if (!properties.tags.empty()) {
+        json.begin_list("msgTag");
+        for (const auto tag : properties.tags) json.element(tag);
+        json.end_list();
+    }
+    add_json_attributes(json, properties, is_text);
+    json.end_object();
     return json.take();
 }
 
@@ -235,7 +263,8 @@ Result<Letter> letter_for(const broker::PushTarget& target, std::span<const Parc
         CMQ_TRY(add_secret_headers(letter, target));
         return letter;
     }
-    letter.request.body = is_json ? json_of(target, delivery, body) : std::string(body.text);
+    letter.request.body =
+        is_json ? json_of(target, delivery, body, properties) : std::string(body.text);
     add_content_type(letter, target, "text/plain");
     add_header(letter, "User-Agent", "Qcloud Notification Service Agent");
     add_header(letter, "x-cmq-request-id", std::to_string(delivery.handle.value));

@@ -155,16 +155,27 @@ private:
             return space.names_keys = true;
         };
         CMQ_TRY(assign_options(space, "namespace create", map, take_other));
+        all_.misread.insert(all_.misread.end(), inner.all_.misread.begin(),
+                            inner.all_.misread.end());
         space.resources = static_cast<Resources&&>(inner.all_);
         return {};
     }
 
+    /// Returns whether `yaml` has text that was probably meant otherwise, and notes why.
+    bool is_misread(const Yaml& yaml) {
+        const auto checked = config::check_lookalikes(yaml, all_.file);
+        if (!checked) all_.misread.push_back(checked.error().message);
+        return !checked;
+    }
+
+    /// Only misread messages are left out, because other entries may need the queue.
     Status add_queue(const Yaml::Key& key, const Yaml& map) {
         auto& queue = all_.queues.emplace_back(QueueWish{key.name, key.place});
         return take_options(queue, "queue create", map,
                             [&](const Yaml::Key& its, const Yaml& value) -> Result<bool> {
                                 if (its.name != messages_key) return false;
                                 queue.messages = CMQ_TRY(texts_of(its, value));
+                                if (is_misread(map)) queue.messages.clear();
                                 return true;
                             });
     }
@@ -183,12 +194,14 @@ private:
     }
 
     Status add_subscription(const std::string& topic, const Yaml::Key& key, const Yaml& map) {
+        if (is_misread(map)) return {};
         auto& its = all_.subscriptions.emplace_back(SubscriptionWish{topic, key.name, key.place});
         return take_options(its, "subscribe", map,
                             [](const Yaml::Key&, const Yaml&) -> Result<bool> { return false; });
     }
 
     Status add_schedule(const Yaml::Key& key, const Yaml& map) {
+        if (is_misread(map)) return {};
         auto& its = all_.schedules.emplace_back(ScheduleWish{key.name, key.place});
         if (map.find("body") && map.find("body_base64"))
             return all_.wrong(key.place, "give body or body_base64, not both");
@@ -389,7 +402,6 @@ Result<Description> parse_description(const std::string& text, const std::filesy
     auto root = CMQ_TRY(config::parse_yaml(text, file.string()));
     const config::VariableValues values(variables.rbegin(), variables.rend());  // the last counts
     root = CMQ_TRY(config::with_variables(std::move(root), values, file.string(), err));
-    config::warn_of_lookalikes(root, file.string(), err);
     return DescriptionReader(file.string()).read(root);
 }
 

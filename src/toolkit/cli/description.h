@@ -109,6 +109,9 @@ struct NamespaceWish {
 /// A whole file. Must outlive the steps that are planned from it.
 struct Description : Resources {
     std::deque<NamespaceWish> namespaces{};
+    /// Why each entry was left out whose text was probably meant otherwise; see check_lookalikes.
+    /// `cmq apply` refuses such a file, but a broker must start.
+    Words misread{};
 };
 
 /// Adds --var.

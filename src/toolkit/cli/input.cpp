@@ -58,6 +58,12 @@ Result<std::string> read_all(int descriptor, std::size_t bytes_max, Deadline dea
     return text;
 }
 
+std::string body_of_text(std::string text) {
+    if (!text.empty() && text.find('\n') == text.size() - 1)
+        text.resize(text.size() - (text.ends_with("\r\n") ? 2 : 1));
+    return text;
+}
+
 std::string name_of_input(int descriptor) {
     namespace fs = std::filesystem;
     std::error_code unknown;

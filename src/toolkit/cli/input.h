@@ -24,6 +24,10 @@ using Deadline = std::optional<std::chrono::steady_clock::time_point>;
 Result<std::string> read_all(int descriptor, std::size_t bytes_max, Deadline deadline = {},
                              const std::string& what = "a message here");
 
+/// Returns `text` without its line end if it is a single line, as `echo` prints one. Text of
+/// several lines stays whole, because a reader of lines would skip a last one that has no end.
+std::string body_of_text(std::string text);
+
 /// Returns the name of the file that is open there, or "the input".
 std::string name_of_input(int descriptor);
 

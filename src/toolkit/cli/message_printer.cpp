@@ -14,6 +14,10 @@ std::string padded(std::string text, const Column& column) {
     return text;
 }
 
+bool is_binary(const std::string& body) {
+    return body.find('\0') != std::string::npos || !is_utf8(body);
+}
+
 Record with_body(Record record, const std::string& body, const Form& form) {
     if (is_utf8(body)) {
         record.fields.push_back({{"body", "BODY"}, body});
@@ -79,10 +83,10 @@ bool MessagePrinter::print(const Record& fields, const std::string& body) {
 }
 
 bool MessagePrinter::needs_newline_warning(const std::string& body) {
-    if (has_warned_ || form_.format != Format::plain || separator_ == Separator::nul ||
+    if (has_warned_ || form_.format != Format::plain || separator_ != Separator::line ||
         form_.reader == Reader::terminal)
         return false;
-    has_warned_ = body.find('\0') != std::string::npos || !is_utf8(body);
+    has_warned_ = is_binary(body);
     return has_warned_;
 }
 
@@ -103,12 +107,19 @@ void MessagePrinter::print_row(const Record& fields, const std::string& body) {
     out_ << row << printable(body) << '\n';
 }
 
-/// `-o raw` is the body alone; else a line break ends each, or with --null a NUL.
+bool MessagePrinter::adds_newline(const std::string& body) const {
+    const bool is_ended = body.ends_with('\n');
+    if (form_.reader == Reader::terminal) return !is_ended;
+    if (separator_ == Separator::line_after_text) return !is_ended && !is_binary(body);
+    return !is_ended || is_binary(body);
+}
+
+/// `-o raw` is the body alone; otherwise the separator follows.
 void MessagePrinter::print_raw(const std::string& body) {
     out_ << shown(body);
     if (separator_ == Separator::nul) {
         out_ << '\0';
-    } else if (form_.format != Format::raw) {
+    } else if (form_.format != Format::raw && adds_newline(body)) {
         out_ << '\n';
     }
 }
@@ -121,10 +132,12 @@ std::string MessagePrinter::shown(std::string text) const {
 
 void MessagePrinter::print_filled(Record fields, const std::string& body) {
     fields.fields.push_back({{"body", "BODY"}, body});
-    out_ << shown(filled(form_.pattern, fields, Reader::other));
+    auto text = filled(form_.pattern, fields, Reader::other);
+    const bool is_ended = body.ends_with('\n') && text.ends_with(body);
+    out_ << shown(std::move(text));
     if (separator_ == Separator::nul) {
         out_ << '\0';
-    } else {
+    } else if (!is_ended) {
         out_ << form_.pattern.end();
     }
 }

@@ -10,15 +10,19 @@
 
 namespace cmq::cmd {
 
-/// Between bodies that are printed as they are.
-enum class Separator { line, nul };
+/// What follows a body that is printed as it is.
+enum class Separator {
+    line,             // a newline, unless the body is text that ends in one
+    line_after_text,  // the same, but nothing after a binary body: no other message follows
+    nul
+};
 
 // Widths of columns: messages come one by one, so later ones cannot be measured.
 inline constexpr std::size_t id_width = 16, handle_width = 19, time_width = 20, phase_width = 9;
 
 inline constexpr auto newline_warning =
-    "warning: a newline was appended to a binary body; to print the bytes unchanged, use cmq "
-    "receive --exact, or -o raw";
+    "warning: a newline was appended to a binary body; to print the bytes unchanged, take one "
+    "message at a time, or use -o raw";
 
 /// The attribute that marks a body which JSON carries as Base64.
 inline Pairs::value_type base64_mark() { return {"cmq.encoding", "base64"}; }
@@ -49,6 +53,7 @@ public:
 
 private:
     void print_row(const Record& fields, const std::string& body);
+    bool adds_newline(const std::string& body) const;
     void print_raw(const std::string& body);
     void print_filled(Record fields, const std::string& body);
     std::string shown(std::string text) const;

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <nlohmann/json.hpp>
-#include <ostream>
 
 #include "base/text.h"
 
@@ -179,6 +178,9 @@ Result<Condition> Condition::parse(std::string_view text) {
         if (is_presence) return condition;
         if (condition.value_.empty()) return without_operand(text);
         CMQ_TRY(test == Test::matches ? condition.parse_pattern() : condition.parse_value());
+        if (const auto why = condition.doubt(); !why.empty())
+            return not_a_condition(
+                text, std::string(why) + "; for this text, put it between straight double quotes");
         return condition;
     }
     return not_a_condition(text,
@@ -249,8 +251,7 @@ Status Condition::parse_value() {
 std::string_view Condition::doubt() const {
     const bool ends_with_quote = trimmed(text_).ends_with('"');
     if (starts_with_curly_quote(value_) && !ends_with_quote)
-        return "the curly quotes count as part of the text; remove them unless messages contain "
-               "them";
+        return "the curly quotes count as part of the text; remove them";
     const bool was_unquoted = !trimmed(text_).ends_with(value_);
     if (test_ != Test::matches || was_unquoted) return {};
     if (value_.starts_with("= ") && trimmed(text_).ends_with('~' + value_))
@@ -261,11 +262,6 @@ std::string_view Condition::doubt() const {
     if (!re2::RE2::PartialMatch(value_, comparison + '|' + after_joint)) return {};
     return "all that follows the first ~ is one pattern; for several conditions, repeat --match, "
            "or write a list in a file";
-}
-
-void Condition::warn(std::ostream& err) const {
-    if (const auto what = doubt(); !what.empty())
-        err << "cmq: warning: " << printable(text_) << ": " << what << '\n';
 }
 
 bool Condition::is_ordering() const {

@@ -18,7 +18,6 @@
 
 #include <array>
 #include <compare>
-#include <iosfwd>
 #include <memory>
 #include <nlohmann/json_fwd.hpp>
 #include <optional>
@@ -67,12 +66,10 @@ public:
     std::optional<std::string> meant_for_payload(const std::string& body,
                                                  const nlohmann::json& json) const;
     const std::string& text() const { return text_; }
-    /// Prints a warning if the condition is valid, but probably not what was meant.
-    void warn(std::ostream& err) const;
 
 private:
     enum class Test { equals, differs, matches, below, at_most, above, at_least, exists, missing };
-    std::string_view doubt() const;  // the warning; empty if there is none
+    std::string_view doubt() const;  // why the text was probably meant otherwise; or empty
     bool is_ordering() const;
     bool is_about_body() const { return pointer_.empty() && attribute_.empty(); }
     Status parse_subject(std::string_view subject);

@@ -278,10 +278,10 @@ TEST_SUITE("cli") {
         const StrictTest test;
         test.check_warning("cmq send out a --delay 1h; cmq expect out",
                            "1 message in \"out\": count");
-        test.check(
-            "cmq send jobs '“a'; cmq expect jobs --match '== “a' --consume --fail-on-warning", 11,
-            {"expected no warning"});
-        test.check("cmq receive jobs", 0, {"“a"});
+        test.check(R"(cmq send jobs '${A}'; echo '- {queue: jobs, match: "== ${A}"}' |
+                      cmq expect --file /dev/stdin --consume --fail-on-warning)",
+                   11, {"expected no warning"});
+        test.check("cmq receive jobs", 0, {"${A}"});
     }
 
     SCENARIO("expect warns when it counts a message that is still delayed") {

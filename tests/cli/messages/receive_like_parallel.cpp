@@ -185,11 +185,15 @@ TEST_SUITE("cli") {
     TEST_CASE("without --replace, a placeholder stays and gets one warning") {
         const ReplacingWorker worker;
         worker.send("a\nb\nc\nd\n");
-        const auto kept = good(worker.receive("--count 2 --arg -- echo {} {.}.png '${1}' {x}"));
-        CHECK(kept.out == "a {.}.png ${1} {x}\nb {.}.png ${1} {x}\n");
+        for (const std::string words : {"--arg -- echo {} {.}.png", "-- echo {}"}) {
+            const auto refused = worker.receive(words);
+            CHECK(refused.status == 2);
+            CHECK(has(refused.err, "--replace"));
+        }
+        const auto kept = good(worker.receive("--count 3 --arg -- echo {} 'x; {.}' '${1}' {x}"));
+        CHECK(kept.out == "a x; {.} ${1} {x}\nb x; {.} ${1} {x}\nc x; {.} ${1} {x}\n");
         CHECK(count(kept.err, "warning") == 1);
         CHECK(has(kept.err, "--replace"));
-        CHECK(has(worker.receive("-- echo {}").err, "{} is not replaced"));
         CHECK(worker.receive("--replace -- echo '[0-9]{3}' -c --").out == "[0-9]{3} -c -- d\n");
     }
 

@@ -659,9 +659,9 @@ TEST_SUITE("cli") {
         create_jobs("args", "$(id) {}\na b\n", "1");
         CHECK(run_jobs("args", {"--arg"}, R"(cat; printf '%s|' "$@")").out == "$(id) {}|");
         const auto placed =
-            good({"receive", "args", "--arg", "--", "printf", "%s|", "{}", "{}.png", "{}", "end"});
-        CHECK(placed.out == "a b|{}.png|a b|end|");
-        check_said(placed, R"({} is not replaced inside "{}.png")");
+            good({"receive", "args", "--arg", "--", "printf", "%s|", "{}", "[{}]", "{}", "end"});
+        CHECK(placed.out == "a b|[{}]|a b|end|");
+        check_said(placed, R"({} is not replaced inside "[{}]")");
 
         good({"queue", "set", "args", "--max-message-size", "1MiB"});
         good({"queue", "set", "args-dead", "--max-message-size", "1MiB"});

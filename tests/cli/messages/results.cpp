@@ -520,7 +520,7 @@ TEST_SUITE("cli") {
         CHECK(broker().cmq({"receive", "resumed"}).status == 4);
     }
 
-    TEST_CASE("options that do not fit a batch are refused, and -0 gets a warning") {
+    TEST_CASE("options that do not fit a batch are refused, and so is -0") {
         create("unfit");
         for (const auto* option : {"--unordered", "--redeliveries=1", "--await-reader"})
             failing({"send", "unfit", "x", option}, 2, "--results");
@@ -536,9 +536,10 @@ TEST_SUITE("cli") {
         failing({"results", "unfit", "--delete"}, 2, "TICKET");
         failing({"results", "unfit", "t", "--retry", "--delete"}, 2, "only one");
         failing({"results", "unfit", "-o", "template={job}"}, 2, "{job}");
-        failing({"send", "-0", "unfit"}, 3, "--null");
+        failing({"send", "-0", "unfit"}, 2, "--null");
         failing({"send", "unfit", "-0", "--lines"}, 2, "--null");
-        CHECK(has(good({"send", "unfit", "-0"}).err, "--null"));
+        failing({"send", "unfit", "-0"}, 2, "--null");
+        good({"send", "unfit", "--", "-0"});
         CHECK(good({"receive", "unfit", "--drain"}).out == "-0\n");
     }
 

@@ -1,5 +1,5 @@
 // Seeds, expectations and secrets as users of Compose and GitHub Actions type them: what looks like
-// syntax works as that syntax, or gets a warning.
+// syntax works as that syntax, or is refused.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -49,6 +49,14 @@ void check_warning(const Outcome& outcome, const std::string& said) {
     CHECK(has(outcome.err, said));
 }
 
+/// An empty `said` stands for neither a refusal nor a warning.
+void check_refusal(const Outcome& outcome, const std::string& said) {
+    if (said.empty()) return check_warning(outcome, said);
+    INFO(said, " in: ", outcome.err);
+    CHECK(outcome.status == 2);
+    CHECK(has(outcome.err, said));
+}
+
 }  // namespace
 
 TEST_SUITE("cli") {
@@ -69,12 +77,13 @@ TEST_SUITE("cli") {
         check_warning(good(applied(filtered("block", "binding_key: >\n          orders.*"))), "");
         good({"publish", "block", "x", "--routing-key", "orders.paid"});
         CHECK(good({"receive", "block-out", "--wait", "1m"}).out == "x\n");
-        check_warning(applied("queues:\n  lines:\n    messages: |\n      a\n      b\n"),
+        check_refusal(applied("queues:\n  lines:\n    messages: |\n      a\n      b\n"),
                       "these lines are one message");
+        good(applied("queues:\n  lines:\n    messages:\n    - |\n      a\n      b\n"));
         CHECK(has(good({"export", "lines"}).out, R"("a\nb\n")"));
     }
 
-    SCENARIO("lookalikes: a condition that means something else gets a warning") {
+    SCENARIO("lookalikes: a condition that means something else is refused") {
         good({"queue", "create", "idle"});
         for (const auto& [match, said] :
              Pairs{{"~ order #18 paid",
@@ -84,14 +93,14 @@ TEST_SUITE("cli") {
                    {"/state ~ failed && /n exists", "is one pattern"},
                    {"/state ~= failed", "the operator is ~"},
                    {"! /state ~ ok", "is not negated"},
-                   {"/id == \"${ID}\"", "${ID} is not replaced"},
-                   {"/sha ~ ${{ github.sha }}", "write ${NAME}, and give --var"},
                    {"~ order # a comment", ""},
                    {"/n == 1 #comment", ""},
                    {"'~ order #18 paid'", ""},
                    {"/state ~ \"a /n == 1\"", ""},
                    {"~ ^file /etc/hosts missing$", ""}})
-            check_warning(good(expect_none("idle", match)), said);
+            check_refusal(expect_none("idle", match), said);
+        check_warning(good(expect_none("idle", "/id == \"${ID}\"")), "${ID} is not replaced");
+        check_warning(good(expect_none("idle", "/sha ~ ${{ github.sha }}")), "give --var");
     }
 
     SCENARIO("lookalikes: variables have defaults, as in Compose") {
@@ -113,26 +122,27 @@ TEST_SUITE("cli") {
         CHECK(good({"receive", "jobs"}).out == "a a ${A:-x} ${TMP:-/tmp}\n");
     }
 
-    SCENARIO("lookalikes: a filter that is only text stays so, with a warning") {
+    SCENARIO("lookalikes: a filter that is only text is refused, except in a list with quotes") {
         for (const auto& [filter, said] :
              Pairs{{"tag: ${REGION}",
                     ":9:14: ${REGION} is not replaced, and counts as text; give --var"},
                    {"tag: ${REGION:-eu}", "give --var REGION=VALUE"},
-                   {"tag: $REGION", "write ${NAME}"},
                    {"tag: ${{ env.R }}", "write ${NAME}"},
                    {"tag: paid, refunded", "write [paid, refunded]"},
+                   {"tag: paid, refunded", R"(write ["paid, refunded"])"},
                    {"tag: '[a, b]'", "write [a, b]"},
                    {"tag: order*", "not a wildcard"},
                    {"binding_key: |\n          a.b\n          c.d", "write [a.b, c.d]"},
                    {"binding_key: orders.**", "only as whole words"},
                    {"binding_key: a.*.# #comment", ""},
                    {"tag: [paid, 'a, b', '$US', $5]", ""}})
-            check_warning(applied(filtered("planned", filter), {"--diff"}), said);
-        CHECK(has(applied(filtered("planned", "tag: ${R}"), {"--diff"}).out, R"(["${R}"])"));
-        check_warning(applied(filtered("planned", "tag: ${R}"), {"--diff", "--var=R=a,b"}),
+            check_refusal(applied(filtered("planned", filter), {"--diff"}), said);
+        check_warning(applied(filtered("planned", "tag: $REGION"), {"--diff"}), "write ${NAME}");
+        CHECK(has(applied(filtered("planned", "tag: ['${R}']"), {"--diff"}).out, R"(["${R}"])"));
+        check_refusal(applied(filtered("planned", "tag: ${R}"), {"--diff", "--var=R=a,b"}),
                       "write [a, b]");
         const std::string queue = "queues:\n  planned:\n    messages:\n    - ";
-        check_warning(applied(queue + "order #18\n", {"--diff"}), "the message ends before it");
+        check_refusal(applied(queue + "order #18\n", {"--diff"}), "the message ends before it");
         check_warning(applied(queue + "echo $HOME, ${1} # a job\n", {"--diff"}), "");
     }
 
@@ -141,6 +151,18 @@ TEST_SUITE("cli") {
         const auto seed = files.write("seed.yaml", filtered("t", "tag: ${REGION}")).string();
         check_warning(good({"with", "--seed", seed, "--", cmq_binary(), "queue", "list"}),
                       "seed.yaml:9:14: ${REGION}");
+    }
+
+    SCENARIO("lookalikes: a starting broker skips such an entry, and says so") {
+        const TemporaryDirectory files;
+        const auto text = filtered("t", "tag: paid, refunded") + "      sound: {tag: paid}\n";
+        const auto listed =
+            good({"with", "--seed", files.write("seed.yaml", text).string(), "--", cmq_binary(),
+                  "subscription", "list", "t", "-o", "template={subscription}"});
+        CHECK(count(listed.out, "\n") == 1);
+        CHECK(has(listed.out, "sound"));
+        for (const auto* part : {"seed_entry_skipped", "seed.yaml:9:14", "[paid, refunded]"})
+            CHECK_MESSAGE(has(listed.err, part), listed.err);
     }
 
     SCENARIO("lookalikes: an export gets no warning") {

@@ -177,7 +177,7 @@ TEST_SUITE("cli") {
         CHECK(has(own.apply(subscribed("tag: ''")).out, "unchanged news.all\n"));
 
         REQUIRE(own.broker.cmq({"subscription", "set", "news.all", "--tag", "sport"}).status == 0);
-        REQUIRE(own.broker.cmq({"subscription", "set", "news.all", "--tag", ""}).status == 0);
+        REQUIRE(own.broker.cmq({"subscription", "set", "news.all", "--all-tags"}).status == 0);
         CHECK(tags() == "-\n");
         const auto unclear = own.broker.cmq({"subscribe", "news", "other", "--tag", ""});
         CHECK(unclear.status == exit_usage);

@@ -239,6 +239,16 @@ Status Placeholders::check_script(const std::vector<std::string>& words, BodyIn 
                     with_argument_zero(*this, words, *script));
 }
 
+Status Placeholders::check_unfilled(const std::vector<std::string>& words) const {
+    if (is_on) return {};
+    for (const auto& word : words)
+        if (!placeholders_in(word).empty() && is_plain_shape(argument_shape(word)))
+            return fail(Code::invalid, warnings({word}).front() +
+                                           "; if the braces are text, put the command into a "
+                                           "script: -- sh -c '...'");
+    return {};
+}
+
 std::vector<std::string> Placeholders::warnings(const std::vector<std::string>& words) const {
     std::vector<std::string> all;
     for (const auto& word : words) {

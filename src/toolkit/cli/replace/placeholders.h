@@ -38,6 +38,9 @@ struct Placeholders {
     /// Fails with `invalid` if a `sh -c` script would lack its $1, or lose one of several values to
     /// $0.
     Status check_script(const std::vector<std::string>& words, BodyIn body) const;
+    /// Refuses a plain argument with a placeholder that will not be filled. In code, such as a
+    /// script that calls find, braces may be meant as they are.
+    Status check_unfilled(const std::vector<std::string>& words) const;
     /// Returns a warning for each argument with a placeholder that will not be filled.
     std::vector<std::string> warnings(const std::vector<std::string>& words) const;
     /// Returns a warning if the message body would become an argument that could run as code.

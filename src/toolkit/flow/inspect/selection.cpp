@@ -103,10 +103,9 @@ void Selection::describe(Arguments& arguments) {
         .placeholder("CONDITION");
 }
 
-Status Selection::check(std::ostream& err) const {
+Status Selection::check() const {
     CMQ_TRY(WantedIds::parse(ids));
-    const auto parsed = CMQ_TRY(parsed_conditions(*this));
-    for (const auto& condition : parsed) condition.warn(err);
+    CMQ_TRY(parsed_conditions(*this));
     return {};
 }
 

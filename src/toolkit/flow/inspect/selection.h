@@ -49,8 +49,8 @@ struct Selection {
 
     void describe(Arguments& arguments);
     bool is_given() const { return !ids.empty() || !conditions.empty() || only_delayed; }
-    /// Fails with `invalid` for a malformed id or condition. Warns of likely --match mistakes.
-    Status check(std::ostream& err) const;
+    /// Fails with `invalid` for a malformed id or condition.
+    Status check() const;
 };
 
 /// Messages that were selected, in queue order.

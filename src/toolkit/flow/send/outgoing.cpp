@@ -11,6 +11,8 @@
 #include "api/attributes.h"
 #include "api/errors.h"
 #include "api/limits.h"
+#include "api/message.h"
+#include "api/trace_context.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/text.h"
@@ -76,15 +78,23 @@ Status take_priority(OutgoingMessage& message, const nlohmann::json& value) {
 
 Status take_tags(OutgoingMessage& message, const nlohmann::json& value) {
     if (!value.is_array()) return fail(Code::invalid, "tags must be a list of strings");
-    message.options.tags.clear();
-    for (const auto& tag : value) message.options.tags.push_back(CMQ_TRY(text_of("a tag", tag)));
+    std::vector<std::string> tags;
+    for (const auto& tag : value) tags.push_back(CMQ_TRY(text_of("a tag", tag)));
+    for (auto& tag : message.options.tags)
+        if (std::ranges::count(tags, tag) == 0) tags.push_back(std::move(tag));
+    message.options.tags = std::move(tags);
     return {};
 }
 
 Status take_attributes(OutgoingMessage& message, const nlohmann::json& value) {
     if (!value.is_object())
         return fail(Code::invalid, "attributes must be an object with string values");
-    message.options.attributes.clear();
+    // The data type of an attribute goes with its value.
+    std::erase_if(message.options.attributes, [&value](const auto& attribute) {
+        const auto& name = attribute.first;
+        return value.contains(name) || (name.starts_with(broker::type_note) &&
+                                        value.contains(name.substr(broker::type_note.size())));
+    });
     for (const auto& [name, text] : value.items()) {
         auto its = CMQ_TRY(text_of("attribute " + name, text));
         message.options.attributes.emplace_back(name, std::move(its));
@@ -166,7 +176,7 @@ void take_base64_mark(OutgoingMessage& message, const nlohmann::json& object) {
     const auto attributes = object.find("attributes");
     if (attributes == object.end() || !attributes->is_object()) return;
     const bool is_decoded = object.contains("body_base64") && !object["body_base64"].is_null();
-    if (std::ranges::count(message.options.attributes, base64_mark()) == 0) return;
+    if (attributes->value(base64_mark().first, "") != base64_mark().second) return;
     if (!is_decoded) {
         auto bytes = base64_decode(message.body);
         if (!bytes || object.contains("version")) return;
@@ -250,6 +260,21 @@ Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions 
     for (const auto& [key, value] : object.items()) CMQ_TRY(take_key(message, key, value));
     take_base64_mark(message, object);
     return message;
+}
+
+Error with_size_advice(Error refusal, const OutgoingMessage& message) {
+    if (!api::is(refusal, broker::Reason::body_too_large)) return refusal;
+    std::size_t beside = 0;
+    for (const auto& [name, value] : message.options.attributes)
+        if (!name.starts_with(broker::note_prefix) && !broker::is_trace_context(name, value))
+            beside += name.size() + value.size();
+    if (std::cmp_less_equal(message.body.size() + beside, broker::max_message_bytes.most))
+        return refusal;
+    refusal.message = "the body has " + std::to_string(message.body.size()) + " bytes" +
+                      (beside > 0 ? " and its attributes have " + std::to_string(beside) : "") +
+                      ", but a message has at most 1 MiB in all (" +
+                      std::to_string(refusal.number) + ')';
+    return refusal;
 }
 
 std::optional<std::chrono::seconds> delay_left(const client::PeekedMessage& message, Stamp now) {
@@ -435,7 +460,8 @@ Status Outbox::settle(const Batch& batch, Result<client::Stored> stored) {
         stored_(batch.messages, stored->ids);
         return {};
     }
-    stored.error() = api::about(stored.error(), target_.kind, target_.name);
+    stored.error() =
+        with_size_advice(api::about(stored.error(), target_.kind, target_.name), first);
     const bool is_only = first.number == 0 && first.options.dedup_id.empty();
     if (is_only && !target_.deduplicates && stored.error().code == Code::unknown_outcome)
         stored.error().message +=

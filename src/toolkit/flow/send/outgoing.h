@@ -44,9 +44,14 @@ inline constexpr std::size_t ndjson_depth_max = 8, ndjson_values_max = 1'000;
 /// "...", "priority": 5, "tags": [...], "routing_key": "...", "attributes": {"name": "value"}}. The
 /// other keys that `cmq receive -o ndjson` prints are accepted and ignored, so its output can be
 /// sent again. The attribute cmq.encoding=base64 marks a body in Base64, and is not part of the
-/// message, unless the body is not Base64. What it lacks is as in `others`.
+/// message, unless the body is not Base64. What it lacks is as in `others`. Its tags add to
+/// those of `others`, and of the attributes it replaces only those that it names.
 /// errors  invalid: names the key.
 Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions others);
+
+/// Returns the refusal of `message` with its real cause, if that is a size that no queue or topic
+/// allows. The broker's advice to raise the limit would not help then.
+Error with_size_advice(Error refusal, const OutgoingMessage& message);
 
 /// Returns what is left of a message's delay, at most the longest that can be sent; nothing: it is
 /// not delayed.

@@ -575,7 +575,8 @@ Status BatchSender::send(std::span<const OutgoingMessage> jobs) {
         if (job.line > 0) options.lines.push_back(job.line);
     }
     if (const auto sent = results_.ticket_.send(bodies, std::move(options)); !sent)
-        return tl::unexpected(api::about(sent.error(), Error::Subject::queue, results_.queue_));
+        return tl::unexpected(with_size_advice(
+            api::about(sent.error(), Error::Subject::queue, results_.queue_), jobs.front()));
     results_.printable_ = results_.sent_ += jobs.size();
     results_.is_waiting_ = true;
     results_.stalled_since_ = results_.clock_.steady();
