@@ -107,7 +107,9 @@ bool KeptPage::is_due() {
 std::optional<net::Response> Pages::find(const net::Request& request) const {
     const auto& path = request.path;
     const bool reads = request.method == "GET" || request.method == "HEAD";
-    if (reads && path == "/" && request.query.empty() && request.header("X-TC-Action").empty())
+    // S3's ListBuckets is a signed GET of "/", and must fail.
+    if (reads && path == "/" && request.query.empty() && request.header("X-TC-Action").empty() &&
+        !AmazonApi::is_for(request))
         return front_page(*this, request);
     if (reads && path == "/healthz") return liveness_page();
     if (reads && path == "/readyz") return readiness_page(ready(Readiness::storing));
