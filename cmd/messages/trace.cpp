@@ -9,6 +9,7 @@
 #include "cli/text.h"
 #include "cmd/commands.h"
 #include "config/times.h"
+#include "expect/flow_table.h"
 #include "wire/sqs_message.h"
 
 namespace cmq::cmd {
@@ -20,18 +21,25 @@ const std::vector<Column> trace_columns{{"time", "TIME"},       {"id", "ID"},
                                         {"key", "KEY", 0, true}};
 
 struct Trace final : Command {
-    Trace() : Command("trace", "Show the history of a message, or of a queue's messages") {}
+    Trace() : Command("trace", "Show where messages went, or the history of one message") {}
     std::optional<std::string> id;
     std::string queue;
-    std::string since = "1h";
-    std::uint32_t count = 100;
+    static constexpr auto default_since = "1h";
+    static constexpr std::uint32_t default_count = 100;
+    std::string since = default_since;
+    std::uint32_t count = default_count;
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Queues and topics record what happens to their messages while tracing is on (cmq "
-            "queue set QUEUE --trace on). A message keeps its id as it moves, so its trace covers "
+            "Without an id or --queue, the command shows how many messages each topic, "
+            "subscription and queue has had, and why the latest one was rejected or failed.");
+        arguments.about(
+            "Queues and topics record what happens to their messages on a development broker, and "
+            "while tracing is on (cmq queue set QUEUE --trace on). A message keeps its id as it "
+            "moves, so its trace covers "
             "every queue and topic that it passes through. Traces are kept for three days.");
-        arguments.optional("id", id, "message id, as printed by cmq send or cmq publish");
+        arguments.optional("id", id,
+                           "message id from cmq send or cmq publish, or a MessageId of SQS or SNS");
         arguments
             .option("--queue", queue,
                     "trace all messages of this queue, topic, or subscription (TOPIC.NAME)")
@@ -47,6 +55,7 @@ struct Trace final : Command {
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
                          keys_of(trace_columns));
         arguments.connects_to_namespace();
+        arguments.example("cmq trace", "show where messages went, and which filters rejected them");
         arguments.example("cmq trace 9007199254740993",
                           "show the history of one message, one event per line");
         arguments.example("cmq trace --queue orders --since 10m",
@@ -54,27 +63,24 @@ struct Trace final : Command {
     }
 
     Status run(Context& context) override {
-        if (const auto parsed = amazon::parse_message_id(id.value_or("")))
-            id = parsed->digits();
-        else if (id)
+        if (id && !amazon::parse_message_id(*id) && !amazon::is_uuid(*id))
             return fail(Code::invalid,
                         '"' + *id +
                             "\" is not a message id; for a queue or topic: cmq trace "
                             "--queue " +
                             *id);
-        if (id.has_value() == !queue.empty())
-            return fail(Code::invalid,
-                        id ? "give the id of a message or --queue, not both"
-                           : "give the id of a message, or --queue. See: cmq trace --help");
+        if (id && !queue.empty())
+            return fail(Code::invalid, "give the id of a message or --queue, not both");
         const auto form = CMQ_TRY(context.form());
+        if (!id && queue.empty()) return print_flow(context, form.format);
         const auto ago = config::parse_time_ago(since);
         const auto start = ago ? Stamp{}
                                : CMQ_TRY(config::parse_time("--since", since, context.err,
                                                             ", or a duration such as 10m"));
         auto client = CMQ_TRY(context.connect());
-        const auto from = id ? Stamp{} : ago ? client.broker_time() - *ago : start;
-        const auto most = static_cast<std::uint32_t>(broker::track_page.most);
-        auto events = CMQ_TRY(client.admin().track(id.value_or(""), queue, from, most));
+        const auto from = ago && !id ? client.broker_time() - *ago : start;
+        auto events =
+            CMQ_TRY(id ? events_of_id(client) : client.admin().track({}, queue, from, most));
         if (events.empty()) return nothing(client);
         if (events.size() == most)
             context.err << "cmq: only the latest " << most << " events were read\n";
@@ -94,6 +100,39 @@ struct Trace final : Command {
     }
 
 private:
+    static constexpr auto most = static_cast<std::uint32_t>(broker::track_page.most);
+
+    /// An SNS MessageId finds its publish, which has the id of the message if that was stored. It
+    /// is random, so it can look like a MessageId of SQS, and is tried first.
+    Result<std::vector<client::TrackEvent>> events_of_id(client::Client& client) const {
+        const auto parsed = amazon::parse_message_id(*id);
+        std::vector<client::TrackEvent> publishes;
+        if (amazon::is_uuid(*id)) {
+            const auto supported = client.require_format(broker::format_20, "an SNS MessageId");
+            if (!supported && !parsed) return tl::unexpected(supported.error());
+            if (supported) publishes = CMQ_TRY(client.admin().track(*id, {}, {}, most));
+        }
+        const auto own_id = !publishes.empty() ? publishes.front().id
+                            : parsed           ? parsed->digits()
+                                               : "";
+        if (own_id.empty()) return publishes;
+        return client.admin().track(own_id, {}, {}, most);
+    }
+
+    Status print_flow(Context& context, Format format) const {
+        if ((format != Format::table && format != Format::plain) || since != default_since ||
+            count != default_count)
+            return fail(Code::invalid,
+                        "--since, --count, and output as JSON or by a template need the id of a "
+                        "message, or --queue");
+        auto client = CMQ_TRY(context.connect());
+        const auto table = expect::flow_totals(CMQ_TRY(client.admin().flow()));
+        if (table.empty())
+            return fail(Code::empty, "no message has arrived since the last restart or reset");
+        context.out << table << '\n';
+        return {};
+    }
+
     /// Merges successive extensions of a lease into the latest one.
     static std::vector<client::TrackEvent> folded(std::vector<client::TrackEvent> all) {
         std::vector<client::TrackEvent> kept;
@@ -108,15 +147,16 @@ private:
     }
 
     Status nothing(client::Client& client) const {
+        const bool traces_all = CMQ_TRY(client.admin().is_development());
         if (queue.empty())
-            return fail(
-                Code::empty,
-                "nothing is known of message " + *id +
-                    ": it never existed, or its queue had --trace off; see cmq queue set --trace");
+            return fail(Code::empty, "nothing is known of message " + *id +
+                                         ": it never existed, or " +
+                                         (traces_all ? "it came in a full batch, and " : "") +
+                                         "its queue had --trace off; see cmq queue set --trace");
         const auto details = client.queue(queue);
         if (!details && is_queue_missing(details.error()) && !client.topics().find(queue))
             return explained(client, "trace", queue, details.error());
-        const bool is_off = details && !details->attributes.trace;
+        const bool is_off = !traces_all && details && !details->attributes.trace;
         return fail(Code::empty,
                     "nothing is known of \"" + queue + '"' +
                         (is_off ? "; --trace is off there: cmq queue set " + queue + " --trace on"

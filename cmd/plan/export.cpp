@@ -115,7 +115,7 @@ void note_pause(Context& context, std::size_t depth, const std::string& name, st
 }
 
 void note_omissions(Context& context, const std::string& name,
-                    const client::SubscriptionDetails& details) {
+                    const client::SubscriptionDetails& details, bool is_development) {
     const auto note = [&](bool has, const std::string& what) {
         if (has) note_omission(context, 6, "subscription " + in_quotes(name) + " has " + what);
     };
@@ -127,8 +127,11 @@ void note_omissions(Context& context, const std::string& name,
     note(broker::is_redacted_url(details.to),
          "a URL whose path only a key with the right manage sees; complete it");
     const std::string of_sns = " of SNS, which a file cannot set";
-    note(!details.attributes.confirmation.empty() && details.content != "envelope",
-         "the confirmation and envelopes" + of_sns);
+    if (!details.attributes.confirmation.empty()) {
+        note(details.content != "envelope", "the confirmation" + of_sns);
+        note(details.content == "envelope" && !is_development,
+             "the confirmation of SNS, which only a development broker takes from a file");
+    }
     note(!details.attributes.redrive_queue.empty(), "a RedrivePolicy" + of_sns);
     note(!details.attributes.retry_delays.empty(), "the retries of a DeliveryPolicy" + of_sns);
     note_pause(context, 6, name, details.attributes.pause);
@@ -178,6 +181,7 @@ Status write_all(Context& context, client::Client& client) {
         note_pause(context, 2, queue.name, its.attributes.pause);
         write(out, 2, queue.name, in_full(its));
     }
+    const bool is_development = CMQ_TRY(client.admin().is_development());
     out << (topics.empty() ? "topics: {}\n" : "topics:\n");
     for (const auto& topic : topics) {
         auto subscriptions = CMQ_TRY(client.topics().subscriptions(topic.name));
@@ -194,8 +198,11 @@ Status write_all(Context& context, client::Client& client) {
         write(out, 2, topic.name, in_full(topic.name, its), !subscriptions.empty());
         if (!subscriptions.empty()) out << "    subscriptions:\n";
         for (const auto& one : subscriptions) {
-            const auto details = CMQ_TRY(client.topics().subscription(topic.name, one.name));
-            note_omissions(context, topic.name + '.' + one.name, details);
+            auto details = CMQ_TRY(client.topics().subscription(topic.name, one.name));
+            // A webhook from SNS's Subscribe stores the content json, but gets envelopes.
+            if (!details.attributes.confirmation.empty() && details.content == "json")
+                details.content = "envelope";
+            note_omissions(context, topic.name + '.' + one.name, details, is_development);
             write(out, 6, one.name, in_full(details));
         }
     }

@@ -734,15 +734,19 @@ private:
                client::SubscribeOptions options, bool clears_tags) {
         const bool is_new = !present;
         const auto usual = CMQ_TRY(new_subscription(context_.home, wish));
-        const auto before = present.value_or(usual);
+        auto before = present.value_or(usual);
+        const auto& state = before.attributes.confirmation;
+        // A webhook from SNS's Subscribe stores the content json, but gets envelopes.
+        if (!state.empty() && before.content == "json" && options.content == "envelope")
+            before.content = "envelope";
         auto after = changed(before, options);
         if (clears_tags) after.tags.clear();
         CMQ_TRY(at(wish.place, check_subscription(after, options)));
         CMQ_TRY(at(wish.place, check_webhook(before, options)));
-        const auto& state = before.attributes.confirmation;
-        const bool confirms = options.content == "envelope" && after.to.starts_with("http") &&
-                              (state.empty() || broker::confirmation::is_missing(state));
-        if (confirms && !CMQ_TRY(client_.admin().is_development()))
+        const bool is_unconfirmed = options.content == "envelope" && after.to.starts_with("http") &&
+                                    (state.empty() || broker::confirmation::is_missing(state));
+        const bool confirms = is_unconfirmed && CMQ_TRY(client_.admin().is_development());
+        if (is_unconfirmed && !confirms && state.empty())
             return wanted_.wrong(
                 wish.place,
                 "only a development broker takes a webhook with envelopes from a "

@@ -110,3 +110,25 @@ def test_a_file_cannot_confirm_a_webhook(cmq):
         assert "for raw delivery, add content: body" in cmq.run("apply", "seed.yaml", statuses=(2,)).stderr
         assert cmq("topic", "create", "t") == "created t\n"
         cmq("subscribe", "t", "s", "--to", "http://127.0.0.1:1/", "--content", "envelope", statuses=(2,))
+
+
+def test_an_export_names_envelopes_and_fits_the_broker_that_made_it(cmq):
+    with serving(cmq, PRIVATE) as at:
+        cmq.environment.update(CMQ_ENDPOINT=at, CMQ_SECRET_ID="AKIDtenant", CMQ_SECRET_KEY="other")
+        assert sns(at, "Subscribe", TopicArn=create_topic(at), Protocol="http", Endpoint="http://127.0.0.1:1/")[0] == 200
+        exported = cmq.run("apply", "--export")
+        assert "content: envelope" in exported.stdout and "development broker" in exported.stderr
+        (cmq.home / "seed.yaml").write_text(exported.stdout)
+        cmq("apply", "seed.yaml", "--diff")
+
+
+def test_only_a_development_broker_traces_and_wraps_unasked(cmq):
+    with serving(cmq, "") as at:
+        cmq.environment.update(CMQ_ENDPOINT=at, CMQ_SECRET_ID="AKIDown", CMQ_SECRET_KEY="secret")
+        cmq("topic", "create", "t")
+        cmq("queue", "create", "q")
+        cmq("subscribe", "t", "s", "--to", "queue:q", "--content", "envelope")
+        cmq("trace", cmq("publish", "t", "bare").strip(), statuses=(4,))
+        assert cmq("receive", "q") == "bare\n"
+        assert "cmq queue set q --trace on" in cmq.run("trace", "--queue", "q", statuses=(4,)).stderr
+        assert "subscription t.s" in cmq("trace")

@@ -100,7 +100,7 @@ export const fullRunOnly = {
     await tab.shows(tab.main, 'A text needs quotes: "Ann"');
 
     test.step("an untraced message, behind more than a scan reads");
-    const last = await broker.shell("seq 10100 | cmq send orders --lines | tail -1");
+    const last = await broker.shell("seq 10200 | cmq send orders --lines | sed -n 10100p");
     assert.deepEqual(await search(tab, last), [last]);
     await tab.go(`/messages/${last}`);
     await tab.shows(tab.card("Content"), "in orders", "10100");

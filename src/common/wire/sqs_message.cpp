@@ -79,6 +79,14 @@ Uuid uuid_with(std::string_view digits) {
     return uuid;
 }
 
+bool is_uuid(std::string_view text) {
+    constexpr std::string_view shape = "00000000-0000-0000-0000-000000000000",
+                               hex = "0123456789abcdef";
+    return std::ranges::equal(text, shape, [hex](char letter, char kind) {
+        return kind == '-' ? letter == '-' : hex.find(letter) != hex.npos;
+    });
+}
+
 std::string Scope::arn_of(std::string_view service, std::string_view name) const {
     std::string arn("arn:aws");
     for (const auto part : {service, std::string_view(region), account(), name})

@@ -30,6 +30,7 @@ struct Scope {
 std::string uuid_of(std::string_view seed);
 using Uuid = std::array<char, 36>;
 Uuid uuid_with(std::string_view digits);  // builds a UUID from the first 30 hex `digits`
+bool is_uuid(std::string_view text);      // in lower case, as the broker writes one
 
 /// Whether `text` is UTF-8 with only characters that XML can carry. SQS has this rule in all its
 /// protocols.

@@ -30,6 +30,7 @@ struct Options {
     std::int64_t backlog_bytes_max = backlog_bytes_capacity;
     FormatVersion newest = newest_format();  // format that may be loaded
     Planted planted = Planted::none;
+    bool traces_all = false;  // Queues and topics are traced even if their attribute is off.
 };
 
 }  // namespace cmq::broker

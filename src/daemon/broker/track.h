@@ -1,8 +1,8 @@
 // broker/track.h: the history of messages, to be looked up later.
 //
-// Queues and topics whose attribute `trace` is on keep a track. Every replica derives the same
-// events from the same commands; they are no part of the state (engine/storage/track_files.h has
-// them).
+// Queues and topics keep a track if their attribute `trace` is on, or on a development broker.
+// Every replica derives the same events from the same commands; they are no part of the state
+// (engine/storage/track_files.h has them).
 #pragma once
 
 #include <cstdint>
@@ -44,11 +44,15 @@ struct TrackEvent {
     Happening what = Happening::sent;
     Namespace space;     // of the customer
     std::string queue;   // "orders", or a topic, or "topic.subscription"
-    MessageId id;        // 0: it concerns all messages of the queue
+    MessageId id;        // 0: all messages of the queue, or a publish that stored nothing
     Stamp at;            // as clients' clocks showed it
     std::string caller;  // the client: address and key id; empty: a timer
-    std::string detail;  // for people
+    std::string detail;  // for people; that of an SNS publish ends with its MessageId
 };
+
+/// As the id of a QueryTrack, asks for the publish whose SNS MessageId is in `queue`. No message
+/// has this id.
+inline constexpr MessageId by_sns_id{UINT64_MAX};
 
 /// Asks for the track of one message, or of a queue or topic since a time.
 struct QueryTrack {

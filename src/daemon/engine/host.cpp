@@ -17,7 +17,8 @@ Result<std::unique_ptr<Host>> Host::open(Options options, store::Files& files, c
 Status Host::open_stores() {
     options_.group.directory = options_.directory.string();
     const broker::Options state{.newest = options_.group.newest_format,
-                                .planted = options_.planted};
+                                .planted = options_.planted,
+                                .traces_all = options_.group.development};
     store_ =
         CMQ_TRY(StateStore::open(files_, {state_folder(options_.directory), state, ports_.fatal}));
     options_.log.directory = options_.directory / "log";

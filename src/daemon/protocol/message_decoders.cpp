@@ -477,11 +477,17 @@ Decoded<Call> change_ticket(const Fields& fields, broker::Namespace space) {
     return call_of(space, broker::Action{command});
 }
 
-/// The trace of one message, or of a queue or topic.
+/// The trace of one message, or of a queue or topic; or the publish that has an SNS MessageId.
 Decoded<Call> query_message_trace(const Fields& fields, broker::Namespace space) {
     broker::QueryTrack query{space, {}, {}, {}, Stamp::max()};
     query.id = CMQ_TRY(message_id_in(fields, "msgId")).value_or(broker::MessageId{});
     query.queue = fields.find("queueName").value_or(fields.find("topicName").value_or(""));
+    if (const auto sns_id = fields.find("snsMessageId")) {
+        if (!amazon::is_uuid(*sns_id) || query.id.value != 0 || !query.queue.empty())
+            return refuse(Row::out_of_range, "snsMessageId");
+        query.id = broker::by_sns_id;
+        query.queue = *sns_id;
+    }
     if (query.id.value == 0 && query.queue.empty()) return refuse(Row::missing, "msgId");
     if (fields.find("startTime")) query.from = CMQ_TRY(time_of(fields, "startTime"));
     if (fields.find("endTime")) query.to = CMQ_TRY(time_of(fields, "endTime"));

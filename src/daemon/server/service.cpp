@@ -47,8 +47,9 @@ std::optional<OwnCall> own_call(const What& what) {
 std::optional<broker::Demand> own_demand(const What& what) {
     const auto* call = std::get_if<protocol::ClusterCall>(&what);
     if (const auto* track = call ? std::get_if<broker::QueryTrack>(call) : nullptr)
-        return track->queue.empty() ? broker::Demand{broker::any_key}
-                                    : broker::Demand{broker::Verb::inspect, track->queue};
+        return track->queue.empty() || track->id == broker::by_sns_id
+                   ? broker::Demand{broker::any_key}
+                   : broker::Demand{broker::Verb::inspect, track->queue};
     if (std::holds_alternative<protocol::RouteQuery>(what)) return broker::Demand{broker::any_key};
     if (call && std::holds_alternative<broker::Diagnose>(*call))
         return broker::Demand{broker::any_key};

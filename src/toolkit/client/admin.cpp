@@ -1,6 +1,7 @@
 #include "client/admin.h"
 
 #include "api/scale_rows.h"
+#include "base/text.h"
 #include "client/answer.h"
 #include "client/calls.h"
 #include "client/session.h"
@@ -117,7 +118,7 @@ Result<broker::ConsumerList> Admin::consumers(std::string_view queue) {
 Result<std::vector<TrackEvent>> Admin::track(const std::string& id, std::string_view queue,
                                              Stamp from, std::uint32_t limit) {
     auth::Parameters parameters{{"limit", std::to_string(limit)}};
-    if (!id.empty()) parameters.emplace_back("msgId", id);
+    if (!id.empty()) parameters.emplace_back(parse_digits(id) ? "msgId" : "snsMessageId", id);
     if (!queue.empty()) parameters.emplace_back("queueName", queue);
     parameters.emplace_back("startTime", std::to_string(milliseconds_of(from)));
     const auto answer =

@@ -124,21 +124,14 @@ std::string aligned_flow(const std::vector<FlowCells>& lines) {
     return text;
 }
 
-}  // namespace
-
-std::string drop_in_words(std::string reason) {
-    if (reason == "final_answer") return "its last attempt failed, with no dead-letter queue";
-    std::ranges::replace(reason, '_', ' ');
-    return reason;
+std::vector<FlowChange> totals_in(const broker::FlowList& list) {
+    std::vector<FlowChange> totals;
+    for (const auto& row : list.rows) totals.push_back({row, 0, row.counts.epoch != 0});
+    return totals;
 }
 
-std::string flow_table(const broker::FlowList& before, const broker::FlowList& after,
-                       const std::set<std::string>& named) {
-    auto changes = changes_between(before, after);
-    const bool shows_totals = std::ranges::none_of(changes, &FlowChange::may_have_arrivals);
-    if (shows_totals)
-        for (std::size_t at = 0; at < changes.size(); ++at)
-            changes[at] = {after.rows[at], 0, changes[at].exists()};
+std::string table_of(const std::string& title, std::vector<FlowChange> changes,
+                     const std::set<std::string>& named, bool is_partial) {
     std::erase_if(changes, [&named](const FlowChange& one) {
         return !one.took_part() && !named.contains(one.row.name);
     });
@@ -160,12 +153,33 @@ std::string flow_table(const broker::FlowList& before, const broker::FlowList& a
     for (const auto& one : changes) lines.push_back(cells_of(one));
     if (std::ranges::all_of(changes, [](const FlowChange& one) { return one.before == 0; }))
         for (auto& line : lines) line.erase(line.begin() + 1);
-    auto text = shows_totals ? "no message arrived during the run; the broker's totals so far:"
-                             : std::string("the flow of messages during the run:");
-    text += aligned_flow(lines);
+    auto text = title + aligned_flow(lines);
     if (omitted > 0) text += "\n     and " + std::to_string(omitted) + " more";
-    if (after.is_partial) text += "\n     rows may be missing: the broker's list is incomplete";
+    if (is_partial) text += "\n     rows may be missing: the broker's list is incomplete";
     return text;
+}
+
+}  // namespace
+
+std::string drop_in_words(std::string reason) {
+    if (reason == "final_answer") return "its last attempt failed, with no dead-letter queue";
+    std::ranges::replace(reason, '_', ' ');
+    return reason;
+}
+
+std::string flow_table(const broker::FlowList& before, const broker::FlowList& after,
+                       const std::set<std::string>& named) {
+    auto changes = changes_between(before, after);
+    if (std::ranges::any_of(changes, &FlowChange::may_have_arrivals))
+        return table_of("the flow of messages during the run:", std::move(changes), named,
+                        after.is_partial);
+    return table_of("no message arrived during the run; the broker's totals so far:",
+                    totals_in(after), named, after.is_partial);
+}
+
+std::string flow_totals(const broker::FlowList& list) {
+    return table_of("the flow of messages since the last restart or reset:", totals_in(list), {},
+                    list.is_partial);
 }
 
 std::vector<std::string> flow_warnings(const broker::FlowList& before,

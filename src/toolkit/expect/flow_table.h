@@ -22,6 +22,9 @@ std::string drop_in_words(std::string reason);
 std::string flow_table(const broker::FlowList& before, const broker::FlowList& after,
                        const std::set<std::string>& named);
 
+/// Returns the same table for the totals in `list`; empty if no queue or topic has had a message.
+std::string flow_totals(const broker::FlowList& list);
+
 /// Returns the `cmq expect --strict` warnings about messages lost between two counter snapshots.
 std::vector<std::string> flow_warnings(const broker::FlowList& before,
                                        const broker::FlowList& after,

@@ -291,7 +291,7 @@ def an_export_warns_of_what_a_file_cannot_restore(aws):
     queued = topic.subscribe(RedrivePolicy=_redrive_to(dead))
     dead.call("DeleteQueue")
     with WebServer() as server:
-        pushed = _confirmed(topic, server)
+        pushed = _confirmed(topic, server, RawMessageDelivery="true")
     done = subprocess.run([os.environ["CMQ_BINARY"], "apply", "--export"], capture_output=True, text=True, check=True)
     assert f'"{source.name}" sends its dead letters to "{dead.name}", which does not exist' in done.stderr
     for subscription, lost in ((queued, "a RedrivePolicy"), (pushed, "the confirmation")):

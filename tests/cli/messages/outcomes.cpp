@@ -297,10 +297,6 @@ TEST_SUITE("cli") {
                             "receive work receive 1", "delete work -"});
         const auto of_queue = own.cmq({"trace", "--queue", "dead", "-o", "plain"});
         CHECK(lines_of(of_queue.out).size() == 2);
-        const auto nothing = own.cmq({"trace", "--queue", "silent"});
-        CHECK(nothing.status == 4);
-        CHECK(nothing.err.find("cmq queue set silent --trace on") != std::string::npos);
-        CHECK(own.cmq({"trace", good_there({"send", "silent", "x"})}).status == 4);
-        CHECK(own.cmq({"trace"}).status == 2);
+        CHECK(own.cmq({"trace", "--queue", "silent"}).status == 4);
     }
 }

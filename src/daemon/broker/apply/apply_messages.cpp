@@ -260,7 +260,8 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
         // Working off a backlog is load, too. Newer messages still count from their sends.
         const auto sent_in = Arrivals::period_of(received.deliveries.back().enqueued);
         if (sent_in + 1 < Arrivals::period_of(context.now)) queue.arrivals.add(1, context.now);
-        if (!core.tracing.caller.empty())  // for pushed messages Settle says it all
+        // For pushed messages, which have no caller, Settle says it all.
+        if (!core.tracing.caller.empty() && core.traces(queue, leased.size()))
             core.track(queue, held->stored.id, Happening::received, "receive ", held->receives);
     }
     if (queue.attributes.fifo && !received.deliveries.empty()) core.wake(queue);
@@ -294,7 +295,8 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
             deleted.outcomes.push_back(outcome_of_ended(core, queue, handle));
         } else {
             deleted.holder = held->holder;
-            core.track(queue, held->stored.id, Happening::deleted);
+            if (core.traces(queue, command.handles.size()))
+                core.track(queue, held->stored.id, Happening::deleted);
             if (queue.attributes.results)
                 conclude_by_delete(core, context, queue, *held, command.report);
             queue.departures.add(held->stored.born, queue.next, context.now);
@@ -343,7 +345,7 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     const auto holder = held->holder;
     if (change.timeout > 0) {
         extend(core.store, queue, *held, until);
-        if (queue.attributes.trace)
+        if (core.traces(queue))
             core.track(queue, id, Happening::extended, "until ",
                        to_rfc3339(core.store.time.wall(until)));
         core.reschedule(queue);

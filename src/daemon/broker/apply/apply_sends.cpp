@@ -245,12 +245,16 @@ std::size_t taken_before(const Core& core, const Queue& queue, const Stream& str
                                     stream.positions.begin());
 }
 
-/// The tags and routing key by which subscriptions choose, for the track.
-std::string choice_of(const Properties& properties) {
+/// Returns the tags, routing key and SNS MessageId of a publish, for the track. Attributes are left
+/// out, because a key that may not peek can read the track.
+std::string details_of(const Publish& publish) {
+    const auto& properties = publish.properties;
     std::string text;
     for (const auto tag : properties.tags)
         text.append(text.empty() ? ", tagged " : " ").append(tag);
     if (!properties.routing_key.empty()) text.append(", by ").append(properties.routing_key);
+    if (publish.has_envelope)
+        text.append(", SNS MessageId ").append(properties.find(notification_note));
     return text;
 }
 
@@ -486,7 +490,7 @@ void deliver(Core& core, Subscription& subscription, const Publish& publish, con
     const auto now = message.first.born;
     if (target && waiting.tally.undeleted == 0 && takes(*target, message.grouping) &&
         may_forward(waiting, target, now)) {
-        if (target->attributes.trace)
+        if (core.traces(*target))
             core.track(*target, message.first.id, Happening::arrived, "from ", waiting.name);
         else
             core.track(waiting, message.first.id, Happening::moved, "to ", subscription.address);
@@ -602,6 +606,15 @@ bool is_new_and_valid(Core& core, Namespace space, std::string_view name, const 
 
 std::size_t count_subscriptions(const std::vector<Copy>& copies, std::uint32_t place) {
     return static_cast<std::size_t>(std::ranges::count(copies, place, &Copy::place));
+}
+
+/// Adds a publish of `count` messages to the track. If it has no copies, its messages have no ids.
+void track_publish(Core& core, const Queue& queue, const Topic& topic, const Publish& publish,
+                   std::size_t count, MessageId first, const std::vector<Copy>& copies) {
+    for (std::uint32_t at = 0; core.traces(queue) && at < count; ++at)
+        core.track(queue, {copies.empty() ? 0 : first.value + at}, Happening::published, "for ",
+                   count_subscriptions(copies, at), " of ", topic.subscriptions.size(),
+                   " subscriptions", details_of(publish));
 }
 
 /// Counts published messages in Queue::flow of their topic.
@@ -781,7 +794,7 @@ void deliver_waiting(Core& core, Queue& waiting, Held& held, Queue& target) {
     if (const auto cause = why_refused(core, subscription, target, bytes, most);
         has_rules && !cause.why.empty())
         return give_up_waiting(core, waiting, held, cause.reason, cause.why);
-    if (!its.trace)  // else the track of `target` says it
+    if (!core.traces(target))  // else the track of `target` says it
         core.track(waiting, held.stored.id, Happening::moved, "to ", destination_of(target));
     const Stored moved{held.stored.body, held.stored.id, core.clock};
     waiting.departures.add(held.stored.born, waiting.next, core.clock);
@@ -865,7 +878,7 @@ Outcome send_to_queue(Core& core, const Context& context, const Send& send, Size
     const std::string delayed = is_open     ? "in a transaction"
                                 : wait == 0 ? ""
                                             : "comes after " + std::to_string(wait) + " s";
-    for (std::uint32_t at = 0; at < sent.count; ++at)
+    for (std::uint32_t at = 0; at < sent.count && core.traces(queue, sent.count); ++at)
         core.track(queue, {sent.first.value + at}, Happening::sent, delayed);
     if (!send.stream.source.empty())
         core.streams.advance(queue.id(), source, positions.back(), context.now);
@@ -919,8 +932,11 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         return tl::unexpected(std::move(*refusal));
     if (auto refusal = check(publish.properties, topic->routes.type()))
         return tl::unexpected(std::move(*refusal));
-    if (auto answer = sent_before(core, queue, publish, context.now))
+    if (auto answer = sent_before(core, queue, publish, context.now)) {
+        if (publish.has_envelope)  // SNS gives a duplicate a MessageId of its own.
+            core.track(queue, {}, Happening::published, "a duplicate", details_of(publish));
         return count_duplicate(queue, publish, *std::move(answer));
+    }
     if (core.hold) note_unheard(core, queue, *topic, publish, messages);
     const auto planned = topic->subscriptions.empty()
                              ? refuse(Reason::nobody_subscribes)
@@ -928,6 +944,8 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
     if (planned || planned.error().reason == Reason::nothing_matches)
         note_rejections(core, *topic, publish.properties, messages,
                         planned ? std::span<const Copy>(*planned) : std::span<const Copy>());
+    if (!planned && planned.error().reason != Reason::out_of_range)
+        track_publish(core, queue, *topic, publish, messages.size(), {}, {});
     if (!planned) return count_unrouted(queue, messages.size(), planned.error());
     const auto& copies = *planned;
     if (auto refusal = check_room(core, queue.space, publish, copies))
@@ -940,10 +958,7 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
     }
     const auto first = number(core, context, publish.bodies);
     const auto group = group_of(publish.properties);
-    for (std::uint32_t at = 0; queue.attributes.trace && at < messages.size(); ++at)
-        core.track(queue, behind(first, at).id, Happening::published, "for ",
-                   count_subscriptions(copies, at), " of ", topic->subscriptions.size(),
-                   " subscriptions", choice_of(publish.properties));
+    track_publish(core, queue, *topic, publish, messages.size(), first.id, copies);
     for (const auto& copy : copies) {
         auto message = behind(first, copy.place);
         message.body.slot += is_envelope(publish, copy);

@@ -113,6 +113,7 @@ inline constexpr FormatVersion budget_format{2};  // before it one command could
 struct Core {
     Core(std::uint64_t group, Rows& rows_, const Options& options)
         : newest(options.newest),
+          traces_all(options.traces_all),
           rows(rows_),
           store(rows_, options),
           directory(store.flush),
@@ -161,11 +162,19 @@ struct Core {
     /// Keeps what a request with a dedupId was answered, for dedup_seconds.
     void remember(Queue& queue, std::string_view id, const Dedup::Earlier& earlier, Stamp now);
     void set_attributes(Queue& queue, const Attributes& attributes);
+    /// Returns whether `queue` keeps a track of a request for `count` messages. Unless its
+    /// attribute is on, the full batches of a stream are left out, which tracing would slow down
+    /// (M8).
+    bool traces(const Queue& queue, std::size_t count = 1) const {
+        return queue.attributes.trace ||
+               (traces_all && !queue.ended && count < static_cast<std::size_t>(batch.most) &&
+                queue.role != QueueRole::outbox && queue.role != QueueRole::ticket);
+    }
     /// Adds an event to the track, if `queue` keeps one. `detail` are texts and numbers, joined to
     /// one text.
     template <class... Detail>
     void track(const Queue& queue, MessageId id, Happening what, const Detail&... detail) {
-        if (queue.attributes.trace) note(queue, id, what, (std::string() + ... + text_of(detail)));
+        if (traces(queue)) note(queue, id, what, (std::string() + ... + text_of(detail)));
     }
 
     /// Checks a new queue's name. Nothing: it is valid and free, and the namespace has room.
@@ -184,6 +193,7 @@ struct Core {
     std::uint64_t hash() const;
 
     const FormatVersion newest;
+    const bool traces_all;
     Rows& rows;
     Store store;
     Directory directory;

@@ -413,7 +413,8 @@ State::Counts State::counts() const {
     counts.schedules = core.schedules.count();
     counts.next_run = core.schedules.next_run();
     if (const auto* rotation = core.tenants.rotation.find(0)) counts.rotation_step = rotation->step;
-    counts.keeps_track = core.tracing.tracked > 0 && core.format >= topic_format;
+    counts.keeps_track =
+        (core.traces_all || core.tracing.tracked > 0) && core.format >= topic_format;
     counts.is_still = core.store.time.is_still();
     counts.dead_letters = core.dead_letters;
     counts.steps = steps + core.store.blocks.looked_at();

@@ -16,7 +16,10 @@ constexpr auto track_schema =
     "  caller TEXT NOT NULL, detail TEXT NOT NULL, PRIMARY KEY(entry, number)) WITHOUT ROWID;"
     "CREATE INDEX IF NOT EXISTS by_id ON event(id, entry, number) WHERE id <> 0;"
     "CREATE INDEX IF NOT EXISTS by_queue ON event(space, queue, entry, number);"
-    "CREATE INDEX IF NOT EXISTS of_whole_queue ON event(space, queue, entry, number) WHERE id = 0;";
+    "CREATE INDEX IF NOT EXISTS of_whole_queue ON event(space, queue, entry, number) WHERE id = 0;"
+    "CREATE INDEX IF NOT EXISTS by_sns_id ON event(space, substr(detail, -36), entry, number)"
+    "  WHERE what = 1;";
+static_assert(static_cast<int>(broker::Happening::published) == 1);
 constexpr auto put_event = "INSERT OR REPLACE INTO event VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?)";
 constexpr auto select_events =
     "SELECT entry, number, what, space, queue, id, at, caller, detail FROM event "
@@ -26,7 +29,8 @@ constexpr auto select_events =
 constexpr auto latest = " ORDER BY entry DESC, number DESC LIMIT ?5";
 constexpr auto of_message = "id = ?4 AND id <> 0";
 constexpr auto of_queue = "queue = ?4";
-constexpr auto of_whole_queue = "id = 0 AND queue = ?4";
+constexpr auto of_whole_queue = "id = 0 AND what <> 1 AND queue = ?4";
+constexpr auto of_sns_id = "what = 1 AND substr(detail, -36) = ?4";
 constexpr auto select_subscriptions =
     "SELECT DISTINCT queue FROM event WHERE space = ?1 AND queue > ?2 || '.' AND queue < ?2 || '/' "
     "AND queue <> ?2 || '.fifo' AND instr(substr(queue, length(?2) + 2), '.') = 0";
@@ -145,12 +149,13 @@ Status TrackFiles::read(const std::string& name, const std::string& condition,
 }
 
 Result<broker::TrackFound> TrackFiles::find(const broker::QueryTrack& query) {
-    const bool is_message = query.id.value != 0;
+    const bool is_sns_id = query.id == broker::by_sns_id;
+    const bool is_message = query.id.value != 0 && !is_sns_id;
     const auto all = CMQ_TRY(names());
     std::vector<broker::TrackLine> lines;
     for (auto name = all.rbegin(); name != all.rend() && lines.size() < query.limit; ++name)
-        if (is_message) {
-            CMQ_TRY(read(*name, of_message, query, lines));
+        if (is_message || is_sns_id) {
+            CMQ_TRY(read(*name, is_sns_id ? of_sns_id : of_message, query, lines));
         } else if (*name >= name_of(query.from)) {
             CMQ_TRY(read_with_subscriptions(*name, query, lines));
         }
