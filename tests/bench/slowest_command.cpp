@@ -91,7 +91,7 @@ public:
         std::vector<Row> rows;
         rows.reserve(state_->dirty() + 1);
         timed("begin a flush", [&] { return state_->begin_flush(), 0; });
-        while (timed("take rows", [&] { return state_->take_rows(1'000, rows); })) continue;
+        while (timed("take rows", [&] { return state_->take_rows(500, rows); })) continue;
         return rows;
     }
     void flush() {

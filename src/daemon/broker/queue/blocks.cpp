@@ -1,11 +1,15 @@
 #include "broker/queue/blocks.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "base/result.h"
 
 namespace cmq::broker {
 namespace {
-// Blocks dropped at once: few enough to be quick, but more than a command loads on average.
-constexpr int trim_at_once = 256;
+// Few enough to be quick: the end of a flush can leave any number of clean blocks.
+constexpr std::size_t trim_at_once = 256;
+constexpr std::size_t reserved_max = 250'000;  // 2 MB of buckets
 }  // namespace
 
 Block& Blocks::get(QueueId queue, std::uint64_t number) {
@@ -20,6 +24,7 @@ Block& Blocks::get(QueueId queue, std::uint64_t number) {
     CMQ_CHECK(bytes.has_value());
     auto& block = blocks_.try_emplace(key, key).first->second;
     CMQ_CHECK(block.decode(*bytes));
+    ++read_since_trim_;
     flush_.loaded(block);
     idle_.push_back(block);
     return block;
@@ -39,8 +44,14 @@ void Blocks::remove(Block& block) {
     blocks_.erase(key);
 }
 
+void Blocks::reserve(std::size_t count) {
+    count = std::min(count, reserved_max);
+    if (count > blocks_.bucket_count()) blocks_.reserve(count);  // A lower count would shrink it.
+}
+
 void Blocks::trim() {
-    for (int i = 0; i < trim_at_once && idle_.size() > clean_max_; ++i) {
+    const auto most = std::exchange(read_since_trim_, 0) + trim_at_once;
+    for (std::size_t i = 0; i < most && idle_.size() > clean_max_; ++i) {
         auto& oldest = idle_.front();
         const auto key = oldest.key;
         RecordList::unlink(oldest);

@@ -21,7 +21,9 @@ public:
     Block& create(QueueId queue, std::uint64_t number);
     void remove(Block& block);
 
-    /// Drops clean blocks above the limit, a few at a time.
+    /// Makes room for `count` blocks, so that no command has to rehash many.
+    void reserve(std::size_t count);
+    /// Drops clean blocks above the limit: as many as were read since the last call, plus a few.
     void trim();
     RecordList& idle() { return idle_; }
     std::size_t size() const { return blocks_.size(); }
@@ -35,6 +37,7 @@ private:
     Flush& flush_;
     std::size_t clean_max_;
     std::uint64_t looked_at_ = 0;
+    std::size_t read_since_trim_ = 0;
     std::unordered_map<Key, Block, KeyHash> blocks_;
     RecordList idle_;  // clean and on disk, the one used longest ago first
 };

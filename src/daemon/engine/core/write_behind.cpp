@@ -7,8 +7,8 @@
 namespace cmq::engine {
 namespace {
 
-constexpr std::size_t rows_a_step = 1'000;  // a few hundred microseconds
-constexpr std::chrono::seconds pause{1};    // on a disk without room
+constexpr std::size_t rows_a_step = 500;  // a few hundred microseconds
+constexpr std::chrono::seconds pause{1};  // on a disk without room
 
 }  // namespace
 
