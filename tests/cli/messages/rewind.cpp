@@ -171,8 +171,8 @@ TEST_SUITE("cli") {
         own.stop();
         own.restart();
         CHECK(look(own, "oldest", true)["complete_since"] == since);
-        CHECK(look(own, "59m", false)["complete_since"] == since);
-        look(own, "65m", true);
+        CHECK(look(own, "175m", false)["complete_since"] == since);
+        look(own, "185m", true);
         const auto done = good(own.cmq({"rewind", "q", "--to", "4h"}));
         CHECK(has(done.out, "5 messages came back"));
         CHECK(has(done.err, "complete only since " + since));
@@ -191,6 +191,8 @@ TEST_SUITE("cli") {
                  "create q --rewind 0s; use 3",
                  ("create q --rewind 0s; seq 3 | cmq send q --lines; cmq clock advance 2h;"
                   "cmq queue set q --rewind 3h; cmq receive q --count 3"),
+                 ("create q; seq 3 | cmq send q --lines; cmq clock advance 2h;"
+                  "cmq receive q --count 3"),
                  ("create q; seq 3 | cmq send q --lines; cmq clock advance 2h;"
                   "cmq receive q --count 3; cmq clock advance 2h"),
                  "create q --rewind 1d; use 3; cmq clock advance 2h; cmq queue set q --rewind 1h",

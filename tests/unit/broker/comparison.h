@@ -700,6 +700,9 @@ private:
         }
         if (kind == 6 && !is_split_) split();
         if (kind == 7) complete_flush();
+        // The restore may use up the next tick, but the model's tick ends the leases of all queues.
+        for (const auto* other : all_names)
+            if (other != name) run(Unreceive{other, {}});
     }
 
     /// Goes on as a new shard, which starts from a checkpoint and takes all but the schedule.
@@ -739,8 +742,7 @@ private:
             answer ? std::get<RewindPeeked>(*answer).complete_since : std::nullopt;
         if (!complete) return;
         if (queue.lost_until > to && *complete <= to) note("a gap is not reported", action);
-        const auto expired = queue.clock - std::chrono::seconds(queue.attributes.retention);
-        if (*complete > std::max({to, queue.lost_until, queue.modified, queue.cleared, expired}))
+        if (*complete > std::max({to, queue.lost_until, queue.uncertain_until, queue.cleared}))
             note("a gap is reported that cannot exist", action);
         see(*complete > to ? "incomplete" : "complete");
     }

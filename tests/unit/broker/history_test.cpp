@@ -251,6 +251,75 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.preview(drained_at).complete_since == drained_at + 1s);
     }
 
+    TEST_CASE("history: a raise of the period leaves no gap in a backlog that was just drained") {
+        WithHistory broker;
+        const auto sent_at = broker.now;
+        broker.fill(200);
+        broker.pass(2h);
+        broker.drain();
+        REQUIRE(broker.set({.rewind = 86'400}));
+        CHECK(broker.preview(sent_at).count == 200);
+        CHECK(broker.preview(sent_at).complete_since <= sent_at);
+        broker.pass(1h);
+        REQUIRE(broker.apply(EndAddedHistory{}));
+        CHECK(broker.preview(sent_at).count == 0);
+        CHECK(broker.preview(sent_at).complete_since > sent_at);
+    }
+
+    TEST_CASE("history: a gap stays known if other settings change before the period is raised") {
+        for (const auto format : {format_19, format_20}) {
+            CAPTURE(format.value);
+            WithHistory broker({}, format);
+            const auto sent_at = broker.now;
+            broker.fill(64);
+            broker.drain();
+            broker.pass(1h);
+            REQUIRE(broker.set({.visibility_timeout = 5}));
+            REQUIRE(broker.set({.rewind = 86'400}));
+            if (format < format_20) REQUIRE(broker.apply(RaiseFormat{format_20, {}}));
+            broker.restart();
+            CHECK(broker.preview(sent_at).complete_since > sent_at);
+            if (format < format_20) continue;
+            const auto by_send = std::get<RewindPeeked>(broker.peek_rewind(sent_at).value());
+            CHECK(by_send.complete_since > sent_at);
+        }
+    }
+
+    TEST_CASE("history: the preview tells of messages that a repair gave up") {
+        WithHistory broker;
+        broker.fill(32);
+        const auto drained_at = broker.now;
+        broker.drain();
+        broker.pass(1min);
+        broker.apply(Tick{});
+        broker.flush();
+        RowMap damaged;
+        for (const auto table : {Table::state, Table::queue, Table::block, Table::stripe})
+            damaged.write(broker.rows.scan(table));
+        Evidence evidence;
+        evidence.has_body = [](LogIndex) { return false; };
+        REQUIRE(mend(7, damaged, evidence, broker.options));
+        broker.state = std::make_unique<State>(7, damaged, broker.options);
+        REQUIRE(broker.state->load());
+        CHECK(broker.preview(drained_at).count == 0);
+        CHECK(broker.preview(drained_at).complete_since > drained_at);
+        broker.state.reset();  // It refers to `damaged`.
+    }
+
+    TEST_CASE("history: a receive that reads many of its blocks does not keep them in memory") {
+        WithHistory broker({.fair = true});
+        broker.fill(32'000, "a");
+        broker.fill(32'032, "b");
+        broker.drain(64'000 - 16);
+        broker.options.clean_blocks_max = 4;
+        broker.restart();
+        // When the first group ends, the cursor passes what was deleted of the second.
+        for (int left = 2; left > 0; --left) {
+            CHECK(broker.take().size() == 16);
+            CHECK(broker.state->counts().blocks_in_memory <= 8);
+        }
+    }
+
     TEST_CASE("history: messages deleted before the upgrade count as deleted when they were sent") {
         WithHistory broker({}, format_19);
         broker.fill(2);

@@ -436,6 +436,7 @@ LeaseOutcome ModelQueue::come_back(ModelMessage& message, Stamp at,
 std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
     if (spent > 0) spent -= std::min(spent, (now - clock).count() * attributes.rate);
     clock = now;
+    cleared = std::max(cleared, now - seconds(attributes.retention));
     std::vector<ModelMessage> dead;
     ledger[Ending::expired] += remove_if(
         [&](const auto& message) { return message.born + seconds(attributes.retention) <= now; });
@@ -720,15 +721,14 @@ QueueView ModelQueue::view(Stamp now) const {
     return view;
 }
 
-void Model::raise_format(FormatVersion to) {
+void Model::raise_format(FormatVersion to, Stamp now) {
     for (auto& [name, queue] : queues_) {
         if (format_ < ledger_format) queue.ledger = {.entered = queue.present()};
         queue.has_outcomes = to >= outcome_format;
         queue.has_format_19 = to >= format_19;
         queue.has_format_20 = to >= format_20;
-        // An older format does not always record the gap that a raise of the period leaves.
-        queue.lost_until =
-            std::min(queue.lost_until, queue.clock - seconds(queue.attributes.rewind));
+        queue.uncertain_until = std::chrono::ceil<seconds>(
+            std::max(queue.modified, now - seconds(queue.attributes.rewind)));
     }
     format_ = to;
 }
@@ -748,7 +748,7 @@ std::optional<Outcome> Model::apply_to_all(const Action& action, Stamp now, cons
             pass(queue, now);
             if (queue.count(ModelMessage::Phase::done) > 0) queue.end_added_history();
         }
-    if (const auto* raise = std::get_if<RaiseFormat>(&action)) raise_format(raise->to);
+    if (const auto* raise = std::get_if<RaiseFormat>(&action)) raise_format(raise->to, now);
     if (const auto* set = std::get_if<SetNamespace>(&action); set && set->quotas.stored_bytes)
         bytes_max_ = static_cast<std::uint64_t>(*set->quotas.stored_bytes);
     if (const auto* command = std::get_if<Subscribe>(&action)) subscribe(*command, now);

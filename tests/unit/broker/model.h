@@ -111,7 +111,9 @@ struct ModelQueue {
     bool has_format_19 = false, has_format_20 = false;
     Stamp horizon{};     // Added history that was deleted before this second is lost.
     Stamp lost_until{};  // A restore from any earlier time misses a deleted message.
-    Stamp cleared{};     // by a purge, or by the limit of a backlog
+    Stamp cleared{};     // by a purge, the retention, or the limit of a backlog
+    /// Before format 20, a queue did not record exactly what it gave up.
+    Stamp uncertain_until{};
     std::deque<std::pair<std::uint64_t, LeaseOutcome>> lease_outcomes;  // of the latest handles
     struct Receipt {
         MessageId id;
@@ -197,7 +199,7 @@ private:
     void pass(ModelQueue& queue, Stamp now);
     void bury(ModelQueue& queue, std::vector<ModelMessage> dead, Stamp now);
     void bury(ModelQueue& queue, const ModelMessage& message, Stamp now);  // and removes it
-    void raise_format(FormatVersion to);
+    void raise_format(FormatVersion to, Stamp now);
     /// Returns nothing for a command that concerns one queue, other than by creating it.
     std::optional<Outcome> apply_to_all(const Action& action, Stamp now, const Outcome& actual);
     void subscribe(const Subscribe& command, Stamp now);

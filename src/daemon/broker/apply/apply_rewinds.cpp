@@ -109,10 +109,12 @@ Outcome peek_restore(Core& core, Namespace space, Stamp now, const PeekRestore& 
     const auto floors = view_at(core.store, queue, now).floors;
     const auto page = preview_restore(core.store, queue, floors, second_of(to), question.from);
     const auto earliest = earliest_time(core, queue, now);
-    auto since = complete_history_since(queue, earliest);
+    if (!complete_history_since(queue, earliest))
+        return RewindPeeked{to, page.count, std::nullopt, page.next};
+    // Queue::complete_since is about sends: a restore also reaches messages that were sent earlier.
+    auto since = std::max(earliest, queue.floor_born);
     if (since == earliest) since = std::min(earliest, to);  // `to` may be up to 1 s too early.
-    if (since) since = std::max(*since, start_of(page.lost_until));
-    return RewindPeeked{to, page.count, since, page.next};
+    return RewindPeeked{to, page.count, std::max(since, start_of(page.lost_until)), page.next};
 }
 
 Outcome on(Core& core, const Context& context, const EndAddedHistory&) {

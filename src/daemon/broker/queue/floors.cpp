@@ -145,8 +145,13 @@ std::optional<Stamp> history_after_raise(Store& store, Queue& queue, Stamp now) 
     const auto from = queue.floors.retention;
     const auto to =
         queue.attributes.rewind > 0 ? view_at(store, queue, now).floors.rewind : queue.next;
-    if (count_in(store, queue, from, to).undeleted == to - from) return queue.complete_since;
-    return std::max(rewind_cut(store, queue, now), queue.complete_since.value_or(queue.modified));
+    auto gap = rewind_cut(store, queue, now);
+    if (count_in(store, queue, from, to).undeleted == to - from) {
+        // The retention floor skips messages that are gone, so a gap may lie below it.
+        if (queue.lost_until == 0) return queue.complete_since;
+        gap = std::min(gap, start_of(queue.lost_until));
+    }
+    return std::max(gap, queue.complete_since.value_or(queue.modified));
 }
 
 /// Every gap that an older queue has not recorded lies before the last change of its settings.

@@ -59,15 +59,22 @@ std::optional<std::uint64_t> next_deleted_since(const Queue& queue, std::uint64_
     return std::nullopt;
 }
 
+/// Returns a time by which all deleted messages were sent that an older format has given up.
+Stamp undated_losses_until(const Store& store, const Queue& queue, Stamp now) {
+    if (queue.tally.undeleted + queue.tally.done == queue.next) return {};
+    const auto cut = store.time.born_by(now, seconds(queue.attributes.rewind));
+    // A raise of the period did not record a gap that lay below the retention floor.
+    const auto unrecorded = queue.floors.retention > 0 ? queue.modified : Stamp{};
+    return std::max({cut, unrecorded, queue.complete_since.value_or(queue.modified)});
+}
+
 }  // namespace
 
 void begin_dating(Store& store, Queue& queue, Stamp now) {
     store.flush.touch(queue);
     queue.floors.undated = queue.floors.rewind;
-    // Queue::lost_until does not know what was given up so far.
-    if (queue.complete_since && queue.tally.undeleted + queue.tally.done < queue.next)
-        queue.complete_since = std::max(*queue.complete_since,
-                                        store.time.born_by(now, seconds(queue.attributes.rewind)));
+    queue.lost_until =
+        second_of(std::chrono::ceil<seconds>(undated_losses_until(store, queue, now)));
     for (auto& [number, chunk] : queue.chunks) {
         if (chunk.tally.done == 0) continue;
         store.flush.touch(chunk);
@@ -178,6 +185,9 @@ bool continue_restore(Store& store, Queue& queue, std::int64_t& budget) {
     store.flush.touch(queue);
     auto& restore = *queue.restore;
     restore.next = std::max(restore.next, queue.floors.retention);
+    // Each block that the restore changes stays in memory until the next flush.
+    store.blocks.reserve(
+        std::min<std::size_t>(queue.chunks.size() * chunk_blocks, queue.tally.done));
     while (const auto number =
                next_deleted_since(queue, restore.next / block_messages, restore.since)) {
         if (budget <= 0) return false;

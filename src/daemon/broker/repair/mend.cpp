@@ -828,8 +828,11 @@ private:
             rows_.put(Row{Table::block, block.key, block.encoded()});
         }
         // What a repair gives up leaves no trace of when it was sent.
-        if (core_.format >= outcome_format && has_lost_some(found, chunks))
+        if (core_.format >= outcome_format && has_lost_some(found, chunks)) {
             queue.complete_since = core_.clock;
+            if (queue.dates_deletions())
+                queue.lost_until = std::max(queue.lost_until, second_of(core_.clock) + 1);
+        }
         if (queue.ledger || core_.format >= ledger_format)
             balance_ledger(queue, chunks, core_.clock);
         skip_lost(queue.next_lease, evidence_);
