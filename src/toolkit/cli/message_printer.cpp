@@ -133,7 +133,7 @@ std::string MessagePrinter::shown(std::string text) const {
 void MessagePrinter::print_filled(Record fields, const std::string& body) {
     fields.fields.push_back({{"body", "BODY"}, body});
     auto text = filled(form_.pattern, fields, Reader::other);
-    const bool is_ended = body.ends_with('\n') && text.ends_with(body);
+    const bool is_ended = body.ends_with('\n') && text.ends_with(body) && !is_binary(body);
     out_ << shown(std::move(text));
     if (separator_ == Separator::nul) {
         out_ << '\0';

@@ -151,12 +151,12 @@ TEST_SUITE("cli") {
               "a  b|$HOME|*|--wait|-o|");
     }
 
-    TEST_CASE("no text that stands behind -- means anything to cmq") {
+    TEST_CASE("behind --, only a placeholder means anything to cmq") {
         const Tasks tasks("x\n");
         CHECK(tasks
-                  .exec({}, {"printf", "%s|", "[.a,.b]", "[]", "[a,[b]]", "{}", "%%", "", " ", "-5",
-                             "--", "--help", "-h", "a=b", "\\n", "'\""})
-                  .out == "[.a,.b]|[]|[a,[b]]|{}|%%|| |-5|--|--help|-h|a=b|\\n|'\"|");
+                  .exec({}, {"printf", "%s|", "[.a,.b]", "[]", "[a,[b]]", "[{}]", "%%", "", " ",
+                             "-5", "--", "--help", "-h", "a=b", "\\n", "'\""})
+                  .out == "[.a,.b]|[]|[a,[b]]|[{}]|%%|| |-5|--|--help|-h|a=b|\\n|'\"|");
     }
 
     TEST_CASE("how a program ended is known, whatever our parent ignores") {

@@ -68,7 +68,7 @@ TEST_SUITE("cli") {
         REQUIRE(queue.cmq({"send", "--lines"}, " a\rb \n").status == 0);
         CHECK(queue.bodies() == Texts{" a\rb "});
         REQUIRE(queue.cmq({"send"}, utf16("one\r\ntwo\r\n")).status == 0);
-        CHECK(queue.bodies() == Texts{"one\r\ntwo"});
+        CHECK(queue.bodies() == Texts{"one\r\ntwo\r\n"});
     }
 
     TEST_CASE("--exact keeps the bytes of each line") {
@@ -131,8 +131,8 @@ TEST_SUITE("cli") {
             for (const auto& words : {Texts{"import"}, Texts{"send", "--lines"}}) {
                 const Queue queue;
                 const auto said = queue.cmq(words, document);
-                CHECK(said.status == (words[0] == "import" ? 2 : 0));
-                CHECK(queue.bodies().empty() == (words[0] == "import"));
+                CHECK(said.status == 2);
+                CHECK(queue.bodies().empty());
                 const auto from = said.err.find("jq -c"), to = said.err.find("--lines");
                 REQUIRE_MESSAGE(to != std::string::npos, said.err);
                 const auto advice = said.err.substr(from, to - from) + "--lines";
