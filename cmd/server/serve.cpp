@@ -128,17 +128,7 @@ struct Serve final : Command, ServeOptions {
                        "key, and logs only warnings and errors");
         arguments.option("--config", file, "configuration file (cmq.yaml)").offers(Offer::file);
         arguments.option("--data", data, "data directory").offers(Offer::directory);
-        arguments
-            .option("--listen", listen,
-                    "address to listen on; localhost means 127.0.0.1 and ::1; 0.0.0.0 and :: mean "
-                    "all addresses. With --dev, this also lets other users in without a key "
-                    "(default with --dev: localhost)")
-            .placeholder("ADDRESS");
-        arguments.option(
-            "--port", port,
-            "HTTPS port; the next four ports are for HTTP, the CMQ TCP protocol, peers, and TCP "
-            "with TLS, where enabled (--dev enables all). 0 picks free ports, reusing those of the "
-            "previous run if possible (default with --dev: the previous run's ports, else 7800)");
+        describe_listeners(arguments);
         describe_dev(arguments);
         arguments
             .option("--peer", cluster.peer,
@@ -176,6 +166,20 @@ struct Serve final : Command, ServeOptions {
                           "start a development broker with a queue");
         arguments.example("cmq serve --config broker/cmq.yaml",
                           "start a production broker that was set up by cmq init broker");
+    }
+
+    void describe_listeners(Arguments& arguments) {
+        arguments
+            .option("--listen", listen,
+                    "address to listen on; localhost means 127.0.0.1 and ::1; 0.0.0.0 and :: mean "
+                    "all addresses. With --dev, this also lets other users in without a key "
+                    "(default with --dev: localhost)")
+            .placeholder("ADDRESS");
+        arguments.option(
+            "--port", port,
+            "HTTPS port; the next four ports are for HTTP, the CMQ TCP protocol, peers, and TCP "
+            "with TLS, where enabled (--dev enables all). 0 picks free ports, reusing those of the "
+            "previous run if possible (default with --dev: the previous run's ports, else 7800)");
     }
 
     void describe_timers(Arguments& arguments) {
