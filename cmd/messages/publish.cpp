@@ -1,7 +1,11 @@
 // `cmq publish` puts messages into a topic, and `cmq topic match` says who would get them.
+#include <algorithm>
+
 #include "api/attributes.h"
+#include "base/clock.h"
 #include "cli/errors.h"
 #include "cli/print.h"
+#include "client/retry.h"
 #include "cmd/commands.h"
 #include "cmd/messages/misreading.h"
 #include "cmd/messages/putting.h"
@@ -14,6 +18,11 @@ namespace {
 struct Publish final : Putting {
     bool is_sns = false;
     bool needs_dedup_id = false;  // as far as `pace` could find out
+    /// Whether a message gets an envelope without --sns if a subscription wants one. Set by `pace`.
+    Result<bool> may_wrap = false;
+    client::Client* connected = nullptr;  // set by `pace`
+
+    bool may_be_sns() const { return is_sns || may_wrap.value_or(false); }
 
     Publish()
         : Putting("publish", "Publish messages to a topic and print their ids",
@@ -33,7 +42,7 @@ struct Publish final : Putting {
             "routing key (dot-separated words), for a topic created with --by-routing-key");
         arguments.flag("--sns", is_sns,
                        "publish as SNS does: subscriptions with --content envelope get the message "
-                       "in an envelope");
+                       "in an envelope; on a development broker, such a subscription implies this");
         arguments.example("cmq publish news --tag sport 'home team wins'",
                           "publish to subscriptions that select the tag sport or have no filter");
     }
@@ -46,20 +55,21 @@ struct Publish final : Putting {
 
     Outbox::Target to() const override {
         const auto call = [this](auto bodies, const auto& options) {
-            return is_sns ? notifying(bodies, options)
-                          : client::publishing(target, bodies, options);
+            return call_for(bodies, options);
         };
         return {.name = target,
                 .attempt = "publish to",
                 .call = call,
                 .kind = Error::Subject::topic,
-                .takes_batches = !is_sns,
-                .deduplicates = is_sns && broker::is_fifo_name(target)};
+                .takes_batches = !may_be_sns(),
+                .deduplicates = may_be_sns() && broker::is_fifo_name(target)};
     }
 
     Outbox::Pace pace(Context&, client::Client& client) override {
         const client::SkippingFaults skipping(client);
-        if (is_sns && broker::is_fifo_name(target) && common.dedup_id.empty())
+        connected = &client;
+        if (!is_sns) may_wrap = may_need_envelopes(client);
+        if (may_be_sns() && broker::is_fifo_name(target) && common.dedup_id.empty())
             if (const auto topic = client.topics().find(target))  // The broker checks it, too.
                 needs_dedup_id = !topic->attributes.dedup_by_content;
         return Outbox::Pace::ahead;
@@ -84,20 +94,44 @@ struct Publish final : Putting {
         return call;
     }
 
-    /// Only on a development broker, as other keys may lack the right to inspect the topic. The
-    /// message is stored, so an error here is no error of the command.
-    void review(Context& context, client::Client& client,
-                const OutgoingMessage& first) const override {
-        const client::SkippingFaults skipping(client);
-        if (is_sns || !client.admin().is_development().value_or(false)) return;
-        const auto reached = is_stream()
-                                 ? client.topics().subscriptions(target)
-                                 : client.topics().matching(target, first.options, first.body);
-        if (!reached) return;
-        for (const auto& one : *reached)
-            if (delivers_envelopes(client, target, one))
-                context.err << "cmq: warning: "
-                            << bare_body_warning(target + '.' + one.name, one.address) << '\n';
+    /// Returns whether a message may reach a subscription with envelopes on a development broker.
+    /// A stream asks in advance, so that it keeps its batches if there is no such subscription.
+    Result<bool> may_need_envelopes(client::Client& client) const {
+        const auto is_development = client.admin().is_development();
+        if (!is_development) return false_unless_outage(is_development.error());
+        if (!*is_development || !is_stream()) return *is_development;
+        return has_envelopes(client, client.topics().subscriptions(target));
+    }
+
+    Result<bool> has_envelopes(client::Client& client,
+                               const Result<std::vector<client::SubscriptionName>>& listed) const {
+        if (!listed) return false_unless_outage(listed.error());
+        return std::ranges::any_of(
+            *listed, [&](const auto& one) { return delivers_envelopes(client, target, one); });
+    }
+
+    /// The key may lack the right to inspect the topic, and the publish reports other refusals.
+    static Result<bool> false_unless_outage(const Error& error) {
+        if (client::may_pass(error)) return tl::unexpected(error);
+        return false;
+    }
+
+    Result<client::Call> call_for(std::span<const std::string> bodies,
+                                  client::SendOptions options) const {
+        if (is_sns) return notifying(bodies, options);
+        if (!may_wrap) return tl::unexpected(may_wrap.error());
+        if (!*may_wrap) return client::publishing(target, bodies, options);
+        const client::SkippingFaults skipping(*connected);
+        const auto reached = connected->topics().matching(target, options, bodies.front());
+        if (CMQ_TRY(has_envelopes(*connected, reached))) {
+            auto call = notifying(bodies, options);
+            if (!call)
+                call.error().message += " (a subscription with content envelope implies --sns)";
+            return call;
+        }
+        // For a FIFO topic, the outbox has made up no id, but repeats the call.
+        if (options.dedup_id.empty()) options.dedup_id = amazon::uuid_of(random_bytes(16));
+        return client::publishing(target, bodies, options);
     }
 };
 
@@ -131,7 +165,7 @@ struct TopicMatch final : Command {
     }
 
     Status run(Context& context) override {
-        warn_of_file_as_body(context, body, "\"$(cat FILE)\"");
+        CMQ_TRY(check_no_file_as_body(context, body, "\"$(cat FILE)\""));
         CMQ_TRY(split_types(message.attributes));
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());

@@ -191,11 +191,7 @@ Status Putting::deliver(Context& context, Form form) {
 
 Result<Putting::Sent> Putting::put(Context& context, Progress::Where where, Outbox::Stored stored) {
     auto client = CMQ_TRY(connect(context));
-    bool is_reviewed = false;
-    auto outbox = open_outbox(context, client, [&](auto messages, auto ids) {
-        stored(messages, ids);
-        if (!std::exchange(is_reviewed, true)) review(context, client, messages.front());
-    });
+    auto outbox = open_outbox(context, client, std::move(stored));
     auto finished = is_stream() ? put_stream(context, client, where, outbox,
                                              Interrupt([&client] { client.cancel(); }))
                                 : put_single(context, outbox);

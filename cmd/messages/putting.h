@@ -34,8 +34,6 @@ struct Putting : Command {
     virtual Outbox::Pace pace(Context&, client::Client&) { return Outbox::Pace::ahead; }
     /// Lets a subclass modify each message of a multi-message input before it is sent.
     virtual void adapt(Context&, OutgoingMessage&) {}
-    /// Lets a subclass warn about the first message that the broker has stored. Called once.
-    virtual void review(Context&, client::Client&, const OutgoingMessage&) const {}
     /// Sends the input and prints the message ids. Called after the options have been checked.
     virtual Status deliver(Context& context, Form form);
 

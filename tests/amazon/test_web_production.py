@@ -115,7 +115,8 @@ def test_a_file_cannot_confirm_a_webhook(cmq):
 def test_an_export_names_envelopes_and_fits_the_broker_that_made_it(cmq):
     with serving(cmq, PRIVATE) as at:
         cmq.environment.update(CMQ_ENDPOINT=at, CMQ_SECRET_ID="AKIDtenant", CMQ_SECRET_KEY="other")
-        assert sns(at, "Subscribe", TopicArn=create_topic(at), Protocol="http", Endpoint="http://127.0.0.1:1/")[0] == 200
+        topic = create_topic(at)
+        assert sns(at, "Subscribe", TopicArn=topic, Protocol="http", Endpoint="http://127.0.0.1:1/")[0] == 200
         exported = cmq.run("apply", "--export")
         assert "content: envelope" in exported.stdout and "development broker" in exported.stderr
         (cmq.home / "seed.yaml").write_text(exported.stdout)

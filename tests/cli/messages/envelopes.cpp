@@ -40,6 +40,10 @@ struct Payments {
     }
 };
 
+/// Leaves a bare body in "wrapped", as a program that publishes through the CMQ API does.
+const std::string publish_bare = R"("$0" subscription set pay sns --content body > /dev/null &&
+    "$0" publish pay bare && "$0" subscription set pay sns --content envelope > /dev/null)";
+
 const std::string bare_warning =
     "cmq: warning: pay.sns has content envelope, but gives wrapped a bare body, which SNS never "
     "would; use cmq publish --sns\n";
@@ -54,7 +58,7 @@ TEST_SUITE("cli") {
         CHECK(missed.status == 11);
         CHECK_MESSAGE(has(missed.err, "/Message/card"), missed.err);
         const auto bare =
-            pay.expect({"--fail-on-warning", "--", cmq_binary(), "publish", "pay", "hello"});
+            pay.expect({"--fail-on-warning", "--", "sh", "-c", publish_bare, cmq_binary()});
         CHECK(bare.status == 11);
         CHECK_MESSAGE(has(bare.err, "(--fail-on-warning)\n     pay.sns has content"), bare.err);
     }
@@ -125,7 +129,7 @@ TEST_SUITE("cli") {
         CHECK(pay.is_met_silently({"--count", "3", "--match", R"(/Type == "Notification")"}));
     }
 
-    SCENARIO("publish and expect warn of a bare body for a subscription with envelopes") {
+    SCENARIO("expect warns of a bare body for a subscription with envelopes") {
         const Payments pay;
         const auto cmq = cmq_binary();
         // A message that is sent to the queue itself is meant to be bare.
@@ -135,17 +139,30 @@ TEST_SUITE("cli") {
         pay.good({"receive", "wrapped", "--drain"});
 
         // No expectation names the queue, and its consumer is fast.
-        const auto* consumed = R"("$0" publish pay c 2> /dev/null && "$0" receive wrapped)";
+        const auto consumed = publish_bare + R"( && "$0" receive wrapped)";
         const auto during = pay.expect({"--", "sh", "-c", consumed, cmq}, "raw");
         CHECK(during.status == 0);
         CHECK(during.err == bare_warning);
         CHECK(pay.is_met_silently({}, "raw"));
 
-        CHECK(pay.good({"publish", "pay", "d"}).err == bare_warning);
-        CHECK(pay.good({"publish", "pay", "--lines"}, std::string("e\nf\n")).err == bare_warning);
+        for (int count = 0; count < 3; ++count) REQUIRE(pay.own.shell(publish_bare).status == 0);
         CHECK(pay.expect({}).err == bare_warning);
-        pay.good({"subscription", "set", "pay", "sns", "--tag", "rare"});
-        CHECK(pay.good({"publish", "pay", "filtered"}).err == "");
+    }
+
+    SCENARIO("a subscription with envelopes implies --sns for the messages that reach it") {
+        const Payments pay;
+        CHECK(pay.good({"publish", "pay", "a"}).err == "");
+        CHECK(pay.good({"publish", "pay", "--lines"}, "b\nc\n").err == "");
+        CHECK(pay.own.cmq({"publish", "pay", "d", "--tag", "t"}).status == 2);
+        CHECK(pay.own.cmq({"publish", "pay", "d\x01"}).status == 2);
+
+        pay.good({"subscription", "set", "pay", "sns", "--filter-policy", R"({"type":["paid"]})"});
+        pay.good({"publish", "pay", "--ndjson"}, R"({"body":"e","tags":["t"]}
+{"body":"f","attributes":{"type":"paid"}}
+{"body":"g\u0001"})");
+        CHECK(
+            pay.is_met_silently({"--count", "4", "--no-extra", "--match", "/Message ~ ^[abcf]$"}));
+        CHECK(pay.good({"receive", "raw", "--drain"}).out == "a\nb\nc\ne\nf\ng\x01\n");
     }
 
     SCENARIO("a body that was sent to the queue is not blamed on envelopes that are gone") {
@@ -154,7 +171,7 @@ TEST_SUITE("cli") {
         pay.good({"receive", "wrapped"});
         pay.good({"send", "wrapped", "b"});
         CHECK(pay.is_met_silently({"--fail-on-warning"}));
-        pay.good({"publish", "pay", "c"});
+        REQUIRE(pay.own.shell(publish_bare).status == 0);
         CHECK(pay.expect({}).err == bare_warning);
     }
 
@@ -162,8 +179,9 @@ TEST_SUITE("cli") {
         const Payments pay;
         pay.good({"chaos", "--delay-next", "1", "--by", "1ms"});  // for the publish
         pay.good({"chaos", "--fail-next", "1"});
-        CHECK(pay.good({"publish", "pay", "a"}).err == bare_warning);
+        pay.good({"publish", "pay", "a"});
         CHECK(pay.own.cmq({"publish", "pay", "b"}).status != 0);
+        REQUIRE(pay.own.shell(publish_bare).status == 0);
         pay.good({"chaos", "--fail-next", "1", "--action", "GetSubscriptionAttributes"});
         CHECK(pay.expect({}, "raw").err == bare_warning);
         CHECK(pay.own.cmq({"subscription", "show", "pay", "sns"}).status != 0);
@@ -187,6 +205,7 @@ TEST_SUITE("cli") {
         refuses(grouped, "--dedup-id");
         pay.good({"topic", "set", "pay.fifo", "--dedup-by-content", "on"});
         CHECK(pay.good(grouped).out == pay.good(grouped).out);
+        pay.good({"publish", "pay.fifo", "a", "--group", "g"});  // a duplicate, too
         CHECK(pay.is_met_silently({"--no-extra", "--match", R"(/Message == "a")"}, "in.fifo"));
 
         pay.good({"chaos", "--lose-next", "1", "--action", "PublishMessage"});
