@@ -86,9 +86,8 @@ TEST_SUITE("cli") {
 
     TEST_CASE("options that help only names are described in the man page and the completions") {
         const auto help = help_of("receive");
-        CHECK(help.find(
-                  "\nServerless functions (see man cmq-receive):\n"
-                  "  --runtime, --lambda-event, --sns-event, --lambda-timing, --batch-size\n\n") !=
+        CHECK(help.find("\nServerless functions (see man cmq-receive):\n"
+                        "  --runtime, --lambda-event, --sns-event, --lambda-timing\n\n") !=
               std::string::npos);
         for (const auto* text : {"run the program as a function", "time limit for the whole"}) {
             CAPTURE(text);

@@ -144,7 +144,7 @@ def copies_of_a_publish_that_succeed_at_their_second_attempt_are_no_failures(aws
 def options_that_do_not_fit_are_refused(aws):
     queue = aws.queue()
     queue.send()
-    for words in (["--lambda-event"], ["--batch-size", "2", "--", "cat"], ["--lambda-event", "--base64", "--", "cat"],
+    for words in (["--lambda-event"], ["--batch-size", "2"], ["--lambda-event", "--base64", "--", "cat"],
                   ["--lambda-event", "--batch-size", "11", "--", "cat"]):
         assert _run(queue, *words).returncode == 2, words
     assert queue.counts() == (1, 0, 0)

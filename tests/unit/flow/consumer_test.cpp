@@ -125,7 +125,8 @@ struct ConsumerRun {
     std::size_t most_at_once = 0;
     bool may_lose_leases = false;
     std::set<std::string> failing;         // bodies that fail once in a Lambda event
-    std::vector<std::size_t> batch_sizes;  // of Lambda events
+    std::vector<std::size_t> batch_sizes;  // of Lambda events and plain batches
+    std::set<std::string> alone;           // bodies whose next run must have the worker to itself
     std::ostringstream errors;
 
 private:
@@ -139,6 +140,7 @@ private:
             return consumer.print(environment, output, {out, {}, cmd::Separator::line});
         const auto start_child = [this](const cmd::ChildOptions& child) {
             if (options.rules.lambda) return start_for_batch(child);
+            if (options.rules.batch_size) return start_for_lines(child.input);
             return start(child.input, child.variables.at("CMQ_MESSAGE_HANDLE"));
         };
         return consumer.execute(environment, start_child, [](int, auto) { return Status{}; });
@@ -158,6 +160,31 @@ private:
             if (!may_lose_leases && !broker.is_leased(handle))
                 note("the lease of " + body + " ended during its job");
             if (is_done) succeeded.push_back(body);
+        };
+        return std::unique_ptr<cmd::Child>(std::make_unique<SimulatedChild>(time, job, on_end));
+    }
+
+    /// The job of a plain batch is that of its first message, but fails if any message does.
+    Result<std::unique_ptr<cmd::Child>> start_for_lines(const std::string& input) {
+        Bodies bodies;
+        std::istringstream lines(input);
+        for (std::string body; std::getline(lines, body);) bodies.push_back(body);
+        batch_sizes.push_back(bodies.size());
+        auto job = job_for(bodies.front());
+        bool is_lone = false;
+        for (const auto& body : bodies) {
+            if (bodies.size() > 1 && std::ranges::count(started, body) > 0)
+                note(body + " ran again in a batch");
+            started.push_back(body);
+            job.status = std::max(job.status, job_for(body).status);
+            is_lone |= alone.erase(body) > 0;
+        }
+        if (running.contains("lone") || (is_lone && running.size() + bodies.size() > 1))
+            note(bodies.front() + " began beside a lone job, or as one beside others");
+        const auto place = running.insert(is_lone ? "lone" : "");
+        const auto on_end = [this, bodies, place](bool is_done) {
+            running.erase(place);
+            if (is_done) succeeded.insert(succeeded.end(), bodies.begin(), bodies.end());
         };
         return std::unique_ptr<cmd::Child>(std::make_unique<SimulatedChild>(time, job, on_end));
     }
@@ -364,6 +391,49 @@ void run_with_lost_leases(std::uint64_t seed) {
     const bool is_undisturbed = !troubles.has_outage && !troubles.is_cut_short;
     if (!setup.fifo && (is_undisturbed || (!error && !it.stop.is_raised())))
         CHECK(taken.size() == setup.messages);
+}
+
+/// Draws a run with batches, bad messages, hanging jobs that are cancelled, and messages whose
+/// first delivery went to a worker that died.
+void run_with_batches_and_cancels(std::uint64_t seed) {
+    INFO("SEED=", seed);
+    VirtualTime draw(~seed);
+    const QueueSetup setup{
+        .messages = 1 + draw.below(60), .lease = draw.one_in(2) ? 6 : 300, .max_receives = 2};
+    ConsumerRun it(setup, seed);
+    auto& options = it.options;
+    if (draw.one_in(2)) {
+        const auto lost = it.broker.connect().receive("q", {1 + draw.below(6)});
+        for (const auto& message : lost.value()) it.alone.insert(message.body);
+        it.time.pass(std::chrono::seconds{setup.lease - draw.below(3)});
+    }
+    options.rules = {.dead_letter_exit = 65, .batch_size = draw.one_in(3) ? 1 : 2 + draw.below(40)};
+    options.end = draw.one_in(3) ? End::never() : End::when_empty(0s);
+    if (options.end.is_never()) it.stop.raise_after(10min);
+    if (draw.one_in(5)) options.hides_for = 9s;
+    std::set<std::string> bad, hanging, cancelled;
+    for (const auto& body : it.broker.stored)
+        if (draw.one_in(10)) (draw.one_in(2) ? bad : hanging).insert(body);
+    it.execute(1 + draw.below(4), [&](const std::string& body) {
+        if (it.batch_sizes.back() > 1 || !hanging.contains(body))
+            return Job{draw.up_to(draw.one_in(4) ? 8s : 20ms), bad.contains(body) ? 65 : 0};
+        if (cancelled.insert(body).second)
+            it.time.after(draw.up_to(20s), [&it, body] { it.broker.cancel_running(body); });
+        return Job{24h, 0, draw.one_in(2) ? SIGTERM : SIGKILL};
+    });
+
+    const auto error = it.run();
+    INFO(it.errors.str(), it.broker.history());
+    CHECK(it.time.elapsed() < 1h);
+    CHECK(it.alone.empty());
+    Bodies good, dead;
+    for (const auto& body : it.broker.stored)
+        if (!cancelled.contains(body))
+            bad.contains(body) ? dead.push_back(body + ": exit status 65") : good.push_back(body);
+    CHECK(sorted(it.broker.deleted) == sorted(good));
+    CHECK(sorted(it.succeeded) == sorted(good));
+    CHECK(sorted(it.broker.dead_letters()) == sorted(dead));
+    if (!options.end.is_never()) CHECK(error.has_value() == (good.size() < setup.messages));
 }
 
 }  // namespace
@@ -1003,6 +1073,10 @@ TEST_SUITE("unit/flow") {
 
     SCENARIO("a consumer accounts for every message when it loses leases, or runs out of time") {
         simulation::for_seeds(300, run_with_lost_leases);
+    }
+
+    SCENARIO("only bad messages become dead letters among batches, cancels and lone jobs") {
+        simulation::for_seeds(200, run_with_batches_and_cancels);
     }
 }
 

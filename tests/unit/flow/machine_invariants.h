@@ -6,6 +6,7 @@
 #include <initializer_list>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "flow/receive/machine.h"
@@ -30,6 +31,37 @@ inline std::string broken_table(const cmd::receiving::State& state) {
         if (slots[at].waiting != state.slots[at].waiting) return "a slot's waiting list is wrong";
     }
     return bytes == state.table.body_bytes() ? "" : "the count of bytes is wrong";
+}
+
+/// Returns what is wrong with the runs that start, or with the watch for cancels.
+inline std::string broken_runs(const cmd::receiving::State& state,
+                               const cmd::receiving::Actions& actions) {
+    using namespace cmd::receiving;
+    const auto& rules = state.rules;
+    if (rules.use != Rules::Use::run) return "";
+    auto active = state.prefetch.asked;
+    for (const auto& slot : state.slots) active += slot.waiting.size() + slot.count(Phase::working);
+    for (const auto& task : actions.tasks) {
+        const auto* start = std::get_if<Start>(&task.work);
+        if (start == nullptr) continue;
+        if (start->keys.size() > rules.batch) return "a batch is too large";
+        if (rules.may_share_run && !state.slots[task.slot].waiting.empty())
+            return "a message waits behind a batch";
+        for (const auto& message : start->messages) {
+            if (must_run_alone(*message) && active > 1) return "a lone job has company";
+            if (start->keys.size() > 1 && rules.may_share_run && !rules.may_share_run(*message))
+                return "a message shares a run that it must not";
+        }
+    }
+    const auto& cancels = state.cancels;
+    for (const auto& [key, begun] : cancels.watched) {
+        if (!state.table.contains(key) || state.table.at(key).phase != Phase::working)
+            return "a watched job does not run";
+        if (actions.wake_at > std::max<Steady>(cancels.next_check, begun + std::chrono::seconds{5}))
+            return "the machine sleeps through a check for cancels";
+    }
+    const auto is_watched = [&cancels](Key key) { return cancels.watched.contains(key); };
+    return std::ranges::all_of(cancels.confirmed, is_watched) ? "" : "a cancel outlasts its run";
 }
 
 /// Returns the first invariant that does not hold after a step; empty if all do.
@@ -62,7 +94,8 @@ inline std::string broken_invariant(const cmd::receiving::State& state,
         {!actions.exit || state.table.is_empty(), "a message is held at the exit"}};
     for (const auto& [holds, problem] : invariants)
         if (!holds) return problem;
-    return broken_table(state);
+    const auto problem = broken_runs(state, actions);
+    return problem.empty() ? broken_table(state) : problem;
 }
 
 }  // namespace cmq::flow_test

@@ -39,6 +39,9 @@ struct TaskText {
     }
     std::string operator()(const Look& /*task*/) const { return "look"; }
     std::string operator()(const ListWorkers& /*task*/) const { return "list"; }
+    std::string operator()(const CheckCancelled& task) const {
+        return "check " + task.receipts.front().handle;
+    }
     std::string operator()(const Start& task) const {
         return "start " + span(task.messages.front()->handle, task.messages.back()->handle);
     }
@@ -275,12 +278,33 @@ TEST_SUITE("unit/flow") {
         CHECK(it.deliver(1) == "start 1");
         CHECK(it.end_job(false) == "receive 1");
         CHECK(it.deliver(1) == "start 2");
-        CHECK(it.pass(10s) == "extend 1, extend 2");
+        CHECK(it.pass(10s) == "extend 1, extend 2, check 2");
         CHECK(it.end_job(true) == "delete 2");
         CHECK(it.deleted() == "finish");
         CHECK(it.finished() == "fail 1");
         CHECK(it.released() == "exit");
         CHECK(it.error.value_or(Error{}).message.starts_with("1 of 2 messages failed"));
+    }
+
+    SCENARIO("a worker asks every five seconds, and only the answer that names a job ends it") {
+        Script it(worker(End::after(1, {})));
+        const auto& confirmed = it.state().cancels.confirmed;
+        it.pass();
+        it.deliver(1);
+        CHECK(it.pass(4'999ms).empty());
+        CHECK(it.pass(1ms) == "check 1");
+        it.answer<CancelsChecked, CheckCancelled>(fail(Code::unreachable, ""));
+        CHECK(it.pass(5s) == "extend 1, check 1");
+        it.answer<Extended, Extend>(fail(Code::not_found, ""));
+        it.answer<CancelsChecked, CheckCancelled>(std::vector<std::string>{});
+        CHECK(confirmed.empty());
+        CHECK(it.pass(5s) == "check 1");
+        it.answer<CancelsChecked, CheckCancelled>(std::vector<std::string>{"1"});
+        CHECK(confirmed.contains(1));
+        CHECK(it.answer<JobEnded, Start>(
+                  JobRun{.failures = {JobFailure{}}, .is_cancelled = true}) == "finish");
+        CHECK(it.finished() == "exit");
+        CHECK(it.error.value_or(Error{}).code == Code::internal);
     }
 
     SCENARIO("after a signal a running job ends, and nothing more is received") {

@@ -288,6 +288,16 @@ void SimulatedBroker::release(const std::string& handle, int delay_seconds) {
                                       {"delaySeconds", std::to_string(delay_seconds)}});
 }
 
+bool SimulatedBroker::cancel_running(const std::string& body) {
+    catch_up();
+    ++changes_;
+    const auto has_body = [&body](const auto& one) { return one.second.first == body; };
+    const auto id = std::ranges::find_if(contents_, has_body)->first;
+    if (!state_.apply(broker::CancelMessage{"q", {id}, {}, true})) return false;
+    for (auto& [handle, lease] : leases_) lease.is_settled |= lease.body == body;
+    return true;
+}
+
 bool SimulatedBroker::is_leased(const std::string& handle) const {
     return time_.wall() < leases_.at(std::stoull(handle)).end;
 }
@@ -330,6 +340,7 @@ std::string SimulatedBroker::carry_out(std::string_view action,
     if (action == "ListTickets" || !value_of(parameters, "ticket").empty())
         return serve_ticket(action, parameters);
     if (action == "GetQueueAttributes") return describe();
+    if (action == "CheckCancelled") return check_cancelled(parameters);
     if (action == "PeekMessage") return peek(parameters);
     if (action == "FindMessages") return peek({{"numOfMsg", "100"}});  // consumers pick theirs
     if (action == "ListConsumers") {
@@ -390,6 +401,9 @@ std::string SimulatedBroker::receive(const auth::Parameters& parameters) {
         message["receiptHandle"] = std::to_string(one.handle.value);
         message["nextVisibleTime"] = seconds_of(one.next_visible);
         message["firstDequeueTime"] = seconds_of(one.first_received);
+        message["redelivered"] = one.attempt.is_redelivery;
+        message["lastAttempt"] = one.attempt.is_last;
+        message["followsTimeout"] = one.attempt.follows_timeout;
     }
     return messages.empty() ? std::string(no_message) : done({{"msgInfoList", messages}});
 }
@@ -474,6 +488,15 @@ std::string SimulatedBroker::serve_ticket(std::string_view action, auth::Paramet
                           {}};
     answer.bodies.resize(2 * broker::result_page_max, {std::make_shared<const std::string>(), {}});
     return protocol::encode(asked, answer, {});
+}
+
+std::string SimulatedBroker::check_cancelled(const auth::Parameters& parameters) {
+    broker::CheckCancelled question{"q"};
+    for (const auto& handle : values_of(parameters, "receiptHandle"))
+        question.handles.push_back(std::stoull(handle));
+    for (const auto& id : values_of(parameters, "msgId")) question.ids.push_back(std::stoull(id));
+    const auto answer = state_.state->ask(broker::Query{state_.space, question}, state_.now);
+    return done({{"cancelledHandleList", std::get<broker::CancelledHandles>(*answer).handles}});
 }
 
 std::string SimulatedBroker::describe() {

@@ -48,6 +48,8 @@ public:
     // What `cmq extend` and `cmq release --delay` do, without the network.
     void extend(const std::string& handle, int seconds);
     void release(const std::string& handle, int delay_seconds);
+    /// What `cmq cancel --running` does. Returns false if the message has left the queue.
+    bool cancel_running(const std::string& body);
     /// Whether the lease with this handle has lasted until now.
     bool is_leased(const std::string& handle) const;
     /// Returns the body and the end of each lease that has expired.
@@ -88,6 +90,7 @@ private:
     std::string remove(const auth::Parameters& parameters);
     std::string change_visibility(const auth::Parameters& parameters);
     std::string peek(const auth::Parameters& parameters);
+    std::string check_cancelled(const auth::Parameters& parameters);
     std::string describe();
     std::string serve_ticket(std::string_view action, auth::Parameters parameters);
 

@@ -50,8 +50,29 @@ std::map<std::string, std::string> variables_of(const std::string& queue,
     return variables;
 }
 
-JobRun not_run(const std::string& reason) {
-    return {{.status = status_not_run}, {JobFailure{reason, reason}}};
+JobRun not_run(const std::string& reason, std::size_t messages = 1) {
+    return {{.status = status_not_run},
+            std::vector(messages, std::optional(JobFailure{reason, reason}))};
+}
+
+Result<std::string> decoded_body(Coding coding, const client::Message& message) {
+    return coding == Coding::base64 ? base64_decode(message.body)
+                                    : Result<std::string>(message.body);
+}
+
+/// Puts the bodies of a plain batch in place of each {}, or else after the last word.
+std::vector<std::string> with_bodies(std::vector<std::string> words,
+                                     const std::vector<std::string>& bodies) {
+    if (std::ranges::count(words, "{}") == 0) words.emplace_back("{}");
+    std::vector<std::string> filled;
+    for (const auto& word : words) {
+        if (word == "{}") {
+            filled.insert(filled.end(), bodies.begin(), bodies.end());
+        } else {
+            filled.push_back(word);
+        }
+    }
+    return filled;
 }
 
 /// For one run.
@@ -67,7 +88,7 @@ public:
                   is_shared() && environment.progress.is_on() ? Together::lines
                                                               : options.rules.together) {}
 
-    Result<JobRun> run_for_body(const client::Message& message);
+    Result<JobRun> run_for_bodies(std::span<const client::Message> messages);
     Result<JobRun> run_for_batch(std::span<const client::Message> messages);
     /// Whether the job failed while the output closed. Another run shows if that was the cause.
     bool is_in_doubt() const { return is_in_doubt_; }
@@ -90,7 +111,7 @@ private:
     Result<std::optional<JobFailure>> invoke(ChildOptions child, const client::Message& message);
     std::optional<JobFailure> await(Child& child, const client::Message& message);
     JobFailure failure_of(const ChildEnd& end) const;
-    JobFailure stop(Child& child) const;
+    JobFailure stop(Child& child, JobFailure failure) const;
 
     const JobOptions& options_;
     const Environment& environment_;
@@ -98,22 +119,34 @@ private:
     OutputRelay output_, errors_;
     const bool is_output_closed_ = is_broken_pipe(STDOUT_FILENO);
     bool is_in_doubt_ = false;
+    bool has_several_bodies_ = false;
     JobRun run_;
 };
 
-Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
+Result<JobRun> JobRunner::run_for_bodies(std::span<const client::Message> messages) {
+    const auto& message = messages.front();
+    has_several_bodies_ = messages.size() > 1;
     run_.may_have_printed = is_printed(message) && !is_output_closed_;
-    auto body = options_.coding == Coding::base64 ? base64_decode(message.body)
-                                                  : Result<std::string>(message.body);
-    if (!body) return not_run(std::string(not_base64));
-    ChildOptions child{options_.words, variables_of(options_.queue, message)};
+    std::vector<std::string> bodies;
+    for (const auto& one : messages) {
+        auto body = decoded_body(options_.coding, one);
+        if (!body) return not_run(std::string(not_base64), messages.size());
+        bodies.push_back(*std::move(body));
+    }
+    const bool is_batch = options_.rules.batch_size.has_value();
+    ChildOptions child{options_.words, {{"CMQ_QUEUE", options_.queue}}};
+    if (!is_batch) child.variables = variables_of(options_.queue, message);
     const bool is_argument = options_.rules.body_as_argument;
     if (!is_argument) {
-        child.input = *std::move(body);
-    } else if (body->find('\0') == std::string::npos) {
+        for (const auto& body : bodies)
+            child.input.append(body).append(is_batch && !body.ends_with('\n') ? "\n" : "");
+    } else if (has_several_bodies_) {
+        child.words = with_bodies(child.words, bodies);
+    } else if (bodies[0].find('\0') == std::string::npos) {
         // A count of our own would give the same number to the jobs of two workers.
         const auto number = message.job > 0 ? std::to_string(message.job) : message.id;
-        auto filled = options_.rules.placeholders.fill(child.words, {*body, number, options_.slot});
+        auto filled =
+            options_.rules.placeholders.fill(child.words, {bodies[0], number, options_.slot});
         if (!filled) return not_run(filled.error().message);
         if (filled->words.empty()) {
             environment_.progress.say("skipped job " + job_name(message) +
@@ -126,10 +159,11 @@ Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
         return not_run("the body has a NUL byte, so it cannot be an argument");
     }
     child.on_output = output_reader(message);
-    const auto ran = run(std::move(child), {&message, 1});
+    const auto ran = run(std::move(child), messages);
     if (!ran && ran.error().code == Code::invalid)
         return not_run(is_argument ? "the body is too long for an argument"
-                                   : "the attributes are too long for the environment");
+                                   : "the attributes are too long for the environment",
+                       messages.size());
     CMQ_TRY(ran);
     return std::move(run_);
 }
@@ -220,7 +254,7 @@ Status JobRunner::run(ChildOptions child, std::span<const client::Message> messa
     auto failure = CMQ_TRY(ended);
     // A program that ignores SIGPIPE may exit with any status after a write has failed.
     if (shares_output && is_broken_pipe(STDOUT_FILENO)) {
-        is_in_doubt_ = failure.has_value();
+        is_in_doubt_ = failure && !run_.is_cancelled;
         if (failure) failure->kind = JobFailure::Kind::uncounted;
         if (run_.report.status == 128 + SIGPIPE) run_.printed = stream_closed("output");
         if (!failure && !options_.rules.lambda)
@@ -265,12 +299,17 @@ Result<std::optional<JobFailure>> JobRunner::invoke(ChildOptions child,
 /// Returns nothing if the program succeeds. A lost lease does not stop it; the delete reports that
 /// later. A standard output that is stored is read to its end, as a shell's $(...) does.
 std::optional<JobFailure> JobRunner::await(Child& child, const client::Message& message) {
+    constexpr std::chrono::milliseconds between_polls{500};
     const Clock& clock = environment_.scheduler;
     const auto timeout = options_.rules.timeout;
     const Steady limit = timeout ? clock.steady() + *timeout : Steady::max();
     for (bool has_announced = false; clock.steady() < limit;) {
-        const auto end =
-            child.wait_until(std::min<Steady>(limit, clock.steady() + std::chrono::hours{1}));
+        if (options_.is_cancelled()) {
+            run_.is_cancelled = true;
+            run_.report.status = 128 + SIGTERM;
+            return stop(child, {"cancelled", options_.words[0] + " was cancelled"});
+        }
+        const auto end = child.wait_until(std::min<Steady>(limit, clock.steady() + between_polls));
         if (!end) continue;
         run_.report.status = end->status();
         run_.report.is_open = end->is_output_open;
@@ -286,14 +325,16 @@ std::optional<JobFailure> JobRunner::await(Child& child, const client::Message& 
                 "they print nothing to store, start them with >/dev/null");
     }
     run_.report.status = status_timed_out;
-    return stop(child);
+    const auto time = config::format_duration(timeout.value_or(std::chrono::seconds{0}));
+    return stop(child, {"timeout after " + time, options_.words[0] + " timed out after " + time});
 }
 
 /// Nothing tells whether our stop signal also reached the program, which may catch it and exit with
 /// any status. So no failure after that signal counts.
 JobFailure JobRunner::failure_of(const ChildEnd& end) const {
     JobFailure failure{end.reason(), options_.words[0] + ' ' + end.text()};
-    if (end.how == ChildEnd::How::exited && end.number == options_.rules.dead_letter_exit) {
+    if (end.how == ChildEnd::How::exited && end.number == options_.rules.dead_letter_exit &&
+        !has_several_bodies_) {
         failure.kind = JobFailure::Kind::final;
     } else if (environment_.interrupt.wait_for({})) {
         failure.kind = JobFailure::Kind::uncounted;
@@ -301,11 +342,8 @@ JobFailure JobRunner::failure_of(const ChildEnd& end) const {
     return failure;
 }
 
-/// Ends a program whose time is up. It has failed, however it then exits.
-JobFailure JobRunner::stop(Child& child) const {
-    const auto time =
-        config::format_duration(options_.rules.timeout.value_or(std::chrono::seconds{0}));
-    JobFailure failure{"timeout after " + time, options_.words[0] + " timed out after " + time};
+/// Ends a program whose time is up or whose job was cancelled. It has failed, however it exits.
+JobFailure JobRunner::stop(Child& child, JobFailure failure) const {
     const auto how = child.stop(JobRules::grace_period, environment_.scheduler);
     if (how == Child::Stopped::killed) failure.text += ", and was killed";
     if (how == Child::Stopped::still_running)
@@ -315,11 +353,17 @@ JobFailure JobRunner::stop(Child& child) const {
 
 }  // namespace
 
+bool may_share_run(const JobRules& rules, Coding coding, const client::Message& message) {
+    if (message.attempt.is_redelivery || message.attempt.is_last) return false;
+    const auto body = decoded_body(coding, message);
+    return body && body->find(rules.body_as_argument ? '\0' : '\n') == std::string::npos;
+}
+
 Result<JobRun> run_job(const JobOptions& options, const Environment& environment,
                        std::span<const client::Message> messages, WarmFunction* function) {
     JobRunner runner(options, environment, function);
-    auto run = options.rules.lambda ? runner.run_for_batch(messages)
-                                    : runner.run_for_body(messages.front());
+    auto run =
+        options.rules.lambda ? runner.run_for_batch(messages) : runner.run_for_bodies(messages);
     if (!run || !run->printed || !runner.is_in_doubt() || environment.interrupt.wait_for({}))
         return run;
     environment.progress.say("job " + job_name(messages.front()) +

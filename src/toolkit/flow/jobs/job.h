@@ -1,14 +1,15 @@
 // flow/jobs/job.h: runs a worker's program once: supplies its input, routes its output, and decides
 // whether it failed. The broker is not involved; flow/receive/machine.h acts on the outcome.
 //
-// If the program runs too long, it and its descendants get SIGTERM, then SIGKILL after a grace
-// period. In AWS Lambda mode the program gets a batch, and its output may name the messages that
-// failed (flow/serverless/lambda_event.h).
+// If the program runs too long or its job is cancelled, it and its descendants get SIGTERM, then
+// SIGKILL after a grace period. A plain batch succeeds or fails as a whole. In AWS Lambda mode the
+// output may name the messages that failed (flow/serverless/lambda_event.h).
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -37,7 +38,7 @@ struct JobRules {
 
     std::optional<std::chrono::milliseconds> timeout{};  // the time limit for one run
     std::optional<int> dead_letter_exit{};               // the exit status that means "no retry"
-    std::optional<LambdaRules> lambda{};  // AWS Lambda-style batches; unset: one body per run
+    std::optional<LambdaRules> lambda{};                 // AWS Lambda-style batches
     bool body_as_argument = false;
     Together together = Together::none;
     std::string output_to{};       // the queue that gets each job's output; empty: none
@@ -47,6 +48,8 @@ struct JobRules {
     /// A message is deleted only after its output was read from cmq's stdout, which is a pipe or a
     /// socket. The program then prints through a pipe of cmq's, which notices a failed write.
     bool awaits_reader = false;
+    /// The most bodies that a plain program gets, as lines or arguments; unset: one, as it is.
+    std::optional<std::uint32_t> batch_size{};
 };
 
 struct JobOptions {
@@ -57,6 +60,7 @@ struct JobOptions {
     StartChild start = start_child;
     WriteOutput write = write_fully;
     std::uint64_t slot = 1;  // the number of this job's slot among those that run in parallel
+    std::function<bool()> is_cancelled = [] { return false; };  // is polled during the run
 };
 
 struct JobFailure {
@@ -75,13 +79,18 @@ struct JobRun {
     std::vector<std::optional<JobFailure>> failures{};  // per message; unset on success
     Status printed{};               // an error if some of the job's output could not be printed
     bool may_have_printed = false;  // The job may have written to cmq's standard output.
+    bool is_cancelled = false;      // The program was stopped, and its only message has a failure.
 };
 
 inline tl::unexpected<Error> stream_closed(const std::string& name) {
     return fail(Code::io, "standard " + name + " is closed; nothing more is received");
 }
 
-/// Runs the worker's program once for `messages` (several only in AWS Lambda mode). `function` is
+/// Returns whether `message` may be one of several in a plain batch: it is on a first attempt that
+/// is not its last, and its body can be one line or one argument.
+bool may_share_run(const JobRules& rules, Coding coding, const client::Message& message);
+
+/// Runs the worker's program once for `messages`, of which only a batch has several. `function` is
 /// the serverless function process that runs the job, or null if no serverless runtime is emulated.
 /// Fails with Code::io or Code::internal if the program cannot be started.
 Result<JobRun> run_job(const JobOptions& options, const Environment& environment,

@@ -176,7 +176,7 @@ struct ChildStream {
     }
 };
 
-// Without --job-timeout, a second signal finds an orphaned descendant only by its _CMQ_RUN.
+// Without --job-timeout, a second signal or a cancel finds an orphan only by its mark.
 constexpr auto run_marks_variable = "_CMQ_RUN", watchdog_variable = "_CMQ_WATCHDOG";
 
 /// Keeps the marks of the runs that we are part of, so that they find our programs, too.
@@ -346,6 +346,7 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
     if (options.on_output) output = CMQ_TRY(open_pipe());
     if (options.on_errors) errors = CMQ_TRY(open_pipe());
     const auto prepare = [&, parent = ::getpid()] {
+        ProcessTree::mark_this_process(mark);
         // Some emulators refuse these two. Programs must still run there.
         if (options.adopts_orphans) ::prctl(PR_SET_CHILD_SUBREAPER, 1UL);
         // A watchdog needs the program alive, to find descendants that lack the mark.

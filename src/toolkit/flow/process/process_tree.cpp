@@ -2,6 +2,7 @@
 
 #include <poll.h>
 #include <signal.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -54,10 +55,17 @@ std::vector<ProcessStatus> list_processes() {
     return all;
 }
 
-/// The mark is all that ties an orphan to us, so one that cleared its environment is missed. So is
-/// a process of another user, whose environment cannot be read, and for a moment one that is in
-/// the middle of exec.
+/// Returns `mark` as a huge limit of file locks. Processes inherit it, and Linux does not apply it.
+rlim_t limit_for(std::string_view mark) {
+    return std::hash<std::string_view>{}(mark) >> 3U | rlim_t{1} << (sizeof(rlim_t) * 8 - 3);
+}
+
+/// The mark is all that ties an orphan to us. A process of another user is missed, because neither
+/// form can be read. The limit has only the innermost mark, and the environment has all.
 bool has_mark(pid_t id, std::string_view mark) {
+    if (rlimit locks{};
+        ::prlimit(id, RLIMIT_LOCKS, nullptr, &locks) == 0 && locks.rlim_cur == limit_for(mark))
+        return true;
     std::ifstream variables("/proc/" + std::to_string(id) + "/environ");
     for (std::string one; std::getline(variables, one, '\0');)
         if (one.find(mark) != std::string::npos) return true;
@@ -84,6 +92,14 @@ Status ProcessTree::check_available() {
     if (std::filesystem::read_symlink("/proc/self", failed) == std::to_string(::getpid()))
         return {};
     return fail(Code::invalid, "/proc is not mounted for this PID namespace");
+}
+
+/// If a hard limit forbids it, the mark in the environment remains.
+void ProcessTree::mark_this_process(std::string_view mark) {
+    rlimit locks{};
+    if (::getrlimit(RLIMIT_LOCKS, &locks) != 0) return;
+    locks.rlim_cur = limit_for(mark);
+    ::setrlimit(RLIMIT_LOCKS, &locks);
 }
 
 ProcessTree::ProcessTree(pid_t root, std::string_view mark) : mark_(mark) {

@@ -27,8 +27,13 @@ public:
     /// Fails with `invalid` if /proc is not mounted, or belongs to another PID namespace.
     static Status check_available();
 
+    /// Gives this process a mark that its descendants keep even if they clear their environment. It
+    /// makes only system calls.
+    static void mark_this_process(std::string_view mark);
+
     /// Tracks `root` and its descendants. A descendant whose parent has exited is found if `root`
-    /// is a subreaper (PR_SET_CHILD_SUBREAPER), or by the unique text `mark` in its environment.
+    /// is a subreaper (PR_SET_CHILD_SUBREAPER), by the unique text `mark` in its environment, or
+    /// if `root` has called `mark_this_process`.
     ProcessTree(pid_t root, std::string_view mark);
     /// Tracks the descendants of this process that have the text `mark` in their environment.
     explicit ProcessTree(std::string_view mark);

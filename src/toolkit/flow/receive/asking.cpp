@@ -17,8 +17,12 @@ constexpr std::uint32_t plain_deletes_after_miss = 16;
 
 /// Returns how many messages the next receive of a slot asks for, and counts them as under way.
 std::uint32_t claim(State& state, std::uint32_t slot) {
+    const auto& its = state.slots[slot];
+    std::uint64_t room = state.rules.batch;
+    if (state.rules.may_share_run)
+        room = its.asks_for_one && its.waiting.empty() ? 1 : room - its.waiting.size();
     const auto count =
-        static_cast<std::uint32_t>(std::min<std::uint64_t>(wanted(state), state.rules.batch));
+        static_cast<std::uint32_t>(std::min<std::uint64_t>({wanted(state), room, batch_max}));
     state.prefetch.asked += count;
     state.slots[slot].asked += count;
     return count;
@@ -145,6 +149,7 @@ Duration rest_of_wait(const State& state) {
 void ask(State& state, std::uint32_t slot) {
     auto& its = state.slots[slot];
     const auto has_room = [&] {
+        if (state.is_serial && (state.prefetch.asked > 0 || is_busy(state))) return false;
         return state.prefetch.window > 1 ? load(state, its) + state.rules.batch <=
                                                state.prefetch.window * state.rules.batch
                                          : load(state, its) + its.tasks == 0;
@@ -167,12 +172,21 @@ void ask(State& state, std::uint32_t slot) {
     }
 }
 
+bool fill_batch(State& state, std::uint32_t slot) {
+    const auto& its = state.slots[slot];
+    if (!its.may_get_more || its.waiting.size() >= state.rules.batch || wanted(state) == 0)
+        return false;
+    give(state, Lane::slot, slot, Receive{claim(state, slot), Duration{0}, state.now});
+    return true;
+}
+
 std::uint32_t claim_with_delete(State& state, std::uint32_t slot, std::size_t deleted) {
     auto& its = state.slots[slot];
     const bool is_last = state.prefetch.window == 1 && load(state, its) == deleted;
     if (!is_last || !is_running(state) || state.ending.reader == ReaderIs::gone) return 0;
     if (state.outage.expired || state.now.steady >= state.ending.deadline) return 0;
     if (!state.rules.end.allows_retries() && !drain_may_await_lost(state)) return 0;
+    if (state.is_serial) return 0;
     if (its.plain_deletes == 0) {
         state.prefetch.has_gap = false;
         return claim(state, slot);
@@ -188,17 +202,25 @@ void on(State& state, std::uint32_t slot, Lane lane, Received&& answer) {
     const bool is_empty = !messages && messages.error().code == Code::empty;
     const bool was_trial = answer.task.wait && !state.rules.end.wait;
     give_up_claim(state, slot, count);
+    state.slots[slot].may_get_more = messages && messages->size() == count;
+    // The receive was for a batch that can start without it, or made way for a job that runs alone.
+    const bool is_needless =
+        state.rules.use == Rules::Use::run &&
+        (!state.slots[slot].waiting.empty() || (state.is_serial && is_busy(state)));
     if ((answer.has_lost_answer && state.rules.end.are_ready) ||
-        (!messages && messages.error().code == Code::unknown_outcome))
+        (!messages && messages.error().code == Code::unknown_outcome &&
+         (!state.is_serial || is_drain(state))))
         note_lost(state, count);
     if (messages || is_empty) end_outage(state);
-    state.slots[slot].is_idle = is_empty && !is_ahead;
+    state.slots[slot].is_idle = is_empty && !is_ahead && !is_needless;
     if (messages && is_ahead)
         return accept(state, slot, *std::move(messages), answer.task.asked, Batch::ahead);
     if (messages) return accept(state, slot, *std::move(messages), state.now, Batch::awaited);
     state.prefetch.window = 1;
-    if (is_ahead || !is_running(state)) return;  // The next receive meets an error again.
+    // The next receive meets an error again.
+    if (is_ahead || is_needless || !is_running(state)) return;
     if (!is_empty) return note_failure(state, messages.error());
+    end_serial(state);
     if (!was_trial) note_idle(state, slot);
 }
 
@@ -206,6 +228,7 @@ void note_next(State& state, std::uint32_t slot, Deleted& answer) {
     const auto count = answer.task.next;
     if (count == 0) return;
     give_up_claim(state, slot, count);
+    state.slots[slot].may_get_more = answer.next && answer.next->size() == count;
     if (answer.next && !answer.next->empty())
         return accept(state, slot, *std::move(answer.next), state.now, Batch::awaited);
     state.slots[slot].plain_deletes = plain_deletes_after_miss;

@@ -39,7 +39,7 @@ Result<Consumer> Consumer::open(Options options) {
     if (is_bulk || end.are_ready || !own.program.empty()) {
         const auto& queue = consumer.queue_.emplace(CMQ_TRY(
             explain(client, "receive from", own.queue, client.queue(own.queue), Advice::create)));
-        CMQ_TRY(consumer.check_queue(queue));
+        CMQ_TRY(consumer.check_queue(client, queue));
         if (end.are_ready) end.count = queue.ready;
     }
     if (const auto& target = own.rules.output_to; !target.empty())
@@ -47,8 +47,13 @@ Result<Consumer> Consumer::open(Options options) {
     return consumer;
 }
 
-Status Consumer::check_queue(const client::QueueDetails& queue) const {
+Status Consumer::check_queue(client::Client& client, const client::QueueDetails& queue) const {
+    if (options_.rules.batch_size)
+        CMQ_TRY(client.require_format(broker::format_20, "--batch-size"));
     if (!options_.rules.dead_letter_exit || !queue.attributes.dead_letters.empty()) return {};
+    if (queue.attributes.results)
+        return client.require_format(broker::format_20,
+                                     "--dead-letter-exit without a dead-letter queue");
     const auto parts = broker::subscription_in(options_.queue);
     const auto command =
         parts ? "subscription set " + std::string(parts->topic) + ' ' + std::string(parts->name)
@@ -102,7 +107,12 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     auto parts = common_parts();
     parts.rules.use = receiving::Rules::Use::run;
     parts.rules.slots = options_.parallel;
-    parts.rules.batch = rules.lambda.value_or(LambdaRules{}).batch_size;
+    parts.rules.batch = rules.lambda ? rules.lambda->batch_size : rules.batch_size.value_or(1);
+    if (rules.batch_size) {
+        parts.rules.may_share_run = std::bind_front(may_share_run, rules, options_.coding);
+        // The first is the limit of xargs.
+        parts.rules.run_bytes_max = rules.body_as_argument ? 128U << 10U : 16U << 20U;
+    }
     parts.rules.worker_id = options_.broker.signer.worker_id;
     parts.rules.lambda = rules.lambda;
     parts.rules.prints_output = rules.output_to.empty() && !rules.lambda;

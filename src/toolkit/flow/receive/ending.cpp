@@ -80,7 +80,12 @@ void shut_down(State& state) {
 }  // namespace
 
 std::uint64_t wanted(const State& state) {
-    if (state.rules.end.is_one_batch && state.ending.admitted > 0) return 0;
+    if (state.rules.end.is_one_batch) {
+        std::uint64_t filling = 0;  // A plain batch may take several receives.
+        if (state.rules.may_share_run)
+            for (const auto& slot : state.slots) filling += slot.waiting.size();
+        if (state.ending.admitted > filling) return 0;
+    }
     return state.rules.end.count - state.ending.admitted - state.prefetch.asked;
 }
 

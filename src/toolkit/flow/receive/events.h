@@ -32,7 +32,7 @@ struct Now {
 
 /// Selects the thread and connection that run a task. `slot` is a parallel worker's own thread. The
 /// other three are shared: `receives` prefetches, `settles` deletes and releases, and `renewals`
-/// renews leases. Each thread starts its tasks in order; shared threads may pipeline them.
+/// renews leases and asks for cancels. Each starts its tasks in order; shared threads may pipeline.
 enum class Lane : std::uint8_t { slot, receives, settles, renewals };
 
 struct Receive {
@@ -68,6 +68,11 @@ struct Look {
     std::uint64_t activity = 0;
 };
 struct ListWorkers {};
+/// A task that asks which of the running jobs `cmq cancel --running` has removed.
+struct CheckCancelled {
+    std::vector<client::Receipt> receipts{};
+    Steady asked{};
+};
 /// A task that prints or forwards messages, or runs a job for them.
 struct Start {
     std::vector<Key> keys{};
@@ -80,8 +85,8 @@ struct PrintUnstored {
 /// Tells a parallel worker that no more messages will come.
 struct Finish {};
 
-using Work =
-    std::variant<Receive, Extend, Delete, Release, Look, ListWorkers, Start, PrintUnstored, Finish>;
+using Work = std::variant<Receive, Extend, Delete, Release, Look, ListWorkers, CheckCancelled,
+                          Start, PrintUnstored, Finish>;
 struct Task {
     Lane lane = Lane::slot;
     std::uint32_t slot = 0;  // the slot (parallel worker) whose messages the task concerns
@@ -117,6 +122,10 @@ struct Looked {
 struct WorkersListed {
     Result<broker::ConsumerList> list{};
 };
+struct CancelsChecked {
+    CheckCancelled task{};
+    Result<std::vector<std::string>> handles{};
+};
 /// A message that could not be printed or forwarded, so it is released as a failed attempt.
 struct Rejected {
     Key key = 0;
@@ -149,7 +158,7 @@ struct Finished {
 /// An event: an I/O operation that the consumer's state machine requested has finished.
 struct Answered {
     using Answer = std::variant<std::monostate, Received, Extended, Deleted, Released, Looked,
-                                WorkersListed, Passed, JobEnded, Finished>;
+                                WorkersListed, CancelsChecked, Passed, JobEnded, Finished>;
     Lane lane = Lane::slot;
     std::uint32_t slot = 0;
     Answer answer{};

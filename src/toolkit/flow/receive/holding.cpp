@@ -52,7 +52,8 @@ Arrival classify(const State& state, const client::Message& message) {
     bool was_started = !started.empty() && started.contains(fingerprint_of(message));
     for (const auto key : state.table.deliveries_of(message)) {
         const auto& held = state.table.at(key);
-        if (held.arrived == state.now.steady) continue;  // One answer has no message twice.
+        if (held.arrived == state.now.steady) continue;       // One answer has no message twice.
+        if (state.cancels.confirmed.contains(key)) continue;  // This is a retry by the sender.
         if (is_continued_by(state, held, message)) return {Arrival::Kind::continuing, key};
         was_started = was_started || held.is_started;
     }
@@ -238,27 +239,25 @@ void end_hiding(State& state, Key key, const Result<Stamp>& until) {
     set_phase(state, held, Phase::waiting);
 }
 
+void forget(State& state, Key key) { remove(state, key); }
+
 void hand_over(State& state, std::uint32_t slot) {
     auto& its = state.slots[slot];
     // The reader may never begin, so other consumers get the messages behind the printed one.
     if (state.ending.reader == ReaderIs::absent)
         release_waiting(state, slot, [](const Held&) { return true; });
     if (!is_running(state) || its.tasks > 0 || its.waiting.empty() || stops_if_late(state)) return;
+    const bool runs = state.rules.use == Rules::Use::run;
+    const auto count = runs ? form_run(state, slot)
+                            : std::min<std::size_t>(room_in_output(state, its), its.waiting.size());
     Start start;
-    const auto count = std::min<std::size_t>(room_in_output(state, its), its.waiting.size());
     for (std::size_t at = 0; at < count; ++at) {
         const auto& held = state.table.at(its.waiting[at]);
         if (held.phase == Phase::hiding) return;
         start.keys.push_back(its.waiting[at]);
         start.messages.emplace_back(held.message);
     }
-    // A sender reads the response and standard error of its job, so no other message shares that
-    // run.
-    const auto is_awaited = [](const auto& message) { return message->output_bytes_max > 0; };
-    if (state.rules.use == Rules::Use::run && std::ranges::any_of(start.messages, is_awaited)) {
-        start.keys.resize(1);
-        start.messages.resize(1);
-    }
+    if (runs && count == 1) watch_run(state, start.keys.front());
     for (const auto key : start.keys) {
         auto& held = state.table.at(key);
         set_phase(state, held, Phase::working);
@@ -310,10 +309,10 @@ void on(State& state, std::uint32_t slot, Deleted&& answer) {
     const auto& task = answer.task;
     const bool runs = state.rules.use == Rules::Use::run;
     if (answer.refused) end_outage(state);
-    if (runs) report_delete(state, state.table.at(task.keys.front()), answer);
     std::vector<Error> errors;
     std::vector<Key> others;  // deliveries that may have arrived before this answer
     for (std::size_t at = 0; at < task.keys.size(); ++at) {
+        if (runs) report_delete(state, task.keys[at], answer);
         const auto refusal = refusal_of(answer, task.handles[at]);
         if (refusal) errors.push_back(refusal->error);
         if (refusal || answer.is_assumed) {

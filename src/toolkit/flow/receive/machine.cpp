@@ -57,6 +57,7 @@ void advance(State& state) {
         hand_over(state, slot);
         ask(state, slot);
     }
+    check_cancels(state);
     advance_ending(state);
     abandon_if_hopeless(state);
     wake_at(state, state.table.next_turn());

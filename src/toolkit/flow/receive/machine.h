@@ -17,6 +17,9 @@
 // - Each lease that is due for renewal has its turn in the table, no later than that time.
 // - Only a drain remembers started messages, and only a drain holds returned ones.
 // - Only a consumer that prints or forwards prefetches.
+// - A run of a plain batch has several messages only if all may share it, and none waits behind it.
+// - A job that must run alone starts only when no other message is requested, waiting or running.
+// - Only a running job with one message is watched for a cancel, and it is asked about in time.
 // - Once the consumer stops, no message waits. Once it releases, it only deletes and releases.
 // - The table is empty at the exit.
 #pragma once
@@ -26,6 +29,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -62,7 +67,15 @@ struct Rules {
     std::optional<LambdaRules> lambda{};
     /// Print each job's output, unless the message's sender asked to get it back as a result.
     bool prints_output = false;
+    /// Set for the batches of a plain program: returns whether a message may share a run.
+    std::function<bool(const client::Message&)> may_share_run{};
+    std::size_t run_bytes_max = SIZE_MAX;  // of all bodies in such a run
 };
+
+/// Returns whether `message` may have killed a worker, and has no attempt to spare.
+inline bool must_run_alone(const client::Message& message) {
+    return message.attempt.is_last && message.attempt.follows_timeout;
+}
 
 /// Returns whether prefetching pays: receiving from `queue` before earlier messages are deleted.
 inline bool may_run_ahead(const client::QueueDetails& queue) {
@@ -89,6 +102,9 @@ struct Slot {
     bool rests = false;  // This worker has stopped receiving: no message came in the allowed time.
     /// When the last failed message should have been redelivered: its retry time plus two seconds.
     Steady retry_overdue = Steady::max();
+    bool may_get_more = false;  // This worker's last receive got all that it asked for.
+    // runs.cpp changes this field.
+    bool asks_for_one = false;  // The last message could not share a run, so the next may not.
     std::uint32_t& count(Phase phase) { return counts.at(static_cast<std::size_t>(phase)); }
     std::uint32_t count(Phase phase) const { return counts.at(static_cast<std::size_t>(phase)); }
 };
@@ -174,6 +190,13 @@ struct Jobs {
     Steady others_seen = Steady::min();  // when another consumer of the queue was last active
 };
 
+/// The running jobs that a cancel would end. cancels.cpp changes it.
+struct Cancels {
+    std::map<Key, Steady> watched{};  // with the start of each run
+    std::set<Key> confirmed{};        // The broker has said that these were cancelled.
+    Steady next_check{};              // Steady::max() while a check is under way
+};
+
 /// The state of a consumer's state machine. The caller initializes `rules`, `queue` and `now`.
 /// `queue` may be unset unless the consumer runs programs, or has --drain or --until-empty.
 struct State {
@@ -191,6 +214,10 @@ struct State {
     Outage outage{.was_reached = queue.has_value(), .answered_at = begun};
     Ending ending{.deadline = rules.deadline, .active_at = begun};
     Jobs jobs{Tally(rules.end.is_never()), queue ? expired_or_purged(*queue) : 0};
+    Cancels cancels{};
+    /// A job must run alone, so the slots receive one at a time, and only when all are idle.
+    /// runs.cpp changes it.
+    bool is_serial = false;
 };
 
 /// Advances the state machine by the `events` since the last step (none at the start), and returns

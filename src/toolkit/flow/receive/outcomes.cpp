@@ -1,6 +1,7 @@
 // Changes State::jobs: what follows from a job's result, and the back-off of a failing worker.
 #include <algorithm>
 #include <functional>
+#include <span>
 #include <utility>
 
 #include "api/outcomes.h"
@@ -48,13 +49,33 @@ void defer(State& state, Release task) {
     state.jobs.deferred.push_back(std::move(task));
 }
 
-/// Deletes the message of a successful job, and receives `next` new ones in the same request.
-void delete_job(State& state, Key key, std::uint32_t next) {
-    auto& held = state.table.at(key);
-    set_phase(state, held, Phase::settling);
-    state.jobs.reporting.insert(key);
-    give(state, Lane::slot, held.slot,
-         Delete{{key}, {held.message->handle}, report_for(*held.message, *held.run), next});
+/// Deletes the messages of one successful run, and receives `next` new ones in the same request.
+/// Only a request for a single message has room for a report.
+void delete_jobs(State& state, std::span<const Key> keys, std::uint32_t next) {
+    Delete task{.keys = {keys.begin(), keys.end()}, .next = next};
+    for (const auto key : keys) {
+        auto& held = state.table.at(key);
+        set_phase(state, held, Phase::settling);
+        state.jobs.reporting.insert(key);
+        task.handles.push_back(held.message->handle);
+        if (keys.size() == 1) task.report = report_for(*held.message, *held.run);
+    }
+    give(state, Lane::slot, state.table.at(keys.front()).slot, std::move(task));
+}
+
+/// The cancel has removed the message, so nothing is left to delete or release.
+void end_cancelled_job(State& state, Key key, const JobFailure& failure) {
+    const auto& message = *state.table.at(key).message;
+    state.jobs.tally.note_run(message, true, state.now.steady);
+    state.jobs.tally.note_left(message, {broker::outcomes::gone}, true, state.now.steady);
+    say(state, "message " + message.id + ": " + failure.text + " (job " + job_name(message) + ')');
+    forget(state, key);
+}
+
+/// In a queue with results and without dead letters, only a job with a result can fail for good.
+bool can_fail_for_good(const State& state, const client::Message& message) {
+    return message.output_bytes_max > 0 || !state.queue || !state.queue->attributes.results ||
+           !state.queue->attributes.dead_letters.empty();
 }
 
 /// Releases the message of a failed job, now or at the end. `delay` is one that the job has set.
@@ -70,8 +91,10 @@ void fail_job(State& state, Key key, const JobFailure& failure, std::optional<se
     held.line += "attempt " + std::to_string(message.receives);
     if (message.receives <= attempts_max(state, message))
         held.line += " of " + std::to_string(attempts_max(state, message));
-    client::Failure told{failure.reason, failure.kind == JobFailure::Kind::final,
-                         report_for(message, *held.run)};
+    client::Failure told{
+        failure.reason,
+        failure.kind == JobFailure::Kind::final && can_fail_for_good(state, message),
+        report_for(message, *held.run)};
     const bool is_last = told.dead_letter || is_spent(state, message);
     const auto lease = usual_lease(state).value_or(seconds{1});
     if (const auto& lambda = state.rules.lambda; !delay && lambda && lambda->has_timing) {
@@ -189,6 +212,7 @@ std::uint64_t expired_or_purged(const client::QueueDetails& queue) {
 
 void on(State& state, std::uint32_t slot, JobEnded&& answer) {
     const auto& keys = answer.task.keys;
+    unwatch_run(state, keys.front());
     set_deadline(state, answer.deadline);
     if (answer.queue) state.queue = std::move(answer.queue);
     if (!answer.run) {
@@ -197,19 +221,26 @@ void on(State& state, std::uint32_t slot, JobEnded&& answer) {
     }
     if (!answer.status) stop(state, std::move(answer.status));
     const auto run = std::make_shared<const JobRun>(*std::move(answer.run));
+    if (run->is_cancelled) return end_cancelled_job(state, keys.front(), *run->failures.front());
     const auto& first = *answer.task.messages.front();
     note_health(state, first, *run);
     // Deletes come first: a release could bring the rest of a FIFO group to another consumer.
     const bool has_failures =
         std::ranges::any_of(run->failures, &std::optional<JobFailure>::has_value);
+    std::vector<Key> done;
     for (std::size_t at = 0; at < keys.size(); ++at) {
         auto& held = state.table.at(keys[at]);
         const auto& message = *held.message;
         held.run = run;
         state.jobs.tally.note_run(message, run->failures[at].has_value(), state.now.steady);
-        if (run->failures[at]) continue;
-        const bool is_last = !has_failures && at + 1 == keys.size();
-        delete_job(state, keys[at], is_last ? claim_with_delete(state, slot, keys.size()) : 0);
+        if (!run->failures[at]) done.push_back(keys[at]);
+    }
+    const std::size_t each = state.rules.may_share_run ? batch_max : 1;
+    for (std::span<const Key> rest = done; !rest.empty();) {
+        const auto part = rest.first(std::min(each, rest.size()));
+        rest = rest.subspan(part.size());
+        const bool is_last = !has_failures && rest.empty();
+        delete_jobs(state, part, is_last ? claim_with_delete(state, slot, keys.size()) : 0);
     }
     answer.own_timeouts.resize(keys.size());
     for (std::size_t at = 0; at < keys.size(); ++at)
@@ -226,7 +257,7 @@ void delete_returned_job(State& state, Key key) {
     state.jobs.tally.note_returned(message);
     say(state, "message " + message.id + " came again, and is deleted without another run (job " +
                    job_name(message) + ')');
-    delete_job(state, key, 0);
+    delete_jobs(state, {&key, 1}, 0);
 }
 
 void release_deferred(State& state) {
@@ -282,18 +313,21 @@ bool report_release(State& state, Held& held, const Released& answer) {
     return true;
 }
 
-void report_delete(State& state, const Held& held, const Deleted& answer) {
-    const auto& refused = answer.refused;
-    state.jobs.reporting.erase(answer.task.keys.front());
-    if (refused && refused->empty()) {
+void report_delete(State& state, Key key, const Deleted& answer) {
+    const auto& held = state.table.at(key);
+    state.jobs.reporting.erase(key);
+    const auto refused =
+        answer.refused
+            ? *answer.refused
+            : std::vector{client::NotDeleted{held.message->handle, answer.refused.error()}};
+    const auto own = std::ranges::find(refused, held.message->handle, &client::NotDeleted::handle);
+    if (own == refused.end()) {
         if (answer.is_assumed && held.lease.has_lapsed(state.now))
             return report_invalid_handle(state, held, {});
         return state.jobs.tally.note_deleted(*held.message);
     }
-    const auto& error = refused ? refused->front().error : refused.error();
-    if (error.code == Code::not_found)
-        return report_invalid_handle(state, held,
-                                     refused ? refused->front().lease : client::LeaseOutcome{});
+    const auto& error = own->error;
+    if (error.code == Code::not_found) return report_invalid_handle(state, held, own->lease);
     report_undeleted(
         state, held, {},
         (is_silence(error.code) ? "may not have been deleted, so it may be delivered again: "

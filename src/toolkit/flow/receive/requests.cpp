@@ -25,6 +25,8 @@ Answered::Answer failure_of(Work work, const Error& error) {
     if (auto* task = std::get_if<Extend>(&work)) return Extended{std::move(*task), failed};
     if (auto* task = std::get_if<Delete>(&work)) return Deleted{std::move(*task), failed};
     if (auto* task = std::get_if<Release>(&work)) return Released{std::move(*task), failed};
+    if (auto* task = std::get_if<CheckCancelled>(&work))
+        return CancelsChecked{std::move(*task), failed};
     return Looked{std::get<Look>(work), failed};
 }
 
@@ -204,6 +206,12 @@ Answered::Answer Requests::perform(Look& task) {
 Answered::Answer Requests::perform(ListWorkers& /*task*/) {
     const client::SkippingFaults skipping(client_);
     return WorkersListed{client_.admin().consumers(options_.queue)};
+}
+
+Answered::Answer Requests::perform(CheckCancelled& task) {
+    if (silence_) return failure_of(task, *silence_);
+    const client::SkippingFaults skipping(client_);
+    return CancelsChecked{task, client_.cancelled_handles(options_.queue, task.receipts)};
 }
 
 }  // namespace cmq::cmd::receiving

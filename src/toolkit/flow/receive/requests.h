@@ -63,6 +63,7 @@ private:
     Answered::Answer perform(Release& task);
     Answered::Answer perform(Look& task);
     Answered::Answer perform(ListWorkers& task);
+    Answered::Answer perform(CheckCancelled& task);
 
     client::Client& client_;
     const std::atomic<bool>& is_abandoned_;

@@ -250,6 +250,11 @@ Status Shell::while_leased(Key key, const std::string& what,
     }
 }
 
+bool Shell::is_job_cancelled(Key key) {
+    const std::lock_guard lock(mutex_);
+    return machine_->cancels.confirmed.contains(key);
+}
+
 Shell::Counts Shell::counts() {
     const std::lock_guard lock(mutex_);
     return machine_ ? Counts{taken(*machine_), machine_->jobs.tally.failed()} : Counts{};

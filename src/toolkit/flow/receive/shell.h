@@ -72,6 +72,8 @@ public:
     /// Retries `request` while its error is transient and the lease of the message `key` holds. A
     /// signal or --retry-for ends a wait for room, but an outage only when the present lease ends.
     Status while_leased(Key key, const std::string& what, const std::function<Status()>& request);
+    /// Returns whether the broker has said that the running job `key` was cancelled.
+    bool is_job_cancelled(Key key);
     struct Counts {
         std::uint64_t taken = 0, failed = 0;
     };

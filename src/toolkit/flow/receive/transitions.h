@@ -36,6 +36,8 @@ void wake_at(State& state, Steady time);
 /// Issues receives until the prefetch window of the parallel worker `slot` is full. Prefetching
 /// receives never long-poll, and their empty responses never make the consumer exit.
 void ask(State& state, std::uint32_t slot);
+/// Asks for more messages for the waiting batch of `slot`. Returns false if none can be expected.
+bool fill_batch(State& state, std::uint32_t slot);
 /// Returns how much longer the consumer waits for its next message.
 Duration rest_of_wait(const State& state);
 /// A delete request can also receive new messages, saving a round trip. Returns how many to ask
@@ -109,6 +111,8 @@ void arrive(State& state, std::uint32_t slot, std::vector<client::Message>&& mes
             Batch kind);
 /// Ends the phase `hiding` of a message, or forgets the message if its lease had ended.
 void end_hiding(State& state, Key key, const Result<Stamp>& until);
+/// Forgets a message that has left the queue, without a delete or a release.
+void forget(State& state, Key key);
 /// Starts processing the waiting messages of the parallel worker `slot`, if that worker is free.
 void hand_over(State& state, std::uint32_t slot);
 void on(State& state, Passed&& answer);
@@ -127,6 +131,21 @@ void release_remaining(State& state);
 void release(State& state, Lane lane, Release task);
 void on(State& state, Released&& answer);
 
+// runs.cpp: State::is_serial
+/// Returns how many of the waiting messages of the free worker `slot` form its next run; 0 if none
+/// may start yet. Releases the messages that would come to harm by waiting.
+std::size_t form_run(State& state, std::uint32_t slot);
+/// Lets all slots receive again, because no job that must run alone was ready.
+void end_serial(State& state);
+
+// cancels.cpp: Cancels
+/// Begins and ends the time in which a cancel of the message `key` ends its run.
+void watch_run(State& state, Key key);
+void unwatch_run(State& state, Key key);
+/// Asks the broker about the watched runs, if that is due.
+void check_cancels(State& state);
+void on(State& state, CancelsChecked&& answer);
+
 // leases.cpp: the leases in Table
 /// Returns the length of a renewed lease, or nothing while the queue's settings are unknown.
 std::optional<std::chrono::seconds> usual_lease(const State& state);
@@ -143,7 +162,7 @@ void on(State& state, std::uint32_t slot, JobEnded&& answer);
 void delete_returned_job(State& state, Key key);
 /// Tells the user what became of a failed message. Returns false if its release must be repeated.
 bool report_release(State& state, Held& held, const Released& answer);
-void report_delete(State& state, const Held& held, const Deleted& answer);
+void report_delete(State& state, Key key, const Deleted& answer);
 /// Releases the failed messages that were held until the exit.
 void release_deferred(State& state);
 /// Returns until when started jobs may still store their output, and delete or release.
