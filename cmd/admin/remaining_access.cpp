@@ -23,26 +23,30 @@ bool may_share_rotation(const broker::KeyDefinition& one, const broker::KeyDefin
 }
 
 /// Adds the continuous backups that joined with a key of the same series of rotations. With
-/// `only_revoked`, that key must be of no more use for joining.
-Status add_backups(client::Client& client, const broker::KeyDefinition& key, bool only_revoked,
-                   std::vector<RemainingAccess::Item>& items) {
+/// `only_revoked`, that key must be of no more use for joining. Returns whether there are any,
+/// including those that the broker is about to remove.
+Result<bool> add_backups(client::Client& client, const broker::KeyDefinition& key,
+                         bool only_revoked, std::vector<RemainingAccess::Item>& items) {
     const bool is_operator = key.rights.role == broker::Role::cluster_operator;
     if (!is_operator) {  // The broker would log and count a refusal. The owner key has no row.
         const auto caller = client.tenants().key();
-        if (caller && caller->key.rights.role != broker::Role::cluster_operator) return {};
+        if (caller && caller->key.rights.role != broker::Role::cluster_operator) return false;
     }
     const auto cluster = CMQ_TRY(client.admin().cluster());
+    bool has_any = false;
     for (const auto& node : cluster.nodes) {
         const auto& used = node.backup_key;
         const bool is_its = used.id.empty() ? is_operator : used.series == key.series();
         if (!broker::is_following_node(node) || !is_its || (only_revoked && used.revoked.empty()))
             continue;
+        has_any = true;
+        if (!used.revoked.empty() && cluster.format_version >= broker::format_20.value) continue;
         items.push_back({diagnosis::backup_title(node_view(node)) +
                              (used.id.empty() ? " may have joined with it, and" : "") +
                              " goes on copying all messages, keys and cluster secrets",
                          "cmq cluster remove " + node.id});
     }
-    return {};
+    return has_any;
 }
 
 class AccessSearch {
@@ -66,9 +70,10 @@ public:
             return view.key.id == key.id && view.key.enabled && !view.key.expires;
         });
         add_rotated_keys(is_only_narrowed);
-        const auto listed = items_.size();
-        CMQ_TRY(add_backups(client_, key, is_only_narrowed, items_));
-        const bool has_followers = items_.size() > listed;
+        const bool has_followers = CMQ_TRY(add_backups(client_, key, is_only_narrowed, items_));
+        if (is_operator || is_only_narrowed)  // A removed backup has got the secrets until then.
+            for (const auto end : CMQ_TRY(times_of("EndBackup", '=' + key.series() + " key=")))
+                token_ = end;
         if (is_only_narrowed) return add_secrets(has_followers);
         CMQ_TRY(add_deleted_ids());
         CMQ_TRY(read_audit_logs());
@@ -162,12 +167,14 @@ private:
         return {};
     }
 
-    Result<std::set<Stamp>> times_of(const std::string& action) {
+    /// Returns the times of the audit records of `action` whose detail contains `part`.
+    Result<std::set<Stamp>> times_of(const std::string& action, const std::string& part = "") {
         std::set<Stamp> times;
         broker::ListAudit query{.action = action};
         do {
             const auto page = CMQ_TRY(client_.tenants().audit(query));
-            for (const auto& record : page.records) times.insert(record.at);
+            for (const auto& record : page.records)
+                if (record.detail.find(part) != std::string::npos) times.insert(record.at);
             query.before = page.next;
         } while (query.before);
         return times;
@@ -255,8 +262,9 @@ void report_backups_of_rotated_key(client::Options connection, const broker::Key
     connection.patience = {};
     RemainingAccess found;
     auto client = client::Client::open(connection);
-    found.search = client ? add_backups(*client, successor.key, false, found.items)
-                          : Status(tl::unexpected(client.error()));
+    const auto added = client ? add_backups(*client, successor.key, false, found.items)
+                              : Result<bool>(tl::unexpected(client.error()));
+    if (!added) found.search = tl::unexpected(added.error());
     report_remaining_access(connection, {successor}, err, std::move(found));
 }
 

@@ -209,8 +209,13 @@ Status write_all(Context& context, client::Client& client) {
     auto schedules = CMQ_TRY(client.schedules());
     std::ranges::sort(schedules, {}, &client::Schedule::name);
     if (!schedules.empty()) out << "schedules:\n";
-    for (const auto& one : schedules)
+    for (const auto& one : schedules) {
+        if (one.body.empty())
+            note_omission(context, 2,
+                          "schedule " + in_quotes(one.name) +
+                              " has a body that only a key with the right peek sees; add body");
         write(out, 2, one.name, differences({}, schedule_settings(one)));
+    }
     return {};
 }
 

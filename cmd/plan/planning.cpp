@@ -44,14 +44,15 @@ Result<client::Schedule> changed_schedule(client::Schedule schedule, const Sched
         schedule.cron.clear();
         schedule.time_zone.clear();
     }
-    schedule.name = wish.name;
     schedule.queue = wish.to.value_or(schedule.queue);
     schedule.body = wish.body.value_or(schedule.body);
     schedule.every = wish.cron ? std::chrono::seconds{0} : wish.every.value_or(schedule.every);
     schedule.cron = wish.cron.value_or(schedule.cron);
     schedule.time_zone = wish.time_zone.value_or(schedule.time_zone);
     if (schedule.queue.empty()) return fail(Code::invalid, "to is missing: the queue to send to");
-    if (schedule.body.empty()) return fail(Code::invalid, "body is missing: the message to send");
+    if (schedule.name.empty() && schedule.body.empty())
+        return fail(Code::invalid, "body is missing: the message to send");
+    schedule.name = wish.name;
     if (schedule.cron.empty() && schedule.every.count() == 0)
         return fail(Code::invalid, "give every or cron");
     if (schedule.cron.empty() && !schedule.time_zone.empty())
@@ -696,8 +697,15 @@ private:
     /// Gives `step` the requests that change the subscription, and their loss.
     Status plan_change(Step& step, const SubscriptionWish& wish,
                        const client::SubscribeOptions& given, bool clears_tags) const {
-        if (step.action == Action::change)
-            CMQ_TRY(note_loss(step, wish.place, loss_of(client_, wish.topic, wish.name, given)));
+        if (step.action == Action::change) {
+            const auto loss = loss_of(client_, wish.topic, wish.name, given);
+            // The other settings of the entry, such as its secret, are for the new server, too.
+            if (is_seed() && !loss && api::is(loss.error(), broker::Reason::other_server)) {
+                step = skipped_step(step.kind, step.name, loss.error().message);
+                return {};
+            }
+            CMQ_TRY(note_loss(step, wish.place, loss));
+        }
         step.run = [&wish, clears_tags, given,
                     check = check_for(step)](client::Client& client) -> Status {
             const auto loss = try_change(client, wish.topic, wish.name, given, check);
@@ -818,7 +826,10 @@ private:
         const bool is_new = before.name.empty();
         const auto after = changed_schedule(resets_ ? client::Schedule{} : before, wish);
         if (!after) return wanted_.wrong(wish.place, after.error());
-        auto all = differences(schedule_settings(before), schedule_settings(*after));
+        const bool hides_body = !is_new && before.body.empty();
+        auto compared = *after;
+        if (hides_body) compared.body.clear();
+        auto all = differences(schedule_settings(before), schedule_settings(compared));
         const auto action = action_for(is_new, all);
         if (action != Action::keep) {
             const auto queue = CMQ_TRY(target(wish.place, after->queue));
@@ -838,7 +849,14 @@ private:
         if (!is_new) require(then_.back(), needs_to_unschedule, before.queue);
         require(then_.back(), broker::Needs(broker::Verb::send).lasting(), after->queue);
         if (!wish.time_zone && !after->time_zone.empty()) then_.back().omitted = {"time_zone"};
-        if (action == Action::keep) then_.back().run = {};
+        if (hides_body && wish.body) then_.back().hidden = {"body"};
+        if (action == Action::keep && then_.back().hidden.empty()) {
+            then_.back().run = {};
+        } else if (hides_body && (action == Action::keep || !wish.body)) {
+            // Adding the schedule again needs its body. Adding it at every run of `cmq apply`, in
+            // case the body differs, would keep postponing its next message.
+            then_.back().refusal = "reading its body needs the right peek:" + before.queue;
+        }
         return {};
     }
 
@@ -946,6 +964,7 @@ Pairs schedule_settings(const client::Schedule& schedule) {
         settings.emplace_back("cron", config::yaml_quoted(schedule.cron));
         settings.emplace_back("time_zone", config::yaml_quoted(schedule.time_zone));
     }
+    if (schedule.body.empty()) return settings;
     const bool is_text = is_utf8(schedule.body);
     settings.emplace_back(
         is_text ? "body" : "body_base64",

@@ -203,8 +203,9 @@ bool warn_of_uncompared(const Context& context, const Step& step) {
                     << ": secret_file cannot be compared while the key is disabled or expired\n";
     if (step.has_unchecked_secret || !step.conflict.empty()) return true;
     if (!step.hidden.empty()) {
-        context.err << warning << ": only a key with the manage right can compare these: "
-                    << joined(step.hidden, ", ") << '\n';
+        context.err << warning << ": only a key with the "
+                    << (step.kind == "schedule" ? "peek" : "manage")
+                    << " right can compare these: " << joined(step.hidden, ", ") << '\n';
         return true;
     }
     // An unchanged subscription is set again if the broker does not show its secret.

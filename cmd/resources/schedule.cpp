@@ -151,7 +151,7 @@ struct ScheduleList final : Command {
         for (const auto& each : CMQ_TRY(client.schedules()))
             table.rows.push_back({each.name, each.queue, when(each), or_none(each.next),
                                   or_none(each.last), each.runs, each.missed, or_none(each.failure),
-                                  each.body});
+                                  or_none(each.body)});
         print(context.out, table, form);
         return {};
     }

@@ -81,9 +81,11 @@ struct SubscriptionCommand : Command {
 struct SubscriptionShow final : SubscriptionCommand {
     SubscriptionShow()
         : SubscriptionCommand("subscription show", "Show a subscription and its backlog") {}
+    bool reveals = false;
 
     void describe(Arguments& arguments) override {
         describe_names(arguments);
+        arguments.flag("--reveal", reveals, "include the signing secret");
         arguments.output({Format::table, Format::plain, Format::json},
                          keys_of(subscription_record(client::SubscriptionDetails{})));
         arguments.connects_to_namespace();
@@ -94,10 +96,22 @@ struct SubscriptionShow final : SubscriptionCommand {
     Status run(Context& context) override {
         CMQ_TRY(check_names());
         const auto form = CMQ_TRY(context.form());
+        bool prints_secret = false;
+        (void)form.pattern.fill([&prints_secret](const std::string& key, Template::Shape) {
+            prints_secret |= key == "secret";
+            return std::string();
+        });
+        if (prints_secret && !reveals) return fail(Code::invalid, "{secret} needs --reveal");
         auto client = CMQ_TRY(context.connect());
-        const auto details = CMQ_TRY(
+        auto details = CMQ_TRY(
             explain(client, "show", full_name(), client.topics().subscription(topic, name)));
-        print(context.out, subscription_record(details), form);
+        if (reveals && details.secret == broker::redacted)
+            return fail(Code::forbidden, "--reveal needs the right manage:" + topic);
+        if (!reveals && !details.secret.empty()) details.secret = broker::redacted;
+        auto record = subscription_record(details);
+        if (!reveals && form.format == Format::json)
+            std::erase_if(record.fields, [](const auto& one) { return one.first.key == "secret"; });
+        print(context.out, record, form);
         return {};
     }
 };

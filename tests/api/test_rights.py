@@ -19,6 +19,7 @@ from waiting import wait_until
 
 numbers = itertools.count(1)
 receipts = collections.defaultdict(str)  # of SQS, by queue
+message_ids = {}  # by queue: the id that replaces the one in a row
 
 SEND, RECEIVE, MANAGE = {"send"}, {"receive"}, {"manage"}
 INSPECT, PEEK, ANY_KEY = {"inspect"}, {"peek"}, set()
@@ -35,6 +36,8 @@ rows = []
 
 def filled(value, key, name):
     """@ stands for the name, # for a new number, and $ for a receipt handle of SQS."""
+    value = {field: message_ids.get(name, given) if field.startswith("msgId") else given
+             for field, given in value.items()}
     text = json.dumps(value).replace("@", name).replace("$", receipts[name])
     text = text.replace(HOOK, f"http://{key.host}/healthz").replace(f'"{RECENTLY}"', str(int(time.time()) - 10))
     return json.loads(text.replace("#", str(next(numbers))))
@@ -401,7 +404,9 @@ def site(operator):
 
 def test_all_actions_have_rows():
     listed = set(re.findall(r"^action (\S+): (\S+)$", (ROOT / "tests/releases/interface.txt").read_text(), re.M))
-    assert len(listed) >= 130
+    table = re.findall(r'{"(\w+)", in::', (ROOT / "src/daemon/protocol/action_table.h").read_text())
+    assert len(listed) >= 130 and len(table) >= 90
+    listed |= {("CMQ", action) for action in table}
     # DeleteSchedule names no queue; test_rights_links.py has it.
     assert not listed - {(row.api, row.action) for row in rows} - {("CMQ", "DeleteSchedule")}
 
@@ -455,3 +460,73 @@ def test_allowed_with_the_fewest_rights_that_suffice_and_to_the_roles(site, row)
 
 def test_no_call_has_changed_another_namespace(site):
     assert objects_of(site.rival) == site.theirs
+
+
+# Each is repeated, so that its Base64 shows at any alignment.
+CONTENT, JOB_CONTENT = "pRiV8" * 4, "j0BiO" * 4
+TICKET_READERS = "ReadTicket", "PeekLongestRunning"  # `manage` may use every ticket.
+
+
+def shows(answer, marker):
+    text = str(answer.content)
+    encoded = [base64.b64encode(marker[start:start + 12].encode()).decode() for start in range(3)]
+    return any(form in text for form in (marker[:10], marker[:10].encode().hex(), *encoded))
+
+
+def fill_with_content(admin, name):
+    """Puts the markers wherever the broker keeps what a producer or a consumer wrote."""
+    queue, topic = {"queueName": name}, {"topicName": name}
+    content = {"msgBody": CONTENT, "msgAttributeName__0": "a", "msgAttributeValue__0": CONTENT}
+    admin.must("CreateQueue", queueName=name + "-to")
+    admin.must("CreateQueue", queueName=name + "-dead", trace=1)
+    admin.must("CreateQueue", rewindSeconds=3600, deadLetterQueueName=name + "-dead", maxReceiveCount=1, results="true",
+               trace=1, visibilityTimeout=3600, **queue)
+    admin.must("CreateSchedule", scheduleName="s", msgBody=CONTENT, intervalSeconds=3600, **queue)
+    for _ in range(2):
+        message_ids[name] = admin.must("SendMessage", dedupId=CONTENT, **content, **queue)["msgId"]
+    admin.must("ReceiveMessage", **queue)  # It stays in flight.
+    admin.must("BatchSendMessage", ticket="t", firstJob=1, msgBody__0=JOB_CONTENT, msgBody__1=JOB_CONTENT, **queue)
+    admin.must("SendMessage", **content, **queue)
+    report = {"output": JOB_CONTENT, "stderr": JOB_CONTENT}
+    for action, given in (("DeleteMessage", {"exitStatus": 0, **report}),
+                          ("ChangeMessageVisibility", {"exitStatus": 1, "visibilityTimeout": 0, **report}),
+                          ("ChangeMessageVisibility", {"reason": CONTENT, "visibilityTimeout": 0})):
+        admin.must(action, receiptHandle=admin.must("ReceiveMessage", **queue)["receiptHandle"], **given, **queue)
+    admin.must("SendMessage", **content, **queue)
+    admin.must("SendMessage", delaySeconds=600, **content, **queue)
+    assert admin.tcp(1022, 201, (1, name), (2, CONTENT), (4, 1), (5, 900)).error is None  # a transaction
+    assert admin.cmq("SendMessage", **{**content, "msgAttributeName__0": "not a name"}, **queue).error
+    admin.must("CreateTopic", trace=1, **topic)
+    admin.must("Subscribe", subscriptionName="sub", protocol="pull", **topic)
+    for scope in "false", "true":
+        admin.must("Subscribe", subscriptionName=scope, protocol="pull", filterPolicy='{"a": ["b"]}', filterBody=scope,
+                   **topic)
+    admin.must("PublishMessage", **content, **topic)
+
+
+def team_with_content(operator):
+    """Returns the name and an admin of a new namespace. Its queue and its topic are called `marked`."""
+    team = f"team{next(numbers)}"
+    admin = operator.new_team(team)
+    fill_with_content(admin, "marked")
+    return team, admin
+
+
+def test_the_markers_show_to_a_key_with_the_right(operator):
+    _, admin = team_with_content(operator)
+    ask = {row.action: row.ask for row in reversed(rows) if row.api == "CMQ"}
+    for action in "PeekMessage FindMessages ListTransactions ListSchedule DescribeFlow PeekLongestRunning".split():
+        assert shows(ask[action](admin, "marked"), CONTENT), action
+    assert shows(ask["ReadTicket"](admin, "marked"), JOB_CONTENT)
+
+
+# The other rows are refused to these keys, and CMQ over TCP has the answers of CMQ.
+@for_each([row for row in rows if has(INSPECT | SEND | MANAGE, row.needs) and row.api != "CMQ over TCP"])
+def test_no_content_for_a_key_that_may_not_peek(operator, row):
+    team, _ = team_with_content(operator)
+    for verbs in ["inspect"], ["send"], ["manage"], ["send", "manage"]:
+        key = operator.new_key(*(f"{verb}:*" for verb in verbs), namespace=team)
+        answer = row.ask(key, "marked")
+        assert not shows(answer, CONTENT), f"with {verbs}: {answer.content}"
+        if "manage" not in verbs or row.action not in TICKET_READERS:
+            assert not shows(answer, JOB_CONTENT), f"with {verbs}: {answer.content}"

@@ -208,7 +208,7 @@ void use_topics(Session& cmq) {
     cmq("subscription set news own --tag b");
     for (const auto* line : {"subscription pause news own", "subscription resume news own"})
         cmq(line);
-    cmq("subscription show news own");
+    cmq("subscription show news own --reveal");
     cmq("subscription delete news own --yes");
     cmq("topic create routed --by-routing-key");
     cmq("topic show routed");

@@ -137,11 +137,11 @@ TEST_SUITE("cluster") {
         good(broker.cmq({"doctor", "--strict"}));
     }
 
-    SCENARIO("a continuous backup with a revoked key is reported until it is removed") {
+    SCENARIO("a continuous backup outlasts a rotation of its key, and ends with the successor") {
         FollowedBroker followed;
         const auto& broker = followed.broker;
         const auto& id = followed.key_id;
-        const auto revoked = [&] { return followed.node().at("backup").at("key_revoked"); };
+        const auto node = followed.node().at("id");
         const auto check_lists_backup = [&](const std::vector<std::string>& words) {
             const auto said = as_checked(good(broker.cmq(words)).err);
             CHECK(said == Contains("(node 2, key ann) goes on copying"));
@@ -149,31 +149,23 @@ TEST_SUITE("cluster") {
         };
         good(broker.cmq({"key", "create", "--name", "bob", "--role", "operator"}));
         CHECK(as_checked(good(broker.cmq({"key", "disable", "bob"})).err) != Contains("backup"));
-        check_lists_backup({"key", "disable", id});
-        CHECK(revoked() == "disabled");
-        good(broker.cmq({"key", "enable", id}));
-        CHECK(revoked().is_null());
-        check_lists_backup({"key", "set", id, "--allow", "send:orders"});
-        CHECK(revoked() == "restricted");
-        good(broker.cmq({"key", "set", id, "--role", "operator"}));
         check_lists_backup({"key", "rotate", id, "--grace", "0s"});
-        CHECK(revoked() == "expired");
         check_lists_backup({"key", "delete", id, "--yes"});
-        CHECK(revoked() == "deleted");
-        check_lists_backup({"key", "disable", "ann"});  // the successor
-        followed.check_needs_attention("backup-key-revoked");
+        CHECK(followed.node().at("backup").at("key_revoked").is_null());
+        good(broker.cmq({"doctor", "--strict"}));
 
         const auto said = good(broker.cmq({"cluster", "rotate", "start"})).err;
-        CHECK(as_checked(said) == Contains("key ann), although that key is deleted"));
         CHECK(said.find(followed.removal()) < said.find("these members have the new secrets"));
         CHECK(as_checked(said) == Contains("finish this rotation, and then rotate again"));
-        const auto rest = good(broker.cmq({"key", "disable", "ann"})).err;
-        CHECK(as_checked(rest) == Contains("continuous backups, even once removed"));
-        const auto advice =
-            good(followed.on_call.shell(followed.on_call.await_finding("backup-key-revoked"))).err;
-        CHECK(as_checked(advice) == Contains("Stop its cmq backup --follow"));
-        CHECK(as_checked(advice) != Contains("stops by itself"));
-        followed.on_call.await_end("backup-key-revoked");
+        CHECK(followed.node().at("id") == node);
+        const auto rest = as_checked(good(broker.cmq({"key", "disable", "ann"})).err);
+        CHECK(rest != Contains("goes on copying"));
+        CHECK(rest == Contains("cmq cluster rotate finish && cmq cluster rotate start"));
+        await("the removal", [&] {
+            return broker.json({"cluster", "status"}).at("nodes").size() == 1;
+        });
+        CHECK(followed.on_call.await_finding("backup-key-revoked").starts_with("cmq backup"));
+        CHECK(broker.cmq({"doctor", "--strict"}).status == 1);
         const auto root_key_after = [&](const std::string& step) {
             const auto done = good(broker.cmq({"cluster", "rotate", step, "-o", "json"}));
             CHECK(as_checked(done.err) != Contains("backup"));
@@ -181,6 +173,13 @@ TEST_SUITE("cluster") {
         };
         const auto leaked = root_key_after("finish");
         CHECK(root_key_after("start") != leaked);
+    }
+
+    SCENARIO("the removal of a continuous backup that still runs says how to stop it") {
+        FollowedBroker followed;
+        const auto advice = as_checked(good(followed.on_call.shell(followed.removal())).err);
+        CHECK(advice == Contains("Stop its cmq backup --follow"));
+        CHECK(advice != Contains("stops by itself"));
     }
 
     SCENARIO("doctor names the port for which a split has paused a continuous backup") {

@@ -78,7 +78,8 @@ public:
         const auto headers = Json::parse(server_.read_line()).at("headers");
         CHECK(headers.at("X-Api-Key") == "hunter-header");
         CHECK(headers.at("Authorization") == "Basic " + cmq::base64_encode("me:hunter-password"));
-        CHECK(user.json({"subscription", "show", "t.s"}).at("secret") == "hunter-signs");
+        CHECK(user.json({"subscription", "show", "t.s", "--reveal"}).at("secret") ==
+              "hunter-signs");
     }
 
 private:

@@ -162,7 +162,8 @@ void check_rotation(const SevenNodes& site, Command boss, Command team) {
         CHECK(finished.at("phase") == "done");
         CHECK(finished.at("nodes").size() + finished.at("lacking").size() == 7);
     }
-    CHECK(team.json({"subscription", "show", "news.hook"}).at("secret") == "signs-pushes");
+    CHECK(team.json({"subscription", "show", "news.hook", "--reveal"}).at("secret") ==
+          "signs-pushes");
     check_round_trip(team, "with new secrets");
 }
 

@@ -328,7 +328,7 @@ const variations = [
     press: "Subscribe",
     confirm: "Subscribe",
     fill: { Name: "resize", "Deliver to": "function:http://127.0.0.1:9/" },
-    effect: [`${show("subscription show images.resize", "{secret}")} | wc -c`, "33"],
+    effect: [`${show("subscription show images.resize --reveal", "{secret}")} | wc -c`, "33"],
   },
   {
     name: "redrive more than one request moves",

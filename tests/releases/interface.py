@@ -219,7 +219,8 @@ class Tour:
             self("subscription test news pushed")
             endpoint.shutdown()
         for line in ("publish news --tag a hello", "topic list", "topic show news", "subscription list news",
-                     "subscription show news own", "topic match news --tag a", "subscription set news own --tag c",
+                     "subscription show news own --reveal", "topic match news --tag a",
+                     "subscription set news own --tag c",
                      "subscription pause news own", "subscription resume news own"):
             self(line)
         seed = "queues:\n  seeded:\n    messages: [hello]\n"  # An export has no messages.

@@ -440,6 +440,7 @@ void fields(auto& visit, Extends<ClusterView> auto& cluster) {
         visit(7, "shards", cluster.shards);
         visit(8, "settings", cluster.settings);
     }
+    visit({9, Since{19}}, cluster.lost_backups);
 }
 
 void fields(auto& visit, Extends<ShardName> auto& departing) {

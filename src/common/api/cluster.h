@@ -209,13 +209,14 @@ bool is_following_node(const auto& node) {
     return is_backup_node(node) && node.zone == following_zone;
 }
 
-/// The client key with which such a node joined. The node does not need the key to go on.
+/// The client key with which such a node joined. Since `format_20`, the first shard's leader
+/// removes the node once the key is revoked.
 struct BackupKey {
     std::string id{};      // empty: it is not known
     std::string name{};    // when the node joined
     std::string series{};  // as in KeyDefinition
     /// "disabled", "expired", "deleted", "replaced" (its id has another secret now) or "restricted"
-    /// (it is no operator any more); empty: it is valid.
+    /// (it is no operator any more); empty: it is valid, or a successor from a rotation is.
     std::string revoked{};
 };
 
@@ -247,6 +248,7 @@ struct ClusterView {
     FormatVersion format;                // in force
     std::vector<ShardSummary> shards{};  // by id; none while `settings.replicas` is 0
     ScaleSettings settings{};
+    std::vector<std::string> lost_backups{};  // see ShardView::lost_backups
 };
 
 /// Messages that are on their way to another shard.

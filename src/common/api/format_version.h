@@ -87,6 +87,7 @@
 //         a received message can be cancelled; the questions CheckCancelled and PeekLongestRunning
 //         a message knows when its lease began; TicketOperation::rerun
 //         a job can fail for good without a dead-letter queue
+//         a webhook's credentials stay with their server; a backup ends with its key
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

@@ -106,9 +106,10 @@ enum class Reason : std::uint8_t {
     ticket_conflict,  // The job batch's state forbids the request; Refusal::field says why.
     cannot_edit,      // The message cannot be edited; Refusal::field says why.
     would_drop,       // See LossCheck. Refusal::field has the counts, as in "3 messages".
+    other_server,     // A webhook's headers or password would go to another server.
 };
 /// The highest Reason. Nodes exchange the numbers, so add a new reason at the end and name it here.
-inline constexpr auto last_reason = Reason::would_drop;
+inline constexpr auto last_reason = Reason::other_server;
 
 struct Refusal {
     Reason reason = Reason::out_of_range;

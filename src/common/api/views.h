@@ -70,7 +70,8 @@ struct QueueCounts {
 struct ScheduleView {
     std::uint64_t id = 0;
     Namespace space;
-    std::string name, queue, body;
+    std::string name, queue;
+    std::string body;        // empty: the caller may not peek at `queue`
     std::int64_t every = 0;  // the interval in seconds; 0: `cron` gives the times
     std::string cron, time_zone;
     Stamp next, last;  // times of the next run (0: not yet known) and the last run (0: none)

@@ -80,6 +80,12 @@ std::string backup_title(const broker::NodeView& node) {
 
 void check_backups(Report& report) {
     const auto& cluster = report.facts.cluster;
+    for (const auto& lost : cluster.lost_backups)
+        report.add(about("cluster", "",
+                         {"backup-key-revoked",
+                          "a continuous backup was removed because its key is revoked: " + lost,
+                          "its copy gets no more changes, but still has the cluster secrets",
+                          "cmq backup --follow DIRECTORY   # on its machine, with a valid key"}));
     for (const auto& node : cluster.nodes) {
         if (!broker::is_following_node(node)) continue;
         const auto add = [&](Finding finding) {

@@ -238,6 +238,7 @@ constexpr std::array names{
     Name{10650, "FailedOperation"},
     Name{10730, "FailedOperation"},
     Name{11180, "FailedOperation"},
+    Name{11181, "FailedOperation"},
 };
 
 std::string_view error_name_of(const WireError& error) {

@@ -130,7 +130,7 @@ TEST_SUITE("cli") {
             good(broker().with_key(key).cmq({"subscription", "show", "hooks.web", "-o", "json"}))
                 .out);
         CHECK(shown.at("to") == broker().http() + "/***");
-        CHECK(shown.at("secret") == "***");
+        CHECK_FALSE(shown.contains("secret"));
         CHECK(shown.at("headers") == Json::array({"***"}));
         CHECK(shown.at("basic_auth") == true);
         const auto exported = good(broker().with_key(key).cmq({"apply", "--export"}));

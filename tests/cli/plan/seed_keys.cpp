@@ -529,7 +529,8 @@ TEST_SUITE("cli") {
                    "', secret_file: " + id + ".key, parallel: " + parallel + "}}}}";
         };
         const auto shown = [&site] {
-            return site.out("cmq subscription show t.s -o 'template={to} {secret} {parallel}'");
+            return site.out(
+                "cmq subscription show t.s --reveal -o 'template={to} {secret} {parallel}'");
         };
         site.home.write("seed.yaml", entry("A1", "2"));
         site.home.write("b.yaml", entry("B1", "3"));

@@ -131,7 +131,7 @@ TEST_SUITE("cli") {
         const std::string to = "function:http://127.0.0.1:9/";
         good({"subscribe", "told", "f", "--to", to, "--secret-file", old_secret});
         const auto show = [&] {
-            return Json::parse(good({"subscription", "show", "told", "f", "-o", "json"}).out);
+            return broker().json({"subscription", "show", "told", "f", "--reveal"});
         };
         good({"subscription", "set", "told", "f", "--to", to, "--max-size", "2MiB"});
         CHECK(show()["secret"] == "old");

@@ -70,7 +70,7 @@ TEST_SUITE("cli") {
         CHECK_FALSE(has(id(refused).get<std::string>(), "."));
         CHECK(retried["headers"]["webhook-timestamp"] != refused["headers"]["webhook-timestamp"]);
         CHECK(refused["headers"]["Content-Type"] == "text/plain");
-        CHECK(has(good({"subscription", "show", "signed.a"}).out, secret));
+        CHECK(has(good({"subscription", "show", "signed.a", "--reveal"}).out, secret));
 
         good({"subscription", "test", "signed.a"});
         const auto tested = first.next();
@@ -170,7 +170,9 @@ TEST_SUITE("cli") {
                   "secret_file\n"));
 
         RawServer echo;
-        good(own.cmq({"subscription", "set", "t.s", "--to", echo.url()}));
+        good(own.cmq({"subscription", "set", "t.s", "--to", echo.url(), "--header-file",
+                      files.write("headers", "X-Api-Key: hunter3\nuser-agent: hunter/4\n"),
+                      "--basic-auth-file", files.path() / "auth"}));
         const auto test = own.start_cmq({"subscription", "test", "t.s"});
         auto connection = echo.accept();
         const auto request = connection.read_request();

@@ -537,6 +537,8 @@ inline std::vector<Case> about_backups() {
         {"backup-gone", follow, &Site::stop_node, "cmq cluster remove 4", &Site::remove_node},
         {"backup-key-revoked", follow, [](Site& s) { s.node().backup_key.revoked = "deleted"; },
          "cmq cluster remove 4", &Site::remove_node},
+        {"backup-key-revoked", follow, [](Site& s) { s.cluster.lost_backups = {"key=deleted"}; },
+         "cmq backup --follow DIRECTORY", [](Site& s) { s.cluster.lost_backups.clear(); }},
         {"backup-blocked",
          [](Site& s) {
              s.add_backup(broker::first_shard);

@@ -19,7 +19,7 @@ bool keeps_work(const std::string& remedy) {
         "cmq (queue|topic|subscription|transaction|key|namespace) (show|list|peek|resume).*|"
         "cmq (queue create|queue redrive|queue drain|topic create|namespace set|key "
         "set|send|subscribe) .*|"
-        "cmq (results|export|chaos --clear|clock resume|apply --export).*|"
+        "cmq (backup|results|export|chaos --clear|clock resume|apply --export).*|"
         "cmq cluster (status|outboxes|join|transfer|replace|remove |set --replicas).*|"
         "cmq receive \\S+ --drain -- PROGRAM|"
         "cmq (queue|subscription) set \\S+ --(retention forever|rewind 0s|delay 0s|to URL|"

@@ -61,6 +61,14 @@ void audit_offline_change(Core& core, Context context, const SkipNumbers& skip) 
                      {whole_cluster, std::string(skip.audited_as), {}, std::move(detail)});
 }
 
+/// Describes a backup node whose key is revoked. Returns an empty text for any other.
+std::string revocation_detail(const Core& core, const NodeEntry& node) {
+    const auto key = backup_key_of(core, node.node, core.clock);
+    if (core.format < format_20 || key.revoked.empty()) return {};
+    return "address=" + node.peer_address + " keyId=" + key.id + " originKeyId=" + key.series +
+           " key=" + key.revoked;
+}
+
 /// A node that missed the answer to its AddNode asks again, and gets the same id.
 bool has_audit_record(const AuditLog& log, const AuditSummary& summary) {
     for (const auto* record = log.previous(summary.space, UINT64_MAX); record;
@@ -183,9 +191,9 @@ CommandAudit::CommandAudit(Core& core, const Command& command) : core_(core), co
         parent_key_ = audited_parent(core, command.caller.substr(command.caller.find(' ') + 1));
     if (const auto* drop = std::get_if<DropNode>(&command.action);
         drop && core.format >= ledger_format)
-        ends_backup_ = std::ranges::any_of(core.directory.nodes(), [drop](const NodeEntry& entry) {
-            return entry.node == drop->node && is_backup_node(entry);
-        });
+        for (const auto& entry : core.directory.nodes())
+            if (entry.node == drop->node && is_backup_node(entry))
+                backup_end_ = revocation_detail(core, entry);
     if (!holds<DeclareKeys>(command.action)) return;
     for (const auto* row : core.tenants.keys()) keys_.push_back(*row);
 }
@@ -208,7 +216,10 @@ void CommandAudit::record(const Context& context, const Reply& reply) const {
                        : summary_of(command_, reply, core_.format);
     if (!summary || (adds_node && has_audit_record(core_.audit_log, *summary))) return;
     if (is_recorded_read(core_, context, *summary)) return;
-    if (ends_backup_) summary->action = "EndBackup";
+    if (backup_end_) {
+        summary->action = "EndBackup";
+        summary->detail = *backup_end_;
+    }
     const auto client = command_.caller.substr(0, command_.caller.find(' '));
     add_audit_record(core_, context, client, *std::move(summary), parent_key_);
 }

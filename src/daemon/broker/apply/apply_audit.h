@@ -4,6 +4,7 @@
 // if the command took effect.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,7 +39,8 @@ private:
     std::vector<KeyRow> keys_;  // all access keys, as they were before a DeclareKeys command
     NamespaceView deleted_;     // the namespace that a DeleteNamespace command deletes
     std::string parent_key_;    // the key that issued the caller's key, saved before any deletion
-    bool ends_backup_ = false;  // the command removes a node that only takes backups
+    /// The detail of the record, if the command removes a node that only takes backups.
+    std::optional<std::string> backup_end_;
 };
 
 }  // namespace cmq::broker

@@ -1,5 +1,6 @@
 // Commands on the directory of nodes, and on the cluster as a whole.
 #include <algorithm>
+#include <set>
 
 #include "api/limits.h"
 #include "broker/apply/apply_outboxes.h"
@@ -96,12 +97,23 @@ std::string revocation_of(const Tenants& tenants, const JoiningKey& used, Stamp 
     return authority->is_operator() ? "" : "restricted";
 }
 
+/// Returns whether rotations have replaced the key `id` with an operator key that is valid.
+bool has_valid_successor(const Tenants& tenants, std::string id, Stamp wall) {
+    for (std::set<std::string> seen; !id.empty() && seen.insert(id).second;) {
+        id = tenants.successor_of(id);
+        if (const auto who = tenants.authority_of(id, wall); who && who->is_operator()) return true;
+    }
+    return false;
+}
+
 }  // namespace
 
 BackupKey backup_key_of(const Core& core, NodeId node, Stamp now) {
     const auto used = core.directory.key_of(node);
+    const auto wall = core.store.time.wall(now);
+    const bool lives_on = has_valid_successor(core.tenants, used.id, wall);
     return {used.id, used.name, used.series,
-            revocation_of(core.tenants, used, core.store.time.wall(now))};
+            lives_on ? "" : revocation_of(core.tenants, used, wall)};
 }
 
 void raise_format(Core& core, FormatVersion to) {

@@ -234,6 +234,19 @@ std::optional<Refusal> check_secret(const Core& core, Protocol protocol, std::st
     return Refusal{Reason::out_of_range, "secret: " + key.error().message};
 }
 
+/// Returns whether `command` would send headers or a password that it does not name to another
+/// scheme, host or port.
+bool exposes_credentials(const Subscription& subscription, const SetSubscription& command,
+                         Protocol protocol) {
+    const auto& present = subscription.attributes;
+    const bool keeps_some = (!present.headers.empty() && !command.attributes.headers) ||
+                            (!present.basic_auth.empty() && !command.attributes.basic_auth);
+    if (!keeps_some || !command.to || !is_webhook(protocol)) return false;
+    const auto from = parse_url(subscription.address), to = parse_url(command.to->address);
+    return !from || !to || from->secure != to->secure || from->port != to->port ||
+           !equal_ignoring_case(from->host, to->host);
+}
+
 /// Returns the old secret that `subscription` has after `command`, which leads to `protocol`.
 tl::expected<OldSecret, Refusal> old_secret_after(const Core& core, const SetSubscription& command,
                                                   const Subscription& subscription,
@@ -535,6 +548,8 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         refusal && !(is_dry && refusal->reason == Reason::queue_missing))
         return tl::unexpected(std::move(*refusal));
     const auto protocol = to ? to->protocol : subscription.protocol;
+    if (core.format >= format_20 && exposes_credentials(subscription, command, protocol))
+        return refuse(Reason::other_server);
     if (!suits(core, command.content, protocol,
                command.attributes.confirmation.value_or(subscription.attributes.confirmation)))
         return refuse(Reason::out_of_range, "notifyContentFormat");

@@ -81,6 +81,9 @@ void hide_forbidden(Core& core, Reply& reply, const Rights& rights) {
             if (is_webhook(item.protocol) &&
                 !permits(rights, Verb::manage, core.find(item.id)->name))
                 item.address = redact_url(item.address);
+    if (auto* list = std::get_if<ScheduleList>(&reply))
+        for (auto& schedule : list->schedules)
+            if (!permits(rights, Verb::browse, schedule.queue)) schedule.body.clear();
     if (auto* queue = std::get_if<QueueView>(&reply)) hide_in(*queue, rights);
     if (auto* subscription = std::get_if<SubscriptionView>(&reply)) hide_in(*subscription, rights);
     if (auto* described = std::get_if<Described>(&reply)) {

@@ -27,7 +27,7 @@ std::optional<Refusal> check_may_alter(const Rights& rights, std::string_view to
 std::optional<Refusal> check_change(const Rights& rights, const SetSubscription& command,
                                     const Subscription& subscription);
 
-/// Removes from the answer to a query the names and secrets that `rights` do not cover.
+/// Removes from the answer to a query the names, bodies and secrets that `rights` do not cover.
 void hide_forbidden(Core& core, Reply& reply, const Rights& rights);
 
 }  // namespace cmq::broker

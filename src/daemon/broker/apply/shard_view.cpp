@@ -34,6 +34,20 @@ void note_link(NameLoad& load, Namespace space, std::string_view queue) {
 
 }  // namespace
 
+std::vector<std::string> ShardView::lost_backups(Stamp now) const {
+    const auto& log = core_->audit_log;
+    const auto horizon = core_->store.time.born_by(now, std::chrono::days{1});
+    const auto follows = "zone=" + std::string(following_zone);
+    std::vector<std::string> lost;
+    for (const auto* record = log.previous(whole_cluster, UINT64_MAX);
+         record && record->at > horizon; record = log.previous(whole_cluster, record->number)) {
+        const auto& detail = record->detail;
+        if (record->action == "StartBackup" && detail.find(follows) != std::string::npos) break;
+        if (record->action == "EndBackup" && !detail.empty()) lost.push_back(detail);
+    }
+    return lost;
+}
+
 ShardId ShardView::id() const { return core_->shards.id(); }
 ShardEpoch ShardView::epoch() const { return core_->shards.own().epoch; }
 LogIndex ShardView::version() const { return core_->shards.own().version; }

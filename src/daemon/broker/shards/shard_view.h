@@ -38,6 +38,9 @@ public:
     bool is_leased(QueueId queue, Handle handle) const;
     /// Returns the access key with which a backup node joined. Works only on the first shard.
     BackupKey backup_key(NodeId node, Stamp now) const;
+    /// Describes the backup nodes that were removed with a revoked key, as the audit log does. Only
+    /// the last day counts, and only the time since a continuous backup last joined.
+    std::vector<std::string> lost_backups(Stamp now) const;
 
     // The functions below scan every key or every queue.
     DirectoryCopy directory() const;

@@ -208,6 +208,12 @@ const DeletedKey* Tenants::find_deleted(const std::string& id) const {
     return found == deleted_by_id_.end() ? nullptr : deleted_.find(found->second);
 }
 
+std::string Tenants::successor_of(const std::string& id) const {
+    if (const auto* row = find_key(id)) return row->key.successor;
+    const auto* deleted = find_deleted(id);
+    return deleted ? deleted->successor : "";
+}
+
 void Tenants::remember(DeletedKey deleted) {
     const auto forget_deleted = [this](const std::string& id) {
         const auto found = deleted_by_id_.find(id);
@@ -269,11 +275,8 @@ void Tenants::drop_file(NodeId node) {
 
 std::vector<std::uint64_t> Tenants::links_of(std::string_view key) const {
     const auto leads_to_key = [&](std::string id) {
-        for (std::set<std::string> seen; !id.empty() && id != key && seen.insert(id).second;) {
-            const auto* row = find_key(id);
-            const auto* deleted = find_deleted(id);
-            id = row ? row->key.successor : deleted ? deleted->successor : "";
-        }
+        for (std::set<std::string> seen; !id.empty() && id != key && seen.insert(id).second;)
+            id = successor_of(id);
         return id == key;
     };
     std::vector<std::uint64_t> owners;

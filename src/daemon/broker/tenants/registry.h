@@ -136,7 +136,8 @@ public:
     /// if its removal from a key file is the cause (`by_file`) and the API never changed the key.
     void remove_key(const std::string& id, bool by_file = false);
     const DeletedKey* find_deleted(const std::string& id) const;
-    void remember(DeletedKey deleted);  // adds or replaces a tombstone
+    std::string successor_of(const std::string& id) const;  // also of a deleted key; empty: none
+    void remember(DeletedKey deleted);                      // adds or replaces a tombstone
     /// On renaming namespace `from` to `to`, copies the record of its deleted keys' names to `to`.
     void copy_history(std::string_view from, std::string_view to);
     void keep_deleted(const std::string& id);  // makes the deleted key's tombstone permanent

@@ -169,6 +169,7 @@ broker::ClusterView overview_of(const broker::DirectoryCopy& directory, const Re
     broker::ClusterView view;
     view.format = first ? first->format : head.format;
     view.settings = head.layout.settings;
+    if (first) view.lost_backups = first->lost_backups;
     for (const auto& row : head.nodes) {
         auto& node =
             view.nodes.emplace_back(overview_of_node(row, head.layout, reports, shards, now));

@@ -95,7 +95,8 @@ function columns(context) {
     {
       title: "Body",
       class: "clipped",
-      cell: ({ msgBody }) => h("span.mono", { title: msgBody }, msgBody.slice(0, 200)),
+      cell: ({ msgBody }) =>
+        msgBody ? h("span.mono", { title: msgBody }, msgBody.slice(0, 200)) : none,
     },
     { title: "Sent", class: "number", cell: (row) => number(row.sentMsgNum) },
     { title: "Missed", class: "number", cell: (row) => number(row.missedMsgNum) },

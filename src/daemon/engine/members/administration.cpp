@@ -258,8 +258,25 @@ void Administration::change_members() {
     const auto& raft = consensus_.raft();
     if (group_.stops || !consensus_.leads() || !membership_.is_due(group_.now())) return;
     if (raft.configurations.back().first > raft.commit) return;
+    remove_revoked_backup();
     auto move = membership_.next(group_view());
     if (move) std::visit([this](auto& kind) { make(std::move(kind)); }, *move);
+}
+
+/// Removes one backup node whose key is revoked. Only the first shard knows these keys; the node of
+/// another shard leaves that shard because the directory drops it.
+void Administration::remove_revoked_backup() {
+    const auto shard = group_.state.shard();
+    if (removes_backup_ || !commands_.is_open() || shard.id() != broker::first_shard ||
+        group_.formats.in_force() < broker::format_20)
+        return;
+    for (const auto& node : group_.state.nodes()) {
+        if (shard.backup_key(node.node, group_.time.now()).revoked.empty()) continue;
+        removes_backup_ = true;
+        const auto done = [this](const broker::Answer&) { removes_backup_ = false; };
+        return membership_.ask(
+            {Membership::Request::Kind::remove, node.node, done, group_.now() + change_patience});
+    }
 }
 
 /// Membership knows only voters and learners; the rest stays as it is.
@@ -301,6 +318,7 @@ broker::ClusterView Administration::cluster_view() const {
     view.commit = status.commit.value;
     view.format = group_.formats.in_force();
     view.settings = group_.state.shard().layout().settings;
+    view.lost_backups = group_.state.shard().lost_backups(group_.time.now());
     return view;
 }
 

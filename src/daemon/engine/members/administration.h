@@ -69,6 +69,7 @@ private:
     void correct_own_row();
     void tell_the_silent();
     void change_members();
+    void remove_revoked_backup();
     void raise_format();
     void repair_query_limits();
     bool needs_disk_space() const;
@@ -95,6 +96,7 @@ private:
     Digests digests_;
     PushWatch push_;
     std::optional<LogIndex> tenants_told_;  // TenantsView::as_of
+    bool removes_backup_ = false;
     bool checks_query_limits_ = true;  // false while a repair is under way, and once none is needed
     Steady tell_again_;                // when to tell silent nodes once more where this one is
     Steady end_history_again_;         // Steady::max() while EndAddedHistory is under way
