@@ -457,7 +457,8 @@ TEST_SUITE("cli") {
         CHECK(exactly("2", {"--match", "~ a", "--no-extra"}).status == exit_unmet);
         CHECK(exactly("3", {"--count", "3"}).status == 2);
         CHECK(exactly("3", {"--none"}).status == 2);
-        const auto file = home.write("exact.yaml", "- {queue: exact, match: ~ a, exactly: 2}");
+        const auto file =
+            home.write("exact.yaml", "- {queue: exact, match: ~ a, exactly: 2, within: 0s}");
         CHECK(broker().cmq({"expect", "--file", file.string(), "--exactly", "2"}).status == 2);
         broker().out({"expect", "--file", file.string(), "--consume"});
         CHECK(broker().cmq({"queue", "peek", "exact"}).out == "b\n");
