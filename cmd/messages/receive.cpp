@@ -24,7 +24,7 @@ using std::chrono::milliseconds;
 
 constexpr broker::Range programs_at_once{1, 256, 1};
 constexpr broker::Range failing_exit_statuses{1, 255, 1};
-constexpr broker::Range lambda_batch{1, 10, 10};
+constexpr broker::Range lambda_batch{1, 10, 10}, plain_batch{1, 1'000, 1};
 
 /// The region that the program's AWS clients will use.
 bool is_runnable(const std::string& name) { return check_program(name).has_value(); }
@@ -68,7 +68,8 @@ struct Taking : Command {
     void describe_output(Arguments& arguments) {
         arguments.about(
             "A program given after -- is run for each message in turn, with the body on its "
-            "standard input. The body is passed exactly as it was sent, usually without a trailing "
+            "standard input. The body is passed exactly as it was sent; a single line usually has "
+            "no "
             "newline, so in a shell use $(cat) rather than read. No shell is involved unless you "
             "name one.\n\n"
             "The program's environment has CMQ_QUEUE, CMQ_MESSAGE_ID, CMQ_MESSAGE_HANDLE, "
@@ -114,7 +115,9 @@ struct Taking : Command {
         CMQ_TRY(rules.placeholders.check(program, is_runnable));
         if (rules.placeholders.is_on) rules.body_as_argument = true;
         CMQ_TRY(check(context));
-        const auto body_in = rules.body_as_argument ? BodyIn::arguments : BodyIn::input;
+        const auto body_in = !rules.body_as_argument ? BodyIn::input
+                             : rules.batch_size > 1U ? BodyIn::batch_arguments
+                                                     : BodyIn::arguments;
         if (!rules.lambda) CMQ_TRY(rules.placeholders.check_script(program, body_in));
         auto form = CMQ_TRY(context.form());
         if (rules.is_output_exact && !has_program()) {
@@ -128,7 +131,7 @@ struct Taking : Command {
             return fail(Code::invalid,
                         "--null separates bodies, and JSON needs no separator: leave out --null");
         rules.together = kept_together();
-        warn_of_braces(context);
+        CMQ_TRY(check_braces(context));
         reserve_open_files(parallel, rules, context.err);
         auto options = CMQ_TRY(consumer_options(context));
         const auto output = monitor_standard_output();
@@ -195,20 +198,24 @@ private:
         return parallel > 1 ? Together::lines : Together::none;
     }
 
-    void warn_of_braces(const Context& context) const {
-        if (rules.lambda) return;  // {} is a handler's usual response
+    Status check_braces(const Context& context) const {
+        if (rules.lambda) return {};  // {} is a handler's usual response
         auto unfilled = program;
         if (rules.body_as_argument) {
             if (const auto warning = rules.placeholders.code_warning(unfilled))
                 context.err << "cmq: warning: " << *warning << '\n';
             std::erase(unfilled, "{}");
         }
+        CMQ_TRY(rules.placeholders.check_unfilled(unfilled));
         for (const auto& warning : rules.placeholders.warnings(unfilled))
             context.err << "cmq: warning: " << warning << '\n';
+        return {};
     }
 
     MessagePrinter printer(Context& context, Form form) const {
-        return {context.out, std::move(form), has_nuls ? Separator::nul : Separator::line};
+        const auto line =
+            chosen_end(false).count == 1 ? Separator::line_after_text : Separator::line;
+        return {context.out, std::move(form), has_nuls ? Separator::nul : line};
     }
 
     receiving::End chosen_end(bool has_timeout) const {
@@ -216,9 +223,10 @@ private:
         if (follows) return End::never();
         if (drains) return End::when_drained(0);
         if (empties || idle) return End::when_empty(idle.value_or(milliseconds{0}), wait);
-        auto end = End::after(count.value_or(rules.lambda ? rules.lambda->batch_size : 1),
+        const auto batch = rules.lambda ? rules.lambda->batch_size : rules.batch_size;
+        auto end = End::after(count.value_or(batch.value_or(1)),
                               !wait && has_timeout ? receiving::forever : wait);
-        end.is_one_batch = rules.lambda && !count;
+        end.is_one_batch = batch && !count;
         return end;
     }
 
@@ -271,6 +279,10 @@ private:
                         "--await-reader and --no-await-reader");
         if (has_program()) return check_program(context);
         if (rules.lambda) return fail(Code::invalid, event_option() + " needs a program after --");
+        if (rules.batch_size)
+            return fail(
+                Code::invalid,
+                "--batch-size needs a program after --; to print several messages, use --count");
         if (parallel > 1) return fail(Code::invalid, "--parallel needs a program after --");
         if (rules.timeout || rules.dead_letter_exit)
             return fail(Code::invalid,
@@ -291,6 +303,9 @@ private:
             return fail(
                 Code::invalid,
                 event_option() + " works on batches: leave out --replace, --arg and --output-to");
+        if (rules.batch_size && (rules.placeholders.is_on || !rules.output_to.empty()))
+            return fail(Code::invalid,
+                        "--replace and --output-to work on one message: leave out --batch-size");
         if (broker::subscription_in(rules.output_to))
             return fail(Code::invalid, "--output-to takes a queue, not a subscription");
         if (rules.timeout == milliseconds{0})
@@ -336,9 +351,21 @@ struct Receive final : Taking {
         arguments.flag("--lambda-timing", has_timing,
                        "retry a failed message when Lambda would: after its visibility timeout, or "
                        "with --sns-event after one minute and then two");
+    }
+
+    void describe_batches(Arguments& arguments) {
+        arguments.about(
+            "With --batch-size, one run gets several bodies as lines, or with --arg as arguments, "
+            "and no message variables. Exit status 0 deletes them all, and any other fails them "
+            "all. These run in a batch of one: a message that was delivered before or is on its "
+            "last attempt, a job with a result, and a body that cannot be one line or one "
+            "argument. In a larger batch, --dead-letter-exit is an ordinary failure. Without "
+            "--count, --drain, --follow or --until-empty, one batch is processed. A function's "
+            "event has up to 10 messages; the default is 10, or 1 for scf.");
         arguments.option("--batch-size", batch_size,
-                         "maximum number of messages in one event (default: 10, or 1 for scf)",
-                         count_within(lambda_batch));
+                         "maximum bodies for one run, as lines or with --arg as arguments "
+                         "(default: 10, but only for Lambda; otherwise 1)",
+                         count_within(plain_batch));
     }
 
     void describe_job_output(Arguments& arguments) {
@@ -361,7 +388,7 @@ struct Receive final : Taking {
             .never_empty();
         arguments.flag("--exact", rules.is_output_exact,
                        "print bodies byte for byte, without a newline; with --output-to, keep the "
-                       "final newline of text");
+                       "newline of a single line");
     }
 
     static void describe_rules(Arguments& arguments) {
@@ -403,7 +430,8 @@ struct Receive final : Taking {
         arguments.about(
             "After --job-timeout, the program and all its descendants get SIGTERM, and five "
             "seconds later SIGKILL. The run counts as a failure. A dead letter shows why its last "
-            "run failed: the exit status, the signal or the timeout.");
+            "run failed: the exit status, the signal or the timeout. `cmq cancel --running` ends a "
+            "program in the same way, unless its run has several messages.");
         arguments.about(
             "cmq waits for a reader that is late or has stalled, and says so. That also holds for "
             "the output of a program. A caller that reads only after cmq exits must redirect the "
@@ -418,13 +446,13 @@ struct Receive final : Taking {
         arguments.heading("Printing", {"--output", "--null", "--base64", "--exact",
                                        "--await-reader", "--no-await-reader"});
         arguments.heading("Running a program",
-                          {"--parallel", "--job-timeout", "--dead-letter-exit", "--name", "--arg",
-                           "--replace", "--colsep", "--csv"});
+                          {"--parallel", "--job-timeout", "--dead-letter-exit", "--name"});
+        arguments.heading("Program input",
+                          {"--batch-size", "--arg", "--replace", "--colsep", "--csv"});
         arguments.heading("Program output", {"--keep-together", "--log", "--output-to"});
-        arguments.heading(
-            "Serverless functions",
-            {"--runtime", "--lambda-event", "--sns-event", "--lambda-timing", "--batch-size"},
-            "man cmq-receive");
+        arguments.heading("Serverless functions",
+                          {"--runtime", "--lambda-event", "--sns-event", "--lambda-timing"},
+                          "man cmq-receive");
         arguments.show_defaults(
             {{"--wait", "all of --timeout if given, else the queue's --polling-wait"},
              {"--job-timeout", "no limit"}});
@@ -453,12 +481,13 @@ struct Receive final : Taking {
             "stop a program and its children after this long, and count the run as a failure");
         arguments
             .option("--dead-letter-exit", rules.dead_letter_exit,
-                    "exit status that sends the message to the dead-letter queue at once",
+                    "exit status that makes a dead letter, or fails a job with a result, at once",
                     count_within(failing_exit_statuses))
             .placeholder("STATUS");
         arguments.option("--parallel", parallel,
                          "number of programs to run at once (one per group in a FIFO queue)",
                          count_within(programs_at_once));
+        describe_batches(arguments);
         describe_job_output(arguments);
         describe_lambda(arguments);
         arguments.flag("--no-ack", keeps,
@@ -479,8 +508,11 @@ struct Receive final : Taking {
     }
 
     Status run(Context& context) override {
-        if (batch_size && !is_lambda && !runtime)
-            return fail(Code::invalid, "--batch-size is for --lambda-event and --runtime");
+        if (!is_lambda && !runtime) {
+            rules.batch_size = batch_size;
+        } else if (batch_size > lambda_batch.most) {
+            return fail(Code::invalid, "--batch-size takes 1 to 10 for a function");
+        }
         if (is_lambda && runtime)
             return fail(Code::invalid, "give only one of --lambda-event and --runtime");
         if ((is_sns || has_timing) && !is_lambda && runtime != "lambda")

@@ -7,17 +7,18 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "cli/errors.h"
+#include "cli/input.h"
 #include "cli/print.h"
 #include "cli/text.h"
 
 namespace cmq::cmd::receiving {
 namespace {
 
-/// Text loses its final line end, as in `cmq send`.
+/// A single line of text loses its line end, as in `cmq send`.
 std::string body_of_output(std::string output) {
-    if (output.ends_with('\n') && is_utf8(output) && output.find('\0') == std::string::npos)
-        output.resize(output.size() - (output.ends_with("\r\n") ? 2 : 1));
-    return output;
+    const bool is_text = is_utf8(output) && output.find('\0') == std::string::npos;
+    if (!is_text) return output;
+    return body_of_text(std::move(output));
 }
 
 }  // namespace
@@ -28,6 +29,9 @@ Answered::Answer JobHandler::start(Start task) {
     auto* own = options_.own_timeouts;
     if (own != nullptr)
         for (const auto& message : messages) own->watch(message);
+    options_.job.is_cancelled = [this, key = task.keys.front()] {
+        return shell_.is_job_cancelled(key);
+    };
     const auto started = environment_.scheduler.wall();
     JobEnded answer{std::move(task),
                     run_job(options_.job, environment_, messages, warm_function())};
@@ -36,7 +40,7 @@ Answered::Answer JobHandler::start(Start task) {
         const auto stored = store_output(answer.task.keys.front(), messages.front(), *run);
         const auto logged = log(messages, *run, started);
         answer.status = !run->printed ? run->printed : !stored ? stored : logged;
-        examine_failures(messages, answer);
+        if (!run->is_cancelled) examine_failures(messages, answer);
     }
     if (own != nullptr)
         for (const auto& message : messages) own->forget(message.handle);
@@ -62,8 +66,8 @@ void JobHandler::await_reader(JobRun& run) {
                         ReaderWait::Mode::always, *options_.deadline);
     if (shell_.counts().taken > 0) reader_->assume_begun();
     if (reader_->until_read()) return;
-    run.failures.front() =
-        JobFailure{"output not read", "its output was not read", JobFailure::Kind::uncounted};
+    std::ranges::fill(run.failures, JobFailure{"output not read", "its output was not read",
+                                               JobFailure::Kind::uncounted});
     run.printed =
         reader_->is_late() ? fail(Code::timed_out, reader_too_slow) : stream_closed("output");
 }
