@@ -592,17 +592,17 @@ _cmq() {
                 --job-timeout) COMPREPLY=(); return;;
                 --dead-letter-exit) COMPREPLY=(); return;;
                 --parallel) COMPREPLY=(); return;;
+                --batch-size) COMPREPLY=(); return;;
                 --keep-together) _cmq_words 'lines jobs none'; return;;
                 --log) _cmq_files -f; return;;
                 --output-to) _cmq_names queue list; return;;
                 --runtime) _cmq_words 'lambda scf'; return;;
-                --batch-size) COMPREPLY=(); return;;
                 --visibility-timeout) COMPREPLY=(); return;;
                 --retry-for) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --wait --name --drain --follow --until-empty --until-idle --arg --replace --colsep --csv --base64 --null --await-reader --no-await-reader --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --exact --runtime --lambda-event --sns-event --lambda-timing --batch-size --no-ack --visibility-timeout --retry-for --color --help -h'
+                _cmq_words '--count --wait --name --drain --follow --until-empty --until-idle --arg --replace --colsep --csv --base64 --null --await-reader --no-await-reader --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --batch-size --keep-together --log --output-to --exact --runtime --lambda-event --sns-event --lambda-timing --no-ack --visibility-timeout --retry-for --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -967,7 +967,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--topic --tag --binding-key --count --exactly --match --order-by --unique-by --no-extra --none --within --advance --settle --strict --ends-empty --ignore --quiet-period --lease-grace --consume --fail-on-warning --file --var --ready-file --junit --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--topic --tag --binding-key --count --exactly --match --order-by --unique-by --no-extra --none --within --advance --settle --strict --ends-empty --ignore --quiet-period --lease-grace --consume --fail-on-warning --no-fail-on-warning --file --var --ready-file --junit --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -1258,7 +1258,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--reveal --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 COMPREPLY=()
             fi;;

@@ -58,4 +58,5 @@ export const sentences = {
   11123: "no operator key would be left",
   11151: "the cluster has no such shard",
   11161: "too many tickets have uncollected results",
+  11181: "its headers or password would go to another server",
 };
