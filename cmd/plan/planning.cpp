@@ -737,6 +737,19 @@ private:
         return add(wish, present, *std::move(options), clears_tags);
     }
 
+    /// Whether the step confirms a webhook with envelopes, which only a development broker allows.
+    Result<bool> must_confirm(const SubscriptionWish& wish, const client::SubscribeOptions& options,
+                              std::string_view to, const std::string& state) {
+        const bool is_unconfirmed = options.content == "envelope" && to.starts_with("http") &&
+                                    (state.empty() || broker::confirmation::is_missing(state));
+        if (!is_unconfirmed) return false;
+        const bool is_development = CMQ_TRY(client_.admin().is_development());
+        if (is_development || !state.empty()) return is_development;
+        return wanted_.wrong(wish.place,
+                             "only a development broker takes a webhook with envelopes from a "
+                             "file; use SNS's Subscribe or, for raw delivery, add content: body");
+    }
+
     Status add(const SubscriptionWish& wish,
                const std::optional<client::SubscriptionDetails>& present,
                client::SubscribeOptions options, bool clears_tags) {
@@ -751,14 +764,7 @@ private:
         if (clears_tags) after.tags.clear();
         CMQ_TRY(at(wish.place, check_subscription(after, options)));
         CMQ_TRY(at(wish.place, check_webhook(before, options)));
-        const bool is_unconfirmed = options.content == "envelope" && after.to.starts_with("http") &&
-                                    (state.empty() || broker::confirmation::is_missing(state));
-        const bool confirms = is_unconfirmed && CMQ_TRY(client_.admin().is_development());
-        if (is_unconfirmed && !confirms && state.empty())
-            return wanted_.wrong(
-                wish.place,
-                "only a development broker takes a webhook with envelopes from a "
-                "file; use SNS's Subscribe or, for raw delivery, add content: body");
+        const bool confirms = CMQ_TRY(must_confirm(wish, options, after.to, state));
         if (resets_ && after.to.starts_with("http") && !before.secret.empty() &&
             !wish.given.secret_file)
             err_ << "cmq: warning: subscription " << in_quotes(wish.full_name())

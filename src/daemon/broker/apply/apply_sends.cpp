@@ -917,6 +917,29 @@ Outcome on(Core& core, const Context& context, const EditMessage& edit) {
     return Done{};
 }
 
+namespace {
+
+/// Gives each copy to its subscription. `first` is the first message of `publish`.
+void deliver_copies(Core& core, const Publish& publish, const Stored& first,
+                    std::span<const Copy> copies) {
+    const auto group = group_of(publish.properties);
+    for (const auto& copy : copies) {
+        auto message = behind(first, copy.place);
+        message.body.slot += is_envelope(publish, copy);
+        Arrival arrival{1, message, 0, group};
+        if (core.format >= amazon_format) arrival.copy = copy.number;
+        const auto size = size_of_copy(publish, copy);
+        if (core.format >= tenant_format) arrival.sizes = {&size, 1};
+        arrival.admission = admission_of(
+            core, publish.bodies[copy.place].size(), size,
+            is_from_amazon(publish) ? Admission::Publisher::sns : Admission::Publisher::cmq);
+        // The queue's limit on the size of a message does not count the envelope.
+        deliver(core, *copy.to, publish, arrival, publish.bodies[copy.place].size());
+    }
+}
+
+}  // namespace
+
 Outcome on(Core& core, const Context& context, const Publish& publish) {
     const Context of_topics{space_of(context.space, Kind::topic), context.now, context.index,
                             context.slot};
@@ -957,21 +980,8 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
             core.fire_due(*target, context.now);
     }
     const auto first = number(core, context, publish.bodies);
-    const auto group = group_of(publish.properties);
     track_publish(core, queue, *topic, publish, messages.size(), first.id, copies);
-    for (const auto& copy : copies) {
-        auto message = behind(first, copy.place);
-        message.body.slot += is_envelope(publish, copy);
-        Arrival arrival{1, message, 0, group};
-        if (core.format >= amazon_format) arrival.copy = copy.number;
-        const auto size = size_of_copy(publish, copy);
-        if (core.format >= tenant_format) arrival.sizes = {&size, 1};
-        arrival.admission = admission_of(
-            core, messages[copy.place].size(), size,
-            is_from_amazon(publish) ? Admission::Publisher::sns : Admission::Publisher::cmq);
-        // The queue's limit on the size of a message does not count the envelope.
-        deliver(core, *copy.to, publish, arrival, messages[copy.place].size());
-    }
+    deliver_copies(core, publish, first, copies);
     count_routed(queue, messages.size(), copies);
     if (core.format >= shard_format) core.topics.count_published(*topic, messages.size());
     const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, copies.size()};
