@@ -136,9 +136,10 @@ groups:
       - alert: CmqFinding
         # All findings that have no alert of their own.
         expr: sum by (namespace, job, finding) (cmq_findings{severity!="suggestion",
-          finding!~"node-down|shard-down|shard-recovering|shard-short|shard-full|outbox-backlog",
-          finding!~"replica-differs|disk-full|certificate-ends",
-          finding!~"no-consumer|consumers-behind|dead-letters|messages-dropped"}) > 0
+          finding!~"node-down|shard-down|shard-recovering|shard-short|shard-full|outbox-backlog|replica-differs",
+          finding!~"disk-full|files-missing|cluster-changed|no-consumer|consumers-behind|dead-letters",
+          finding!~"messages-expire|messages-dropped|no-progress|backlog-fills|many-tickets|requests-refused",
+          finding!~"certificate-ends"}) > 0
         for: 10m
         annotations:
           summary: The broker reports {{ $labels.finding }}. See cmq doctor.

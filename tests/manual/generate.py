@@ -21,6 +21,8 @@ from interface import sections  # noqa: E402
 from process import Command  # noqa: E402
 
 STRINGS = r'((?:"[^"]*"\s*)+)'
+# Findings whose alerts read other metrics than cmq_findings.
+COVERED_BY_METRICS = ["node-down", "shard-down", "shard-recovering"]
 # The labels of the metrics that may have no sample on a new broker.
 UNSAMPLED = {
     "cmq_findings": ["finding", "severity"],
@@ -117,6 +119,15 @@ def alerts():
         yield code(name), escaped(re.sub(r"\{\{ \$labels\.(\w+) \}\}", lambda label: label[1].upper(), summary))
 
 
+def alert_rules():
+    """Returns alerts.yml, in which CmqFinding leaves out every finding that another rule selects."""
+    others, last = (ROOT / "man/examples/alerts.yml").read_text().split("- alert: CmqFinding\n")
+    names = COVERED_BY_METRICS + "|".join(re.findall(r'finding=~?"(.*?)"', others)).split("|")
+    lines = textwrap.wrap(" ".join(dict.fromkeys(names)), 95, break_on_hyphens=False)
+    matchers = ",".join(f'\n          finding!~"{line.replace(" ", "|")}"' for line in lines)
+    return others + "- alert: CmqFinding\n" + re.sub(r'(?s)\n +finding!~.*?(?=\})', matchers, last)
+
+
 def error_rows():
     """Yields number, code, exit status, text, sentence, remedy and the console's sentence of each error."""
     exits = (ROOT / "src/toolkit/cli/errors.h").read_text()
@@ -187,6 +198,7 @@ def generated(binary):
             files.update({ROOT / folder / file.name: file.read_text() for file in (cmq.home / command).glob(pattern)})
         texts = tables(cmq, cmq.home / "man")
     files[ROOT / "src/daemon/console/data/error_sentences.js"] = console_sentences()
+    files[ROOT / "man/examples/alerts.yml"] = alert_rules()
     unused = set(texts)
 
     def fill(match):
