@@ -21,7 +21,7 @@ Steady next_turn(const Held& held) {
 /// Returns the shortest lease for the messages that are held until the exit. There may be any
 /// number of them, and their renewals must not crowd out the jobs.
 seconds lease_until_exit(const State& state) {
-    constexpr std::int64_t messages_per_second = 500;
+    constexpr std::int64_t messages_per_second = 50;  // That makes 150 renewals a second.
     std::int64_t count = 0;
     for (const auto& slot : state.slots)
         count += slot.count(Phase::failed) + slot.count(Phase::returned);
