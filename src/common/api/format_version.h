@@ -86,8 +86,11 @@
 //         EndAddedHistory and the question PeekRestore
 //         a received message can be cancelled; the questions CheckCancelled and PeekLongestRunning
 //         a message knows when its lease began; TicketOperation::rerun
-//         a job can fail for good without a dead-letter queue
+//         a job can fail for good without a dead-letter queue; no rewind restores such a job
+//         the questions ListNames and FindSubscriptions
 //         a webhook's credentials stay with their server; a backup ends with its key
+//         a dead letter keeps its first receive, and its receives in earlier queues
+//         long_batch; Send::follows_group
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

@@ -88,6 +88,9 @@ struct Origin {
     std::uint32_t receives = 0;
     std::string reason{};  // why the last attempt failed, if known. Since cluster format version 12
     std::string errors{};  // the tail of the consumer's stderr. Since cluster format version 16
+    /// For SQS, which counts across all queues. Since cluster format version 20.
+    Stamp first_received{};              // the first receive in any queue; zero if unknown
+    std::uint32_t earlier_receives = 0;  // receives before the message came to `queue`
 };
 
 /// Asks a worker to report a job's result. The `_max` fields are 0 unless a sender awaits it.
@@ -105,6 +108,8 @@ struct DeliveryAttempt {
     bool is_redelivery = false;
     bool is_last = false;          // If the consumer reports a failure, there is no retry.
     bool follows_timeout = false;  // The previous lease ran out without a word from its consumer.
+    /// The receives before the message's latest rewind. A redelivery does not change the number.
+    std::uint32_t rewound_receives = 0;
 };
 
 /// A received message: its receipt handle, its times, and the location of its body.

@@ -124,6 +124,9 @@ void write_origin(JsonWriter& json, const std::shared_ptr<const broker::Origin>&
     json.text("originalQueueName", origin->queue)
         .number("originalEnqueueTime", seconds_of(origin->born))
         .number("originalDequeueCount", origin->receives);
+    if (origin->first_received != Stamp{})
+        json.number("originalFirstDequeueTime", seconds_of(origin->first_received));
+    if (origin->earlier_receives > 0) json.number("earlierDequeueCount", origin->earlier_receives);
     if (!origin->reason.empty()) json.text("deadLetterReason", origin->reason);
     if (!origin->errors.empty()) json.text("deadLetterStderr", to_utf8_lossy(origin->errors));
 }
@@ -149,6 +152,8 @@ void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const br
     if (delivery.attempt.is_redelivery) json.truth("redelivered", true);
     if (delivery.attempt.is_last) json.truth("lastAttempt", true);
     if (delivery.attempt.follows_timeout) json.truth("followsTimeout", true);
+    if (const auto count = delivery.attempt.rewound_receives; count > 0)
+        json.count("rewoundDequeueCount", count);
 }
 
 /// Names the end of the present phase by what happens then.

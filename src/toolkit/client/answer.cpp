@@ -209,6 +209,10 @@ Result<KnownMessage> known_of(const Json& fields) {
     message.origin->queue = CMQ_TRY(text(fields, "originalQueueName"));
     message.origin->enqueued = CMQ_TRY(time(fields, "originalEnqueueTime"));
     message.origin->receives = CMQ_TRY(count(fields, "originalDequeueCount"));
+    if (has(fields, "originalFirstDequeueTime"))
+        message.origin->first_received = CMQ_TRY(time(fields, "originalFirstDequeueTime"));
+    if (has(fields, "earlierDequeueCount"))
+        message.origin->earlier_receives = CMQ_TRY(count(fields, "earlierDequeueCount"));
     if (has(fields, "deadLetterReason"))
         message.origin->reason = CMQ_TRY(free_text(fields, "deadLetterReason"));
     if (has(fields, "deadLetterStderr"))
@@ -224,6 +228,9 @@ Result<Message> message_of(const Json& fields) {
     if (has(fields, "msgSalt")) message.salt = CMQ_TRY(count(fields, "msgSalt"));
     message.attempt = {is_true(fields, "redelivered"), is_true(fields, "lastAttempt"),
                        is_true(fields, "followsTimeout")};
+    if (has(fields, "rewoundDequeueCount"))
+        message.attempt.rewound_receives =
+            static_cast<std::uint32_t>(CMQ_TRY(count(fields, "rewoundDequeueCount")));
     message.wants_report = has(fields, "maxOutputSize");
     if (!message.wants_report) return message;
     message.output_bytes_max = CMQ_TRY(count(fields, "maxOutputSize"));

@@ -192,6 +192,25 @@ TEST_SUITE("unit/broker") {
         }
     }
 
+    SCENARIO("from format 20, a rewind does not restore a job that has failed for good") {
+        for (const auto format : {format_19, format_20}) {
+            JobQueue broker({.visibility_timeout = 30, .rewind = 3'600}, format);
+            const auto begun = broker.now;
+            broker.send_jobs(4);
+            const auto jobs = broker.take(4);
+            REQUIRE(broker.change(jobs.at(0).handle.value, 0));
+            REQUIRE(broker.apply(DeleteMessages{.queue = "q",
+                                                .handles = {jobs.at(1).handle.value},
+                                                .report = Report{{.status = 1}, {""}}}));
+            REQUIRE(broker.remove({jobs.at(2).handle.value}));
+            broker.now += 31s;
+            broker.settle();
+            REQUIRE(broker.counts().failed == 3);
+            REQUIRE(broker.apply(RewindQueue{"q", begun}));
+            CHECK(broker.take(4).size() == (format == format_20 ? 1 : 4));
+        }
+    }
+
     SCENARIO("from format 18, a daily repeat does not keep a ticket alive") {
         for (const auto format : {successor_format, outcome_format}) {
             JobQueue broker({.retention = 60 * 3'600}, format);

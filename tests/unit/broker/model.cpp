@@ -53,6 +53,7 @@ struct Describe {
             if (one.attempt.is_redelivery) line += " redelivered";
             if (one.attempt.is_last) line += " last";
             if (one.attempt.follows_timeout) line += " after a timeout";
+            line += " rewound " + std::to_string(one.attempt.rewound_receives);
         }
         return line;
     }
@@ -289,7 +290,7 @@ DeliveryAttempt ModelQueue::attempt_of(const ModelMessage& message) {
                           message.receives >= job->result.attempts_max + job->result.redeliveries;
     const bool is_again = message.receives > message.earlier + 1;
     return {is_again, ends_job || is_dead(message) || (job && job->result.is_cancelled),
-            is_again && message.reason == "timeout"};
+            is_again && message.reason == "timeout", message.earlier};
 }
 
 bool ModelQueue::cancel_received(MessageId message_id) {
@@ -395,6 +396,7 @@ void ModelQueue::note_lease_end(std::uint64_t handle, const char* ended_by, Leas
 LeaseOutcome ModelQueue::fail(ModelMessage& message) {
     conclude(message, JobOutcome::failed);
     mark_deleted(message);
+    message.has_failed_for_good = has_format_20;
     ++ledger[Ending::final_answer];
     return {outcomes::failed};
 }
@@ -493,6 +495,7 @@ std::size_t ModelQueue::remove_if(const std::function<bool(const ModelMessage&)>
 }
 
 void ModelQueue::age_history() {
+    std::erase_if(messages, [](const auto& message) { return message.has_failed_for_good; });
     const bool adds_history = has_format_20 && attributes.rewind > 0;
     if (adds_history) horizon = std::max(horizon, rewindable_from(clock));
     for (auto& message : messages) message.is_old |= !rewindable(message, clock);
@@ -1010,7 +1013,9 @@ Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, const Outcom
         if (message == nullptr && command.may_be_late) message = queue.received_earlier(handle);
         if (message != nullptr) {
             queue.note_run(*message, command.report, index_);
-            queue.conclude(*message, has_failed ? JobOutcome::failed : JobOutcome::succeeded);
+            const bool is_job =
+                queue.conclude(*message, has_failed ? JobOutcome::failed : JobOutcome::succeeded);
+            message->has_failed_for_good = is_job && has_failed && queue.has_format_20;
         }
         if (message == nullptr) {
             deleted.failed.push_back(handle);
@@ -1305,6 +1310,7 @@ Outcome Model::on(ModelQueue& queue, const ReleaseSelected& command, Stamp now) 
         else
             queue.come_back(message, now, wait);
     }
+    queue.age_history();
     return Moved{chosen.size()};
 }
 

@@ -48,9 +48,10 @@ struct ModelMessage {
     using Position = std::tuple<Stamp, std::uint64_t, std::uint64_t>;  // time, sequence, lease
     std::optional<Position> requeued{};
     std::uint64_t lease = 0;
-    std::vector<WorkerId> workers{};  // of its latest receives
-    bool ends_job = false;            // It is becoming the dead letter of a job.
-    Stamp deleted{};                  // the second in which it counts as deleted
+    std::vector<WorkerId> workers{};   // of its latest receives
+    bool ends_job = false;             // It is becoming the dead letter of a job.
+    bool has_failed_for_good = false;  // The next `age_history` removes it without a trace.
+    Stamp deleted{};                   // the second in which it counts as deleted
     bool is_old = false;    // A rewind period has passed since its send, while it was deleted.
     Stamp missed_before{};  // Once it is lost, a restore from an earlier time is incomplete.
     std::optional<Stamp> last_received{};  // unknown for a redelivery before format 20

@@ -31,7 +31,7 @@ Delivery delivery(Store& store, const Queue& queue, const Held& held) {
 DeliveryAttempt attempt_of(Core& core, const Queue& queue, const Held& held) {
     const bool is_again = held.is_redelivered();
     return {is_again, is_last_attempt(core, queue, held, held.receives),
-            is_again && held.reason && *held.reason == lease_ends::timeout};
+            is_again && held.reason && *held.reason == lease_ends::timeout, held.earlier};
 }
 
 /// Attempts to receive are remembered with the sends that had a dedupId. No key of those is as
@@ -149,12 +149,16 @@ bool outlasts_retention(const Core& core, const Queue& queue, const Held& held,
            expires_by(core, held, queue.attributes.retention, core.clock + wait);
 }
 
-void conclude_by_delete(Core& core, const Context& context, Queue& queue, const Held& held,
+/// Returns Fate::gone for a job that has failed: only a retry of its ticket runs it again.
+Fate conclude_by_delete(Core& core, const Context& context, Queue& queue, const Held& held,
                         const std::optional<Report>& report) {
     note_attempt(core, queue, held, {});
     if (report) note_report(core, context, queue, held, *report);
     const bool has_failed = report && report->run.status != 0;
+    const bool is_gone =
+        has_failed && core.format >= format_20 && has_pending_result(core, queue, held);
     conclude_job(core, queue, held, has_failed ? JobOutcome::failed : JobOutcome::succeeded);
+    return is_gone ? Fate::gone : Fate::deleted;
 }
 
 /// Held messages are in memory, so they keep the standard error only of a run that may be the last.
@@ -224,7 +228,7 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
     const auto reached = core.reach(context, receive.queue);
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
-    if (!batch.holds(receive.count)) return refuse(Reason::out_of_range, "numOfMsg");
+    if (!core.batch_range().holds(receive.count)) return refuse(Reason::out_of_range, "numOfMsg");
     const auto timeout = receive.visibility_timeout;
     const bool is_unhidden = receive.sqs_rules && timeout == unhidden;
     if (timeout != 0 && !is_unhidden && !visibility_timeout.holds(timeout))
@@ -281,7 +285,7 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
     const auto reached = core.reach(context, command.queue);
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
-    if (!batch.holds(static_cast<std::int64_t>(command.handles.size()))) {
+    if (!core.batch_range().holds(std::ssize(command.handles))) {
         return refuse(Reason::batch_size, "receiptHandle");
     }
     const bool was_full = !has_room(queue, 1);
@@ -297,10 +301,11 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
             deleted.holder = held->holder;
             if (core.traces(queue, command.handles.size()))
                 core.track(queue, held->stored.id, Happening::deleted);
-            if (queue.attributes.results)
-                conclude_by_delete(core, context, queue, *held, command.report);
+            const auto fate = queue.attributes.results
+                                  ? conclude_by_delete(core, context, queue, *held, command.report)
+                                  : Fate::deleted;
             queue.departures.add(held->stored.born, queue.next, context.now);
-            finish(core.store, queue, *held, Ending::deleted, Fate::deleted);
+            finish(core.store, queue, *held, Ending::deleted, fate);
             count_delivered(core, queue);
         }
     }

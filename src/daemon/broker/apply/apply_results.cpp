@@ -415,7 +415,8 @@ LeaseOutcome fail_job(Core& core, Queue& queue, Held& held) {
     const bool was_full = !has_room(queue, 1);
     core.track(queue, held.stored.id, Happening::dropped, "the job's last attempt failed");
     conclude_job(core, queue, held, JobOutcome::failed);
-    finish(core.store, queue, held, Ending::final_answer, Fate::deleted);
+    finish(core.store, queue, held, Ending::final_answer,
+           core.format >= format_20 ? Fate::gone : Fate::deleted);
     if (was_full) core.feed(queue);
     return LeaseOutcome{outcomes::failed};
 }

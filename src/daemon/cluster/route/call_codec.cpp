@@ -28,6 +28,8 @@ auto members(Empty auto&) { return std::tie(); }
 auto members(is<broker::ListQueues> auto& q) {
     return std::tie(q.search, q.offset, q.limit, q.dead_letters_to);
 }
+auto members(is<broker::ListNames> auto& q) { return std::tie(q.prefix, q.from, q.limit); }
+auto members(is<broker::FindSubscriptions> auto& q) { return std::tie(q.topic, q.name, q.target); }
 auto members(is<broker::GetQueue> auto& q) { return std::tie(q.queue); }
 auto members(is<broker::ListConsumers> auto& q) { return std::tie(q.queue); }
 auto members(is<broker::ConsumerLabel> auto& q) { return std::tie(q.program, q.name); }
@@ -92,7 +94,7 @@ auto members(is<broker::Delivery> auto& r) {
                     r.receives, r.origin, r.copy, r.salt, r.report);
 }
 auto members(is<broker::DeliveryAttempt> auto& r) {
-    return std::tie(r.is_redelivery, r.is_last, r.follows_timeout);
+    return std::tie(r.is_redelivery, r.is_last, r.follows_timeout, r.rewound_receives);
 }
 auto members(is<broker::QueueCreated> auto& r) { return std::tie(r.id); }
 auto members(is<broker::Sent> auto& r) {
@@ -260,6 +262,11 @@ public:
         if (delivery.report) put(delivery.report->job);
         if (version_ >= AnswerVersion{19}) put(delivery.attempt);
     }
+    void put(const broker::Origin& origin) {
+        put_members(origin);
+        if (version_ >= AnswerVersion{19})
+            put_each(std::tie(origin.first_received, origin.earlier_receives));
+    }
     void put(const broker::Query& query) {
         put_members(query);
         if (query.asked.empty() && !query.is_follow_up) return;
@@ -382,6 +389,12 @@ public:
         get_members(delivery);
         if (delivery.report) get(delivery.report->job);
         if (version_ >= AnswerVersion{19}) get(delivery.attempt);
+    }
+    void get(broker::Origin& origin) {
+        get_members(origin);
+        if (version_ < AnswerVersion{19}) return;
+        get(origin.first_received);
+        get(origin.earlier_receives);
     }
     void get(broker::Query& query) {
         get_members(query);

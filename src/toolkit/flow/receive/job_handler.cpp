@@ -80,9 +80,12 @@ Status JobHandler::store_output(Key key, const client::Message& message, JobRun&
     const std::vector bodies{
         options_.job.rules.is_output_exact ? run.report.output : body_of_output(run.report.output)};
     if (bodies[0].empty()) return {};
-    // A run that is repeated after a crash has the same id, unless its output differs.
-    const auto dedup_id = hex_sha256(options_.job.queue + ' ' + identity_of(message) + ' ' +
-                                     to_rfc3339(message.first_received) + ' ' + bodies[0]);
+    // A run that is repeated after a crash has the same id, unless its output differs. A run after
+    // a rewind has another one, even within the same second.
+    const auto rewound = message.attempt.rewound_receives;
+    const auto dedup_id = hex_sha256(
+        options_.job.queue + ' ' + identity_of(message) + ' ' + to_rfc3339(message.first_received) +
+        (rewound > 0 ? '/' + std::to_string(rewound) : "") + ' ' + bodies[0]);
     const client::SendOptions with{
         .dedup_id = dedup_id, .group = message.group, .priority = message.priority};
     const auto begun = now();
