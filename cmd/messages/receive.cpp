@@ -213,8 +213,7 @@ private:
     }
 
     MessagePrinter printer(Context& context, Form form) const {
-        const auto line =
-            chosen_end(false).count == 1 ? Separator::line_after_text : Separator::line;
+        const auto line = line_separator(chosen_end(false).count == 1, is_base64);
         return {context.out, std::move(form), has_nuls ? Separator::nul : line};
     }
 

@@ -440,8 +440,7 @@ protected:
         for (const auto& text : conditions)
             wanted.push_back(CMQ_TRY(expect::Condition::parse(text)));
         const bool is_single = extent.most == 1 || ids.size() == 1;
-        MessagePrinter printer(context.out, form,
-                               is_single ? Separator::line_after_text : Separator::line);
+        MessagePrinter printer(context.out, form, line_separator(is_single, is_base64));
         Progress progress(context.err, context.progress_beside_results(), "printed");
         const auto asked = phase.empty()          ? "undeleted"
                            : phase == "all"       ? ""

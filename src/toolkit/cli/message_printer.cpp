@@ -58,6 +58,11 @@ void add_failure(Record& record, const client::KnownMessage& message) {
         {{"dead_letter_stderr", ""}, origin ? or_none(origin->errors) : Value{}});
 }
 
+Separator line_separator(bool is_single, bool is_base64) {
+    if (!is_single) return Separator::line;
+    return is_base64 ? Separator::none : Separator::line_after_text;
+}
+
 bool MessagePrinter::print(const Record& fields, const std::string& body) {
     switch (form_.format) {
         case Format::table:
@@ -110,6 +115,7 @@ void MessagePrinter::print_row(const Record& fields, const std::string& body) {
 bool MessagePrinter::adds_newline(const std::string& body) const {
     const bool is_ended = body.ends_with('\n');
     if (form_.reader == Reader::terminal) return !is_ended;
+    if (separator_ == Separator::none) return false;
     if (separator_ == Separator::line_after_text) return !is_ended && !is_binary(body);
     return !is_ended || is_binary(body);
 }

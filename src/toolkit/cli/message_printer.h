@@ -14,6 +14,7 @@ namespace cmq::cmd {
 enum class Separator {
     line,             // a newline, unless the body is text that ends in one
     line_after_text,  // the same, but nothing after a binary body: no other message follows
+    none,             // nothing, except on a terminal: a single body that was sent as bytes
     nul
 };
 
@@ -26,6 +27,9 @@ inline constexpr auto newline_warning =
 
 /// The attribute that marks a body which JSON carries as Base64.
 inline Pairs::value_type base64_mark() { return {"cmq.encoding", "base64"}; }
+
+/// Returns the separator without --null. `is_base64`: the printed bodies were decoded.
+Separator line_separator(bool is_single, bool is_base64);
 
 /// Adds group, tags, attributes and, of a dead letter, the queue that it came from.
 void add_properties(Record& record, const client::KnownMessage& message);

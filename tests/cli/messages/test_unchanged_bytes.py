@@ -60,6 +60,18 @@ def test_bytes_reach_a_file_and_a_program(file_broker: Any, seed: int, make: Any
         assert (cmq.home / "read").read_bytes() == body
 
 
+def test_a_single_message_in_base64_is_printed_unchanged(file_broker: Any) -> None:
+    cmq = file_broker.cmq
+    cmq("queue", "create", "coded")
+    for body in b"no newline", b"newline\n", b"\xff":
+        (cmq.home / "original").write_bytes(body)
+        message = cmq("send", "coded", "--base64", "--file", "original").strip()
+        assert cmq("queue", "peek", "coded", "--base64", "--id", message, stdin=b"") == body
+        assert cmq("receive", "coded", "--base64", stdin=b"") == body
+    cmq("send", "coded", "--base64", "--lines", stdin="a\nb\n")
+    assert cmq("receive", "coded", "--base64", "--drain") == "a\nb\n"
+
+
 def test_only_a_single_line_loses_its_newline(file_broker: Any) -> None:
     cmq = file_broker.cmq
     for name in "first", "second":
