@@ -6,9 +6,12 @@ import { existsSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
+import { fileURLToPath } from "node:url";
 import { launch } from "./broker.mjs";
 import { options } from "./options.mjs";
 import { eventually } from "./waiting.mjs";
+
+const unpacked = fileURLToPath(new URL("../../build/nginx", import.meta.url)); // by `make deps`
 
 /** Runs `body` with the origin of an nginx that has these upstreams, by location. */
 async function withNginx(home, upstreams, body) {
@@ -26,7 +29,7 @@ async function withNginx(home, upstreams, body) {
             server { listen unix:${socket}; ${locations.join(" ")} } }`,
   );
   const nginx = launch("nginx", ["-p", home, "-c", "nginx.conf", "-e", "stderr"], {
-    env: { PATH: `${process.env.PATH}:/usr/sbin` },
+    env: { PATH: `${unpacked}:${process.env.PATH}:/usr/sbin` },
     stdio: ["ignore", "ignore", "inherit"],
   });
   await once(nginx, "spawn");

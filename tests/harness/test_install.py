@@ -39,7 +39,7 @@ APT = {
     "apt-get": """while [ "${1#-}" != "$1" ]; do shift; done
         case $1 in
         indextargets) [ ! -e lists ] || echo lists; exit ;;
-        download) : >doctest-dev_1_all.deb; exit ;;
+        download) : >$2_1_all.deb; exit ;;
         esac
         echo "apt-get $*" >>calls
         [ "$(id -u)" = 0 ] || exit 100
@@ -48,7 +48,7 @@ APT = {
         [ "$1 $2 $3" = 'install --no-install-recommends --no-remove' ] && shift 3 || exit 100
         for name; do [ ! -e conflict-$name ] || { echo "E: $name conflicts"; exit 100; }; done
         for name; do echo $name $(version-of $name); done >>installed""",
-    "dpkg-deb": "mkdir -p $3/usr/include/doctest && : >$3/usr/include/doctest/doctest.h",
+    "dpkg-deb": "mkdir -p $3/usr/include/doctest $3/usr/sbin && cd $3/usr && : >include/doctest/doctest.h >sbin/nginx",
 }
 SUDO = {"sudo": '[ $1 = -n ] || USER_ID=0 exec "$@"'}
 CONDA = {"micromamba": """echo "micromamba $*" >>calls
@@ -98,6 +98,7 @@ def test_debian_12_gets_numbered_versions_and_each_section_only_its_own(cmq):
     assert machine.install("test") == TEST
     assert machine.install() == BUILD
     assert {"chromium", "awscli", "clang-tidy-16", "libclang-rt-16-dev"} < machine.install("testall")
+    assert (machine.home / "build/nginx/nginx").exists() and "nginx" not in machine.packages()
     machine.install("testall")
     assert machine.calls + machine.said == ""
 
