@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <memory>
+#include <tuple>
 #include <vector>
 
 #include "api/limits.h"
 #include "base/clock.h"
 #include "client/answer.h"
 #include "client/client.h"
+#include "client/connection.h"
 #include "client/session.h"
 #include "load/costs.h"
 #include "load/course.h"
@@ -116,12 +118,28 @@ private:
     std::string created_;
 };
 
+/// Returns `endpoint` with the id of its cluster, if a proxy changes the address on the way.
+Result<client::Endpoint> with_cluster(const client::Endpoint& endpoint,
+                                      const LoadOptions& options) {
+    constexpr auto limit = 1s;
+    auto connection =
+        CMQ_TRY(client::Connection::open(endpoint, {.ca_file = options.broker.ca_file}));
+    const auto probe = LoadRequests(options.broker.signer, endpoint, options.queue).probe();
+    // An endpoint may be down: the run counts its failures, and goes on with the others.
+    std::ignore =
+        connection.post(probe.body, {limit, {}, std::chrono::steady_clock::now() + limit});
+    return connection.endpoint();
+}
+
 /// Where the messages go. errors  unreachable: a broker has no TCP port.
 Result<std::vector<client::Endpoint>> endpoints_of(const LoadOptions& options) {
     auto endpoints = CMQ_TRY(client::parse_endpoints(options.broker.endpoints));
-    if (options.over == Over::endpoints) return endpoints;
     for (auto& endpoint : endpoints) {
         if (endpoint.speaks == net::Speaks::packets) continue;
+        if (options.over == Over::endpoints) {
+            endpoint = CMQ_TRY(with_cluster(endpoint, options));
+            continue;
+        }
         auto one = options.broker;
         one.endpoints = endpoint.full_url();
         const auto session = CMQ_TRY(client::Session::open(std::move(one)));

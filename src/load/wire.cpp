@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "base/text.h"
 #include "client/answer.h"
+#include "client/requests.h"
 #include "wire/attachments.h"
 #include "wire/error_codes.h"
 #include "wire/form.h"
@@ -94,8 +95,6 @@ const std::vector<std::string>& numbers_of(std::size_t count) {
     }();
     return all.at(count);
 }
-
-constexpr std::string_view method_parameter = "&SignatureMethod=HmacSHA256&Timestamp=";
 
 /// Picks the members that a run needs from the stream of JSON tokens.
 class Collector : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, Collector> {
@@ -215,7 +214,9 @@ LoadRequests::LoadRequests(client::Signer signer, client::Endpoint endpoint, std
       key_(std::make_shared<const auth::HmacKey>(signer_.secret_key, auth::Digest::sha256)),
       escaped_id_(protocol::form_encode(signer_.secret_id)),
       target_(endpoint.path),
-      prefix_("POST" + endpoint.authority() + endpoint.path + "?"),
+      address_(endpoint.cluster.empty() ? "" : endpoint.authority() + endpoint.path),
+      signed_for_(client::signed_for(endpoint)),
+      prefix_("POST" + endpoint.authority() + endpoint.path + endpoint.cluster + "?"),
       queue_(std::move(queue)) {
     CMQ_CHECK(protocol::form_encode(queue_) == queue_);
 }
@@ -229,7 +230,9 @@ std::string LoadRequests::begin(std::string_view action) const {
         .append(action)
         .append("&Nonce=1&SecretId=")
         .append(signer_.secret_id);
-    text.append(method_parameter).append(std::to_string(seconds.time_since_epoch().count()));
+    text.append("&SignatureMethod=HmacSHA256");
+    if (!address_.empty()) text.append("&SignedAddress=").append(address_);
+    text.append("&Timestamp=").append(std::to_string(seconds.time_since_epoch().count()));
     return text;
 }
 
@@ -246,6 +249,11 @@ net::HttpClient::Request LoadRequests::finish(std::string text, std::string_view
     net::HttpClient::Request request;
     request.method = "POST";
     request.target = target_;
+    if (!address_.empty()) {
+        text.replace(text.find("&SignedAddress=") + 15, address_.size(),
+                     protocol::form_encode(address_));
+        request.headers = {signed_for_};
+    }
     request.body = std::move(text);
     return request;
 }

@@ -72,7 +72,9 @@ private:
     std::shared_ptr<const auth::HmacKey> key_;
     std::string escaped_id_;
     std::string target_;
-    std::string prefix_;  // of every signed text: method, host, path
+    std::string address_;  // host and path, if they are sent as SignedAddress
+    std::pair<std::string, std::string> signed_for_;
+    std::string prefix_;  // of every signed text: method, host, path, and any cluster id
     std::string queue_;
 };
 

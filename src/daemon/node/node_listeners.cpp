@@ -112,7 +112,7 @@ Status Node::Parts::start_listeners() {
     };
     api = std::make_unique<server::HttpApi>(
         server::HttpApi::Options{options.timestamp_window, addresses, facts, options.account_id,
-                                 options.dev},
+                                 options.dev, identity.cluster},
         keyring, *service);
     const auto any_key = options.dev && !options.keys.empty() ? options.keys.front().id : "";
     amazon::Options amazon_options{options.amazon_timestamp_window, any_key, options.cors_origins,

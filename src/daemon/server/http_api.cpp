@@ -14,6 +14,17 @@
 namespace cmq::server {
 namespace {
 
+/// Names what a command has signed its request for: a host and a path, or a cluster's id.
+constexpr std::string_view signed_for_header = "X-Cmq-Signed-For";
+
+/// Returns whether a proxy has changed the signed address, or leads to another cluster.
+bool is_misdirected(const net::Request& request, std::string_view cluster) {
+    const auto signed_for = request.header(signed_for_header);
+    if (signed_for.empty() || signed_for == cluster) return false;
+    const auto host = request.header("Host");
+    return !signed_for.starts_with(host) || signed_for.substr(host.size()) != request.path;
+}
+
 /// Without the port.
 std::string_view host_of(std::string_view header) {
     const auto colon = header.rfind(':');
@@ -123,6 +134,10 @@ private:
     }
     protocol::Decoded<protocol::Call> decode(protocol::Parsed& parsed,
                                              const auth::Credentials* keys) {
+        // With SignedAddress, the claim has no path. A command signs the cluster's id in its place.
+        const auto& cluster = api_.options_.cluster;
+        if (keys && parsed.claim.path.empty() && request->header(signed_for_header) == cluster)
+            parsed.claim.path = cluster;
         const auto caller = authenticated(parsed.claim, keys);
         if (!caller) {
             request->deny(caller.error(), parsed.claim.secret_id, api_.keyring_,
@@ -151,6 +166,12 @@ private:
                                                    service.clock.wall()},
                                                   texts_);
         if (refusal) return tl::unexpected(protocol::wire_error(*refusal));
+        if (parsed.fields->find("compareContent") != "true") return call;
+        if (service.router.format() < broker::format_20)
+            return tl::unexpected(
+                protocol::wire_error(broker::Refusal{broker::Reason::format_too_old, {}}));
+        if (publish.dedup_by == broker::DedupBy::id)
+            publish.dedup_by = broker::DedupBy::id_and_content;
         return call;
     }
     /// On a development broker, makes a webhook that asks for envelopes a confirmed subscription of
@@ -265,6 +286,12 @@ private:
 };
 
 void HttpApi::on_request(net::Request&& request, net::Responder&& answer) {
+    if (is_misdirected(request, options_.cluster)) {
+        net::Response response{421, "application/json",
+                               R"({"error":"the request is signed for another address"})"};
+        response.fields = "\r\nX-Cmq-Cluster: " + options_.cluster;
+        return answer.send(std::move(response));
+    }
     begin(std::make_shared<Client>(*this, std::move(request), std::move(answer)));
 }
 

@@ -26,6 +26,7 @@ public:
         std::function<protocol::NodeFacts(const auth::Key& caller)> describe_node{};
         std::string account_id{};  // in the envelopes of SNS; empty: the default
         bool development = false;
+        std::string cluster{};  // its id, which clients behind a proxy sign
     };
     HttpApi(Options options, const cluster::Keyring& keyring, Service& service)
         : options_(std::move(options)), keyring_(keyring), service_(service) {}

@@ -203,6 +203,8 @@ void send_paths_unchanged(Client& client) {
     }
 }
 
+constexpr int misdirected = 421;  // the HTTP status of a request that is signed for another address
+
 /// Speaks plain HTTP on the sockets that a function connects.
 class LocalClient final : public httplib::ClientImpl {
 public:
@@ -350,6 +352,7 @@ Result<Connection::Answer> Connection::Parts::post(const std::string& path, std:
     request.method = "POST";
     request.path = path;
     request.headers.emplace("Content-Type", type);
+    if (path == endpoint.path) request.headers.insert(signed_for(endpoint));
     request.content_length_ = body.size();
     request.content_provider_ = [&](std::size_t from, std::size_t count, httplib::DataSink& sink) {
         if (is_written || !breaker.written()) return false;
@@ -483,6 +486,8 @@ Result<Connection::Answer> Connection::Parts::exchange(httplib::Request request,
     answer.date = parse_http_date(response.get_header_value("Date"));
     if (const auto format = parse_digits(response.get_header_value("X-Cmq-Format")))
         answer.format = broker::FormatVersion{*format};
+    const auto cluster = response.get_header_value("X-Cmq-Cluster");
+    if (response.status == misdirected && hex_decode(cluster)) endpoint.cluster = cluster;
     if (response.has_header("Alt-Svc"))
         offer = offered_by(endpoint, response.get_header_value("Alt-Svc"));
     return answer;
@@ -590,11 +595,12 @@ Status check_status(int status, std::string_view body, const Endpoint& endpoint)
     const bool is_ours = body.starts_with(begin);
     if (is_ours) body.remove_prefix(begin.size());
     const auto why = is_ours ? ": " + printable(body.substr(0, body.find('"'))) : std::string();
-    const auto code = status == too_large                ? Code::invalid
-                      : status == too_many               ? Code::throttled
-                      : status == unavailable && is_ours ? Code::unavailable
-                      : status >= server_error           ? Code::unknown_outcome
-                                                         : Code::internal;
+    const bool was_refused = is_ours && (status == unavailable || status == misdirected);
+    const auto code = status == too_large      ? Code::invalid
+                      : status == too_many     ? Code::throttled
+                      : was_refused            ? Code::unavailable
+                      : status >= server_error ? Code::unknown_outcome
+                                               : Code::internal;
     return fail(code, endpoint.url() + " answered with HTTP status " + std::to_string(status) +
                           why + (code == Code::unknown_outcome ? "; it may have been done" : ""));
 }

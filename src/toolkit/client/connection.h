@@ -105,9 +105,9 @@ private:
     std::unique_ptr<Parts> parts_;
 };
 
-/// Whether a request was executed, by the HTTP status of its answer: only our own 503 says that it
-/// was not, since a proxy may have passed it on. errors  invalid, throttled, unavailable: it was
-/// not; unknown_outcome: it may have been; internal: this is no broker.
+/// Whether a request was executed, by the HTTP status of its answer: only our own 421 and 503 say
+/// that it was not, since a proxy may have passed it on. errors  invalid, throttled, unavailable:
+/// it was not; unknown_outcome: it may have been; internal: this is no broker.
 Status check_status(int status, std::string_view body, const Endpoint& endpoint);
 
 /// Lets another thread cancel a long poll or a pause. One request waits at a time. `cancel` does

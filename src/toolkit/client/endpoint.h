@@ -21,7 +21,8 @@ struct Endpoint {
     std::uint16_t port = 443;
     std::string path = "/v2/index.php";      // where actions are posted
     net::Speaks speaks = net::Speaks::http;  // or CMQ's TCP protocol
-    std::string cluster{};                   // over TCP: other clusters refuse us; empty: any
+    /// Other clusters refuse our signatures; empty: any. Over HTTP it is set only behind a proxy.
+    std::string cluster{};
 
     /// The value of the Host header, which is also in the signed text.
     std::string authority() const;

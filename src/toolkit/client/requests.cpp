@@ -65,6 +65,11 @@ Result<net::HttpClient> open_http_client(net::Loops& loops, const Endpoint& endp
     return net::HttpClient::open(loops, {scheme, endpoint.host, endpoint.port}, std::move(options));
 }
 
+std::pair<std::string, std::string> signed_for(const Endpoint& endpoint) {
+    return {"X-Cmq-Signed-For",
+            endpoint.cluster.empty() ? endpoint.authority() + endpoint.path : endpoint.cluster};
+}
+
 std::string form_for(const Endpoint& endpoint, std::string_view action, auth::Parameters parameters,
                      const Signer& signer, Freshness freshness) {
     const auto& [program, name] = signer.label;
@@ -84,8 +89,11 @@ std::string form_for(const Endpoint& endpoint, std::string_view action, auth::Pa
     }
     if (endpoint.speaks == net::Speaks::http) {
         parameters.emplace_back(request_id, id_of(freshness.nonce));
-        return signed_form(action, std::move(parameters), signer, endpoint.authority(),
-                           endpoint.path, freshness);
+        const auto address = endpoint.authority() + endpoint.path;
+        // Every broker accepts any SignedAddress, so the cluster's id is signed with it.
+        if (!endpoint.cluster.empty()) parameters.emplace_back("SignedAddress", address);
+        return signed_form(action, std::move(parameters), signer, address, endpoint.cluster,
+                           freshness);
     }
     parameters.emplace_back("Action", action);
     return protocol::to_form(parameters);
@@ -99,7 +107,7 @@ net::HttpClient::Request request_to(const Endpoint& endpoint, std::string form) 
     }
     request.method = "POST";
     request.target = endpoint.path;
-    request.headers = {{"Content-Type", "application/x-www-form-urlencoded"}};
+    request.headers = {{"Content-Type", "application/x-www-form-urlencoded"}, signed_for(endpoint)};
     request.body = std::move(form);
     return request;
 }

@@ -4,6 +4,7 @@
 
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "client/endpoint.h"
 #include "net/call/http_client.h"
@@ -13,6 +14,10 @@ namespace cmq::client {
 /// Connects with the first request. errors  invalid: the CA file.
 Result<net::HttpClient> open_http_client(net::Loops& loops, const Endpoint& endpoint,
                                          const Signer& signer, net::HttpClient::Options options);
+
+/// Returns the header that names what a form is signed for: the address, or else the cluster. A
+/// broker that sees neither as its own answers with status 421 and its cluster's id.
+std::pair<std::string, std::string> signed_for(const Endpoint& endpoint);
 
 /// The form of a call. It is signed for HTTP only.
 std::string form_for(const Endpoint& endpoint, std::string_view action, auth::Parameters parameters,

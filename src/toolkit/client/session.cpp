@@ -394,17 +394,20 @@ Result<Connection::Answer> NetworkSession::post(const Question& question, Search
     return checked(judged(question, std::move(answer), left), nonce, connection.endpoint());
 }
 
-/// Asks again with a new key, and once with a corrected clock: nodes behind one address may differ.
-/// Returns a refusal that may pass as an error, and any other as the text of the answer.
+/// Asks again with a new key, once for the cluster behind a proxy, and once with a corrected clock:
+/// nodes behind one address may differ. Returns a refusal that may pass as an error, and any other
+/// as the text of the answer.
 Result<std::string> NetworkSession::ask_current(const Question& question, Search& search) {
-    for (bool may_correct = true;;) {
+    const auto& endpoint = connections_[current_].endpoint();
+    for (bool may_correct = true, may_rebind = true;;) {
+        const auto cluster = endpoint.cluster;
         auto answer = post(question, search);
+        if (!answer && endpoint.cluster != cluster && std::exchange(may_rebind, false)) continue;
         const auto error = answer ? refusal_in(answer->body) : answer.error();
         if (error && error->code == Code::unauthenticated && has_new_key()) continue;
         if (!answer) return tl::unexpected(answer.error());
         if (error && api::is(*error, api::Row::bad_signature) &&
-            std::exchange(may_correct, false) &&
-            corrects_clock(*answer, connections_[current_].endpoint()))
+            std::exchange(may_correct, false) && corrects_clock(*answer, endpoint))
             continue;
         if (answer->date) ahead_ = ahead_of(*answer->date, clock_.wall());
         if (error && may_pass(*error)) return tl::unexpected(*error);
@@ -442,7 +445,7 @@ Result<std::string> NetworkSession::ask_each(const Question& question, Search& s
     }
     if (search.has_overtaken) head_start_ = std::min(2 * head_start_, options_.connect_time);
     if (best) return tl::unexpected(*std::move(best));
-    return fail(Code::timed_out, "the time was up before the broker was asked");
+    return fail(Code::timed_out, "--timeout has passed");
 }
 
 /// Repeats rounds for as long as the rule and the time allow.

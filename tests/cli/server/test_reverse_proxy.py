@@ -1,0 +1,84 @@
+"""The commands behind nginx with its default settings, which replace the Host header."""
+
+import http.client
+import json
+import os
+import shutil
+import socket
+from urllib.parse import parse_qs
+
+import pytest
+
+from broker import Broker
+from needs import need
+from process import ROOT, Command
+from waiting import TIMEOUT, wait_until
+
+PATH = "/v2/index.php"
+UNAUTHENTICATED, BAD_SIGNATURE, MISDIRECTED = 6, 10030, 421
+
+
+def start_nginx(cmq: Command, upstreams: dict[str, str]) -> str:
+    """Returns the address of an nginx with these upstreams, by location. It logs each form to `forms.log`."""
+    program = shutil.which("nginx", path=f"{ROOT}/build/nginx:{os.environ['PATH']}:/usr/sbin")
+    need(program, "the nginx of make deps")
+    with socket.socket() as reserved:  # nginx cannot choose a free port, but can share one that does not listen.
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{reserved.getsockname()[1]}"
+        folders = "".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        locations = "".join(f"location {path} {{ proxy_pass {to}; }}" for path, to in upstreams.items())
+        (cmq.home / "nginx.conf").write_text(f"""
+            daemon off; master_process off; pid nginx.pid; events {{}}
+            http {{ {folders} log_format forms '$status $http_x_cmq_signed_for $request_body';
+                    access_log forms.log forms; server {{ listen {address}; {locations} }} }}""")
+        cmq.spawn(program, "-p", cmq.home, "-c", "nginx.conf", "-e", "stderr")
+        wait_until("nginx to listen", (cmq.home / "nginx.pid").exists)
+    return address
+
+
+def post(address: str, path: str, form: str, signed_for: str | None) -> int:
+    """Returns the number of the error, or else the HTTP status."""
+    connection = http.client.HTTPConnection(address, timeout=TIMEOUT)
+    connection.request("POST", path, form, {"X-Cmq-Signed-For": signed_for} if signed_for else {})
+    response = connection.getresponse()
+    message = json.loads(response.read()).get("message", "")
+    connection.close()
+    return int(message[1:message.index(")")]) if message.startswith("(") else response.status
+
+
+@pytest.mark.parametrize("prefix, listener", [("", "http"), ("", "https"), ("/a+b", "http")])
+def test_commands_work(cmq: Command, broker: Broker, prefix: str, listener: str) -> None:
+    address = start_nginx(cmq, {f"{prefix}/": f"{broker.url(listener)}/"})
+    cmq.environment["CMQ_ENDPOINT"] = f"http://{address}{prefix and prefix + PATH}"
+    cmq("queue", "create", "orders")
+    cmq("send", "orders", "one")
+    assert cmq("receive", "orders") == "one\n"
+    lines = "".join(f"{number}\n" for number in range(200))
+    cmq("send", "orders", "--lines", stdin=lines)
+    assert sorted(cmq("receive", "orders", "--until-empty").split()) == sorted(lines.split())
+    assert cmq.json("bench", "--count", 50, "--senders", 1, "--receivers", 1)["sent"] == 50
+    if not prefix:
+        cmq("health")
+        cmq("reset")
+        assert cmq.json("queue", "list")["queues"] == []
+    assert " refused " not in broker.log.read_text()
+    cmq("queue", "list", variables={"CMQ_SECRET_KEY_FILE": None, "CMQ_SECRET_KEY": "wrong"}, statuses=[UNAUTHENTICATED])
+
+
+def test_a_signature_is_valid_only_at_its_cluster(cmq: Command) -> None:
+    key = {"CMQ_SECRET_ID": "AKIDshared", "CMQ_SECRET_KEY": "the-same-secret-at-both-brokers"}
+    ours, other = (Broker(cmq, name=name, variables=key).ready() for name in ("ours", "other"))
+    address = start_nginx(cmq, {"/ours/": f"{ours.url()}/", "/other/": f"{other.url()}/"})
+    cmq.environment.update(key)
+    log = cmq.home / "forms.log"
+    for name in "ours", "other":
+        cmq("queue", "list", "--endpoint", f"http://{address}/{name}{PATH}")
+    wait_until("two refusals and two answers", lambda: log.read_text().count("\n") == 4)
+    (status, _, first), (_, our_id, form), _, (_, other_id, _) = (line.split() for line in log.read_text().splitlines())
+    assert int(status) == MISDIRECTED and "SignedAddress" not in parse_qs(first)
+    assert parse_qs(form)["SignedAddress"] == [f"{address}/ours{PATH}"]
+    assert post(address, f"/ours{PATH}", form, our_id) == 200
+    for route in (address, f"/other{PATH}"), (other.address(), PATH):
+        for signed_for, refusal in (None, BAD_SIGNATURE), (other_id, BAD_SIGNATURE), (our_id, MISDIRECTED):
+            assert [post(*route, one, signed_for) for one in (first, form)] == [refusal, refusal]
