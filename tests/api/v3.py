@@ -117,6 +117,10 @@ for product, middle in (("cmq", ""), ("tdmq", "Cmq")):
     shown = call(product, f"Describe{middle}DeadLetterSourceQueues", DeadLetterQueueName=dead)
     check("dead letter sources", shown.get("TotalCount") == 1
           and shown["QueueSet"][0]["QueueName"] == queue, shown)
+    for name, total in (queue, 1), ("none", 0):
+        search = {"SourceQueueName": name} if middle else {"Filters": [{"Name": "SourceQueueName", "Values": [name]}]}
+        shown = call(product, f"Describe{middle}DeadLetterSourceQueues", DeadLetterQueueName=dead, **search)
+        check(f"dead letter sources named {name}", shown.get("TotalCount") == total, shown)
     check("delete a dead-letter queue in use",
           code(call(product, f"Delete{middle}Queue", QueueName=dead)) == "InvalidParameter")
     check("unbind", "Error" not in call(product, f"Unbind{middle}DeadLetter", **source))
@@ -171,6 +175,30 @@ for product, action, name, total in (
     check(f"{action} of {name}", shown.get("TotalCount") == total, shown)
 shown = call("tdmq", "DescribeCmqQueueDetail", QueueName="tdmq-q")["QueueDescribe"]
 check("the oldest message's time is in seconds", abs(shown["MinMsgTime"] - time.time()) < 60, shown)
+
+by_name = {"Name": "QueueName", "Values": ["cmq-q"]}
+shown = call("cmq", "DescribeQueueDetail", Filters=[by_name])
+check("a filter by name", shown.get("TotalCount") == 1, shown)
+for product, action, given in (
+        ("tdmq", "DescribeCmqQueues", {"Filters": [{"Name": "tag:team", "Values": ["cmq"]}]}),
+        ("tdmq", "DescribeCmqTopics", {"Filters": [{"Name": "tag:team", "Values": ["cmq"]}]}),
+        ("cmq", "DescribeQueueDetail", {"Filters": [by_name, by_name]}),
+        ("cmq", "DescribeQueueDetail", {"Filters": [{**by_name, "Values": ["a", "b"]}]}),
+        ("cmq", "DescribeQueueDetail", {"TagKey": "team"}),
+        ("tdmq", "DescribeCmqSubscriptionDetail", {"TopicName": "tdmq-t", "QueryType": "queue"}),
+        ("tdmq", "DescribeCmqSubscriptionDetail", {"TopicName": "tdmq-t", "QueueName": "tdmq-q"})):
+    shown = call(product, action, **given)
+    check(f"{action} refuses {given}", code(shown) == "InvalidParameter", shown)
+
+routed = {"TopicName": "routed"}
+call("tdmq", "CreateCmqTopic", FilterType=2, **routed)
+call("tdmq", "CreateCmqSubscribe", SubscriptionName="s", Protocol="queue", Endpoint="tdmq-q",
+     BindingKey=["orders.#"], **routed)
+for route, wanted in (("orders.eu", True), ("orders.europe.paid.by-card", True), ("returns.eu", False)):
+    published = call("tdmq", "PublishCmqMsg", MsgContent="hello", MsgTag=[route], **routed)
+    check(f"the route {route}", published.get("Result") if wanted else code(published) == "FailedOperation", published)
+call("tdmq", "DeleteCmqSubscribe", SubscriptionName="s", **routed)
+call("tdmq", "DeleteCmqTopic", **routed)
 
 for name, wanted, answer in (
         ("missing queue", "ResourceNotFound", call("tdmq", "DeleteCmqQueue", QueueName="none")),

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "api/attributes.h"
 #include "base/text.h"
 #include "protocol/decoding.h"
 #include "wire/json_input.h"
@@ -17,6 +18,20 @@ namespace out = protocol::encoders;
 
 enum class Product { cmq, tdmq };
 constexpr std::string_view cmq_version = "2019-03-04", tdmq_version = "2020-02-17";
+
+/// A single MsgTag is a tag or a route, and only the topic knows which. So it is sent as both,
+/// unless it is too long for a tag: then no subscription filters by that tag.
+Decoded<Call> publish_by_tag_or_route(const Fields& fields, broker::Namespace space) {
+    auto call = CMQ_TRY(in::publish_message(fields, space));
+    auto& properties =
+        std::get<broker::Publish>(std::get<broker::Command>(call.what).action).properties;
+    if (properties.tags.size() != 1 || !properties.routing_key.empty()) return call;
+    const auto text = properties.tags.front();
+    if (!is_utf8(text) || has_control_characters(text)) return call;
+    properties.routing_key = text;
+    if (!broker::is_tag(text)) properties.tags.clear();
+    return call;
+}
 
 struct Row3 {
     std::string_view cmq, tdmq;  // its names; empty: the product does not have it
@@ -68,7 +83,7 @@ constexpr auto table = std::to_array<Row3>({
      "DescribeCmqSubscriptionDetail",
      {"ListSubscriptionByTopic", decoders::describe_subscriptions, encoders::tdmq_subscriptions}},
     {"", "SendCmqMsg", {"SendMessage", in::send_message, encoders::message_id}},
-    {"", "PublishCmqMsg", {"PublishMessage", in::publish_message, encoders::message_id}},
+    {"", "PublishCmqMsg", {"PublishMessage", publish_by_tag_or_route, encoders::message_id}},
 });
 
 std::string_view header(const HttpRequest& request, std::string_view name) {
@@ -312,12 +327,25 @@ std::string encode_error(const WireError& error, std::string_view request_id) {
 namespace decoders {
 namespace {
 
+/// Returns the text to search for: the parameter `name`, or else the value of the filter named
+/// `filter`. Refuses every other filter, since the answer would hold the wrong objects.
+Decoded<std::string_view> search_of(const Fields& fields, const char* name, const char* filter) {
+    const auto own = fields.find(name).value_or("");
+    const auto value = fields.find("filters.0.Values.0").value_or(own);
+    if (!equal_ignoring_case(fields.find("filters.0.Name").value_or(filter), filter) ||
+        fields.find("filters.0.Values.1") || fields.find("filters.1.Name") ||
+        (!own.empty() && own != value))
+        return protocol::refuse(Row::out_of_range, "Filters");
+    if (!fields.find("tagKey").value_or("").empty())
+        return protocol::refuse(Row::out_of_range, "TagKey");
+    return value;
+}
+
 /// Searches as "tdmq" does: by a part of the name, or for the names in `list`.
 Decoded<Call> describe(const Fields& fields, broker::Namespace space, broker::Kind kind,
                        const char* name, const char* list) {
-    broker::Describe question{kind, {}, fields.find(name).value_or(""), {}, 0, 20};
+    broker::Describe question{kind, {}, CMQ_TRY(search_of(fields, name, name)), {}, 0, 20};
     if (kind == broker::Kind::subscription) question.topic = CMQ_TRY(topic_name(fields));
-    if (question.search.empty()) question.search = fields.find("filters.0.Values.0").value_or("");
     if (list) question.names = CMQ_TRY(fields.list(list));
     question.offset = static_cast<std::uint64_t>(CMQ_TRY(fields.number("offset")).value_or(0));
     question.limit = static_cast<std::uint64_t>(CMQ_TRY(fields.number("limit")).value_or(20));
@@ -349,6 +377,11 @@ Decoded<Call> describe_topics(const Fields& fields, broker::Namespace space) {
     return describe(fields, space, broker::Kind::topic, "topicName", "topicNameList");
 }
 Decoded<Call> describe_subscriptions(const Fields& fields, broker::Namespace space) {
+    const auto type = fields.find("queryType").value_or("");
+    if (!type.empty() && !equal_ignoring_case(type, "topic"))
+        return protocol::refuse(Row::out_of_range, "QueryType");
+    if (!fields.find("queueName").value_or("").empty())
+        return protocol::refuse(Row::out_of_range, "QueueName");
     return describe(fields, space, broker::Kind::subscription, "subscriptionName", nullptr);
 }
 
@@ -356,7 +389,7 @@ Decoded<Call> dead_letter_sources(const Fields& fields, broker::Namespace space)
     CMQ_TRY(fields.required("deadLetterQueueName"));
     auto call = CMQ_TRY(in::list_queue(fields, space));
     auto& list = std::get<broker::ListQueues>(std::get<broker::Query>(call.what).question);
-    list.search = fields.find("filters.0.Values.0").value_or("");
+    list.search = CMQ_TRY(search_of(fields, "queueName", "sourceQueueName"));
     return call;
 }
 
