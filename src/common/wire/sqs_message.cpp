@@ -18,6 +18,23 @@ constexpr std::size_t type_bytes_max = 256;
 /// A stored envelope ends with its UnsubscribeURL, which lacks the name of the subscription.
 constexpr std::string_view unaddressed_end = R"(:"})";
 
+/// If `queue` stands in for another protocol, puts the text for that protocol into `envelope`.
+void choose_inbox_text(std::string& envelope, const broker::Properties& properties,
+                       std::string_view queue) {
+    constexpr std::string_view member = R"(,"Message":)";
+    const auto inboxes = properties.find(inboxes_note);
+    const auto entry = ' ' + std::string(queue) + '=';
+    if (inboxes.find(entry) == inboxes.npos || envelope.find(member) == envelope.npos) return;
+    const auto rest = inboxes.substr(inboxes.find(entry) + entry.size());
+    auto text = properties.find(std::string(text_note).append(rest.substr(0, rest.find(' '))));
+    if (text.empty()) text = properties.find(std::string(text_note) + "default");
+    if (text.empty()) return;  // The envelope has the default.
+    const auto begin = envelope.find(member) + member.size();
+    auto end = begin + 1;
+    while (end < envelope.size() && envelope[end] != '"') end += envelope[end] == '\\' ? 2U : 1U;
+    envelope.replace(begin, end + 1 - begin, to_text(Json(text)));
+}
+
 /// Returns a stored envelope as a client of SQS receives it from `queue`.
 std::string addressed_to_queue(std::string_view envelope, const broker::Properties& properties,
                                std::string_view queue, const broker::Delivery& delivery) {
@@ -30,6 +47,7 @@ std::string addressed_to_queue(std::string_view envelope, const broker::Properti
     if (!properties.find(dedup_note).empty())
         text.insert(envelope_head(properties.find(broker::notification_note)).size(),
                     R"("SequenceNumber":")" + sequence_number_of(delivery.id) + R"(",)");
+    choose_inbox_text(text, properties, source);
     return text;
 }
 
@@ -38,12 +56,14 @@ Texts system_attributes_of(const Scope& scope, std::string_view queue,
     const auto milliseconds = [](Stamp time) { return std::to_string(milliseconds_of(time)); };
     const auto& origin = delivery.origin;
     const bool is_fifo = broker::is_fifo_name(queue);
+    const bool was_received = origin && origin->first_received != Stamp{};
+    const auto earlier_receives = origin ? origin->receives + origin->earlier_receives : 0;
     Texts all{
         {"SenderId", std::string(scope.account())},
         {"SentTimestamp", milliseconds(origin && !is_fifo ? origin->born : delivery.enqueued)},
-        {"ApproximateFirstReceiveTimestamp", milliseconds(delivery.first_received)},
-        {"ApproximateReceiveCount",
-         std::to_string(delivery.receives + (origin ? origin->receives : 0))}};
+        {"ApproximateFirstReceiveTimestamp",
+         milliseconds(was_received ? origin->first_received : delivery.first_received)},
+        {"ApproximateReceiveCount", std::to_string(delivery.receives + earlier_receives)}};
     const auto add = [&all](const char* name, std::string_view value) {
         if (!value.empty()) all.emplace_back(name, value);
     };

@@ -15,6 +15,12 @@
 
 namespace cmq::amazon {
 
+/// An SNS publisher may give a different text for each protocol. The text for SQS is the message
+/// body. Each other text is stored in a message attribute, whose name is this prefix + protocol.
+inline constexpr std::string_view text_note = "AWS.Message.";
+/// Names the queues that stand in for other protocols, each as " QUEUE=PROTOCOL".
+inline constexpr std::string_view inboxes_note = "AWS.Message.inboxes";
+
 /// The region and account shown in ARNs. They select nothing: the access key decides the tenant.
 struct Scope {
     std::string region{};

@@ -18,10 +18,6 @@
 
 namespace cmq::amazon {
 
-/// An SNS publisher may give a different text for each protocol. The text for SQS is the message
-/// body. Each other text is stored in a message attribute, whose name is this prefix + protocol.
-inline constexpr std::string_view text_note = "AWS.Message.";
-
 /// The stored values from which an HTTP subscription's SubscribeURL and UnsubscribeURL are built.
 struct Links {
     std::string topic_arn{}, token{};

@@ -501,53 +501,61 @@ Next set_subscription_attributes(Talk& talk) {
         });
 }
 
-/// A page of the subscriptions of `topics`, from the one at `offset` of the first topic on.
+/// A page of the subscriptions of `topics`, after the one with the id `after` in the first topic.
 struct Listing {
     std::deque<std::string> topics;
-    std::uint64_t offset = 0;
+    std::uint64_t after = 0;
     Json found = Json::array();
 };
 
-Step list_on(Talk& talk, std::shared_ptr<Listing> listing) {
-    auto& [topics, offset, found] = *listing;
+/// Reads the first topic from `offset`. Reads overlap by one subscription, which shows whether an
+/// unsubscribe has shifted the others meanwhile.
+Step list_on(Talk& talk, std::shared_ptr<Listing> listing, std::uint64_t offset = 0) {
+    auto& [topics, after, found] = *listing;
     if (topics.empty()) return finish({{"Subscriptions", found}});
     if (found.size() == list_size)
         return finish({{"Subscriptions", found},
-                       {"NextToken", topics.front() + ':' + std::to_string(offset)}});
-    const broker::Describe page{broker::Kind::subscription, topics.front(), {}, {}, offset,
-                                list_size - found.size()};
+                       {"NextToken", topics.front() + ':' + std::to_string(after)}});
+    const broker::Describe page{
+        broker::Kind::subscription, topics.front(), {}, {}, offset, list_size};
     return attempt(
-        broker::Query{talk.space, page}, [&talk, listing](const broker::Outcome& outcome) -> Next {
+        broker::Query{talk.space, page},
+        [&talk, listing, offset](const broker::Outcome& outcome) -> Next {
             const bool is_gone = is_refused(outcome, broker::Reason::topic_missing) &&
                                  !talk.input().find("TopicArn");
             if (!outcome && !is_gone) return refuse(outcome.error());
             const auto list = is_gone ? broker::Described{} : std::get<broker::Described>(*outcome);
-            for (const auto& one : list.subscriptions) {
+            const auto& all = list.subscriptions;
+            if (offset > 0 && (all.empty() || all.front().queue.id.value > listing->after))
+                return list_on(talk, listing);
+            for (const auto& one : all) {
+                if (one.queue.id.value <= listing->after) continue;
+                if (listing->found.size() == list_size) return list_on(talk, listing);
+                listing->after = one.queue.id.value;
                 const auto& state = one.attributes.confirmation;
                 if (state == broker::confirmation::unsubscribed) continue;
                 listing->found.push_back(subscription_of(talk, listing->topics.front(), one));
                 if (state == broker::confirmation::pending)
                     listing->found.back()["SubscriptionArn"] = "PendingConfirmation";
             }
-            listing->offset += list.subscriptions.size();
-            if (listing->offset >= list.total) {
-                listing->topics.pop_front();
-                listing->offset = 0;
-            }
+            if (offset + all.size() < list.total)
+                return list_on(talk, listing, offset + all.size() - 1);
+            listing->topics.pop_front();
+            listing->after = 0;
             return list_on(talk, listing);
         });
 }
 
-/// `topics` are sorted. A token is "topic:offset".
+/// `topics` are sorted. A token is "topic:id", so it outlasts an unsubscribe.
 Next list_subscriptions_of(Talk& talk, const std::vector<std::string>& topics) {
     const auto token = CMQ_TRY(talk.input().text("NextToken")).value_or("");
     const auto first = token.substr(0, token.find(':'));
-    const auto offset =
+    const auto after =
         token.empty() ? 0 : parse_digits(token.substr(std::min(first.size() + 1, token.size())));
-    if (!offset) return refuse(errors::invalid, "NextToken is not one that was given out.");
+    if (!after) return refuse(errors::invalid, "NextToken is not one that was given out.");
     const auto listing = std::make_shared<Listing>();
     listing->topics.assign(std::ranges::lower_bound(topics, first), topics.end());
-    if (!listing->topics.empty() && listing->topics.front() == first) listing->offset = *offset;
+    if (!listing->topics.empty() && listing->topics.front() == first) listing->after = *after;
     return list_on(talk, listing);
 }
 
@@ -582,9 +590,37 @@ Step within_size_limit(const Talk& talk, std::string_view topic, std::size_t byt
     });
 }
 
+/// The queues of a topic that stand in for e-mail, SMS and Lambda.
+struct Inboxes {
+    std::set<std::string> protocols{};
+    std::string note{};  // see inboxes_note
+};
+
+/// Passes the inboxes of `topic` to `then`. If the query fails, the publish reports the cause.
+Step ask_for_inboxes(Talk& talk, std::string_view topic,
+                     const std::function<Next(Talk&, const Inboxes&)>& then,
+                     const Inboxes& earlier = {}, std::uint64_t offset = 0) {
+    const broker::Describe page{broker::Kind::subscription, topic, {}, {}, offset, list_size};
+    return attempt(
+        broker::Query{talk.space, page}, [=, &talk](const broker::Outcome& outcome) -> Next {
+            if (!outcome) return then(talk, earlier);
+            const auto& list = std::get<broker::Described>(*outcome);
+            auto inboxes = earlier;
+            for (const auto& one : list.subscriptions) {
+                const auto protocol = subscription_of(talk, topic, one).value("Protocol", "");
+                if (!has_inbox(protocol)) continue;
+                inboxes.protocols.insert(protocol);
+                inboxes.note += ' ' + one.address + '=' + protocol;
+            }
+            if (offset + list_size >= list.total) return then(talk, inboxes);
+            return ask_for_inboxes(talk, topic, then, inboxes, offset + list_size);
+        });
+}
+
 /// With the MessageStructure json a message has a text for each protocol. The one for `protocol`
-/// becomes its body, and those for web servers become notes.
-Checked<void> choose_texts(Talk& talk, Input input, const char* protocol, Content& content) {
+/// becomes its body, and those for web servers and inboxes become notes.
+Checked<void> choose_texts(Talk& talk, Input input, const char* protocol, Content& content,
+                           const Inboxes& inboxes = {}) {
     const auto structure = CMQ_TRY(input.text("MessageStructure"));
     if (!structure) return {};
     if (content.body.size() > notification_bytes_max) return refuse_too_long(errors::invalid);
@@ -598,7 +634,11 @@ Checked<void> choose_texts(Talk& talk, Input input, const char* protocol, Conten
                       "\"default\".");
     std::size_t other_bytes = 0;
     const auto* for_queues = has(protocol) ? protocol : "default";
-    for (const auto* key : {protocol, "default", "http", "https"}) {
+    std::vector<const char*> keys{protocol, "default", "http", "https"};
+    for (const auto& other : inboxes.protocols) keys.push_back(other.c_str());
+    if (!inboxes.note.empty())
+        content.properties.attributes.emplace_back(inboxes_note, talk.keep(inboxes.note));
+    for (const auto* key : keys) {
         if (!has(key)) continue;
         const auto text = talk.keep(texts.at(key).get<std::string>());
         if (text.empty() || !is_xml_text(text))
@@ -632,11 +672,11 @@ Checked<std::string_view> subject_in(Input input) {
 }
 
 /// A message that no subscription wants is no error.
-Checked<Work> publishing(Talk& talk, std::string_view topic, Input input) {
+Checked<Work> publishing(Talk& talk, std::string_view topic, Input input, const Inboxes& inboxes) {
     const bool is_fifo = broker::is_fifo_name(topic);
     auto content = CMQ_TRY(content_in(talk, input, "Message", is_fifo));
     const auto attribute_bytes = content.bytes - content.body.size();
-    CMQ_TRY(choose_texts(talk, input, "sqs", content));
+    CMQ_TRY(choose_texts(talk, input, "sqs", content, inboxes));
     const auto subject = CMQ_TRY(subject_in(input));
     const auto id = talk.keep(talk.new_uuid());
     auto envelope = envelope_of({id, talk.arn_of("sns", topic), talk.origin, subject, talk.now},
@@ -702,23 +742,33 @@ Next publish_to_phone(Talk& talk) {
         talk, inbox, finish_with(broker::Command{talk.space, send}, {{"MessageId", id}}));
 }
 
-Next publish(Talk& talk) {
-    const auto* target = talk.input().find("TargetArn") ? "TargetArn" : "TopicArn";
-    if (!talk.input().find(target) && talk.input().find("PhoneNumber"))
-        return publish_to_phone(talk);
-    const auto topic = CMQ_TRY(topic_in(talk, target));
-    auto work = CMQ_TRY(publishing(talk, topic, talk.input()));
+Checked<std::string_view> target_in(const Talk& talk) {
+    return topic_in(talk, talk.input().find("TargetArn") ? "TargetArn" : "TopicArn");
+}
+
+Next publish_to_topic(Talk& talk, const Inboxes& inboxes) {
+    const auto topic = CMQ_TRY(target_in(talk));
+    auto work = CMQ_TRY(publishing(talk, topic, talk.input(), inboxes));
     const auto bytes = work.bytes;
     return within_size_limit(
         talk, topic, bytes, errors::invalid,
         after_checking_policies(talk, topic, finish_with(talk, std::move(work))));
 }
 
-Next publish_batch(Talk& talk) {
+Next publish(Talk& talk) {
+    const auto input = talk.input();
+    if (!input.find("TargetArn") && !input.find("TopicArn") && input.find("PhoneNumber"))
+        return publish_to_phone(talk);
+    if (!talk.development || !input.find("MessageStructure")) return publish_to_topic(talk, {});
+    const auto topic = CMQ_TRY(target_in(talk));
+    return ask_for_inboxes(talk, topic, publish_to_topic);
+}
+
+Next publish_entries(Talk& talk, const Inboxes& inboxes) {
     const auto topic = CMQ_TRY(topic_in(talk));
     std::size_t bytes = 0;
     const auto work_of = [&](Input entry) {
-        auto work = publishing(talk, topic, entry);
+        auto work = publishing(talk, topic, entry, inboxes);
         if (work) bytes += work->bytes;
         return work;
     };
@@ -726,6 +776,15 @@ Next publish_batch(Talk& talk) {
         CMQ_TRY(finish_batch(talk, "PublishBatchRequestEntries", notification_bytes_max, work_of));
     return within_size_limit(talk, topic, bytes, errors::long_batch,
                              after_checking_policies(talk, topic, std::move(step)));
+}
+
+Next publish_batch(Talk& talk) {
+    const auto topic = CMQ_TRY(topic_in(talk));
+    const auto entries = CMQ_TRY(talk.input().objects("PublishBatchRequestEntries"));
+    const auto is_structured = [](Input one) { return one.find("MessageStructure") != nullptr; };
+    if (!talk.development || std::ranges::none_of(entries, is_structured))
+        return publish_entries(talk, {});
+    return ask_for_inboxes(talk, topic, publish_entries);
 }
 
 }  // namespace

@@ -211,6 +211,20 @@ def MaximumMessageSize_limits_the_messages_and_batches_of_a_topic(aws):
     assert "MaximumMessageSize" not in aws.topic(aws.topic().name, MaximumMessageSize=256 * KiB).attributes()
 
 
+def unsubscribing_while_paging_skips_no_subscription(aws):
+    topic = aws.topic()
+    arns = [topic.subscribe().arn for _ in range(205)]
+    assert [one["SubscriptionArn"] for one in topic.subscriptions()] == arns
+    token = {}
+    for expected in (arns[:100], arns[100:200], arns[200:]):
+        page = topic.call("ListSubscriptionsByTopic", **token)
+        assert [one["SubscriptionArn"] for one in page["Subscriptions"]] == expected
+        for arn in expected:
+            aws.sns("Unsubscribe", SubscriptionArn=arn)
+        token = {"NextToken": page.get("NextToken")}
+    assert not token["NextToken"] and topic.subscriptions() == []
+
+
 def messages_for_email_sms_and_lambda_wait_in_a_queue(aws):
     topic, name = aws.topic(), fresh_name()
     digits = int(name[1:], 16)
@@ -237,6 +251,23 @@ def messages_for_email_sms_and_lambda_wait_in_a_queue(aws):
         [envelope] = map(json.loads, bodies(subscription.queue.drain(1)))
         assert (envelope["Subject"], envelope["Message"]) == ("hi", "text")
         subscription.call("Unsubscribe")
+
+
+def each_inbox_gets_the_text_for_its_protocol(aws):
+    topic, name = aws.topic(), fresh_name()
+    digits = int(name[1:], 16)
+    texts = {"default": "any", "sqs": 'a "queue"\\', "sms": 'a "phone"', "lambda": "a function"}
+    expected = [(topic.subscribe(aws.queue(f"email-{name}")).queue, texts["sqs"])]
+    for protocol, endpoint, inbox in (("email", f"{name}@example.com", f"email-{name}-example-com"),
+                                      ("sms", f"+{digits}", f"sms-{digits}"),
+                                      ("lambda", arn_of("lambda", f"function:{name}"), f"lambda-{name}")):
+        topic.call("Subscribe", Protocol=protocol, Endpoint=endpoint)
+        expected.append((aws.existing_queue(inbox), texts.get(protocol, "any")))
+    message = {"Message": json.dumps(texts), "MessageStructure": "json"}
+    topic.call("Publish", **message)
+    topic.call("PublishBatch", PublishBatchRequestEntries=[{"Id": "a", **message}])
+    for queue, text in expected:
+        assert [json.loads(body)["Message"] for body in bodies(queue.drain(2))] == [text, text]
 
 
 def a_publish_to_a_phone_number_waits_in_a_queue(aws):
