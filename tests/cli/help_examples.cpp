@@ -188,6 +188,8 @@ TEST_SUITE("cli") {
             home.prepare_tenants(line);
             if (line.starts_with("cmq results")) home.prepare_ticket();
             if (line.starts_with("cmq wait orders")) home.run_line("cmq queue purge orders --yes");
+            if (line.starts_with("cmq expect"))  // It waits until no message is in flight.
+                home.run_line("cmq release orders --match '== 2'");
             check_good(home, line);
         }
         for (const auto& line : examples_of(Kind::creates)) {
