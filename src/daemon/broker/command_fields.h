@@ -117,6 +117,7 @@ void command_fields(auto& visit, MaybeConst<Send> auto& v) {
     visit.since(ledger_format, v.ticket, v.attempts, v.follows);
     visit.since(successor_format, v.redeliveries, v.first_job, v.lines);
     visit.since(outcome_format, v.halt_after);
+    visit.since(format_20, v.follows_group);
 }
 
 void command_fields(auto& visit, MaybeConst<Receive> auto& v) {
@@ -208,6 +209,8 @@ void command_fields(auto& visit, MaybeConst<DeliverOutbox> auto& v) {
     visit(v.ends, v.after, v.source, v.intake, v.bodies);
     visit.since(ledger_format, v.is_probe);
     for (auto& message : v.messages) visit.since(ledger_format, message.origin_errors);
+    for (auto& message : v.messages)
+        visit.since(format_20, message.origin_first_received, message.origin_earlier_receives);
 }
 
 void command_fields(auto& visit, MaybeConst<CreateTopic> auto& v) {

@@ -301,7 +301,9 @@ struct OutboxMessage {
     Stamp origin_born{};         // for a dead letter: its wall-clock enqueue time in its source
     std::uint32_t origin_receives = 0;
     std::string origin_reason{};
-    std::string origin_errors{};  // a dead letter's past errors; since format version 16
+    std::string origin_errors{};    // a dead letter's past errors; since format version 16
+    Stamp origin_first_received{};  // by the wall clock; this and the next since format version 20
+    std::uint32_t origin_earlier_receives = 0;
 };
 
 /// The free capacity of a queue in another shard, as queried before messages are moved to it.
@@ -339,8 +341,12 @@ struct DeliverOutbox {
     Traits traits() const {
         const bool has_errors = std::ranges::any_of(
             messages, [](const OutboxMessage& one) { return !one.origin_errors.empty(); });
-        return Traits(is_probe || has_errors ? ledger_format : shard_format, Repetition::harmless,
-                      Issuer::client, Cost::free, Effect::uses_ids, queue, {&bodies, block},
+        const bool has_history = std::ranges::any_of(messages, [](const OutboxMessage& one) {
+            return one.origin_first_received != Stamp{} || one.origin_earlier_receives > 0;
+        });
+        const auto older = is_probe || has_errors ? ledger_format : shard_format;
+        return Traits(has_history ? format_20 : older, Repetition::harmless, Issuer::client,
+                      Cost::free, Effect::uses_ids, queue, {&bodies, block},
                       Role::cluster_operator);
     }
 };

@@ -14,6 +14,7 @@
 #include "api/attribute_values.h"
 #include "api/cluster.h"
 #include "api/consumers.h"
+#include "api/format_version.h"
 #include "api/outcomes.h"
 #include "api/results.h"
 #include "api/views.h"
@@ -36,8 +37,10 @@ struct Origin {
     std::string queue;
     Stamp enqueued;
     std::uint64_t receives = 0;
-    std::string reason{};  // of the last failure; empty: not known
-    std::string errors{};  // the end of its last run's standard error, from a queue with results
+    std::string reason{};    // of the last failure; empty: not known
+    std::string errors{};    // the end of its last run's standard error, from a queue with results
+    Stamp first_received{};  // in any queue; zero if unknown
+    std::uint64_t earlier_receives = 0;  // before the message came to `queue`
 };
 
 /// The common part of received and peeked messages.
@@ -125,6 +128,7 @@ struct QueueList {
 struct QueueDetails : broker::QueueView {
     std::string id;
     std::vector<std::string> dead_letter_sources;  // the names of `sources`
+    broker::FormatVersion format{};                // in force when the broker answered
 };
 
 /// A message that recurs.

@@ -155,6 +155,19 @@ def the_receive_count_goes_on_in_the_dead_letter_queue(aws):
     assert dead.receive_one(WaitTimeSeconds=ARRIVAL_SECONDS)["Attributes"]["ApproximateReceiveCount"] == "2"
 
 
+def the_first_receive_and_the_receive_count_outlast_two_dead_letter_queues(aws):
+    second, last = _pair(aws.queue)
+    source = aws.queue(RedrivePolicy=_policy(second))
+    first_receive = int(_fail(source)["Attributes"]["ApproximateFirstReceiveTimestamp"])
+    for queue, count in ((second, "2"), (last, "3")):
+        attributes = queue.receive_one(WaitTimeSeconds=ARRIVAL_SECONDS)["Attributes"]
+        assert attributes["ApproximateReceiveCount"] == count
+        first_receive -= 31_000  # Advancing the clock moves every past time back.
+        assert abs(int(attributes["ApproximateFirstReceiveTimestamp"]) - first_receive) < 1000
+        advance(31)
+        assert second.receive() == []
+
+
 def a_dead_letter_no_longer_blocks_its_group(aws):
     source, dead = _pair(aws.fifo_queue)
     source.send_all(["poison", "next"], MessageGroupId="a")

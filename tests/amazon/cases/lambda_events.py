@@ -6,7 +6,7 @@ import subprocess
 import sys
 import tempfile
 
-from client import arn_of, binary, bodies, cmq, fresh_name, number, only, string
+from client import ARRIVAL_SECONDS, advance, arn_of, binary, bodies, cmq, fresh_name, number, only, string
 
 # Reports the messages whose bodies are its arguments, after a line of log.
 HANDLER = """
@@ -70,6 +70,33 @@ def a_subscribed_function_gets_the_event_of_sns(aws):
     assert record["Sns"]["SigningCertUrl"] and record["Sns"]["UnsubscribeUrl"].endswith(arn)
     aws.sns("Unsubscribe", SubscriptionArn=arn)
     assert not topic.call("ListSubscriptionsByTopic")["Subscriptions"]
+
+
+@only("boto3")
+def a_subscribed_function_gets_the_text_for_lambda(aws):
+    topic, name = aws.topic(), fresh_name()
+    topic.call("Subscribe", Protocol="lambda", Endpoint=arn_of("lambda", f"function:{name}"))
+    topic.call("Publish", Message=json.dumps({"default": "a", "sqs": "b", "lambda": "c"}), MessageStructure="json")
+    event = cmq("receive", f"lambda-{name}", "--wait", "1m", "--lambda-event", "--sns-event", "--", "cat")
+    assert [record["Sns"]["Message"] for record in json.loads(event)["Records"]] == ["c"]
+
+
+@only("boto3")
+def the_record_of_a_dead_letter_counts_the_receives_in_every_queue(aws):
+    last = aws.queue()
+    second = aws.queue(RedrivePolicy={"deadLetterTargetArn": last.arn, "maxReceiveCount": 1})
+    source = aws.queue(RedrivePolicy={"deadLetterTargetArn": second.arn, "maxReceiveCount": 1})
+    source.send("poison")
+    times = []
+    for queue in source, second:
+        message = queue.receive_one(WaitTimeSeconds=ARRIVAL_SECONDS)
+        times.append(int(message["Attributes"]["ApproximateFirstReceiveTimestamp"]))
+        advance(31)
+        assert queue.receive() == []
+    [record] = _records(last.arrived(1))
+    assert record["attributes"]["ApproximateReceiveCount"] == "3"
+    first_receive = times[0] - 2 * 31_000  # Advancing the clock moves every past time back.
+    assert abs(int(record["attributes"]["ApproximateFirstReceiveTimestamp"]) - first_receive) < 2000
 
 
 @only("boto3")

@@ -71,6 +71,16 @@ const std::string& dead_letter_queue_of(Core& core, const Queue& queue) {
     return has_policy ? subscription->attributes.redrive_queue : queue.attributes.dead_letters;
 }
 
+/// Carries the receives of a message through every dead-letter queue that it passes.
+void add_receive_history(Core& core, const Queue& queue, const Held& held, Origin& origin) {
+    const auto sequence = held.sequence();
+    origin.first_received = held.first_received.value_or(Stamp{});
+    const auto last = core.store.blocks.get(queue.id(), sequence / block_messages).origin(sequence);
+    if (!last) return;
+    origin.earlier_receives = last->earlier_receives + last->receives;
+    if (last->first_received != Stamp{}) origin.first_received = last->first_received;
+}
+
 /// Moves a message to the dead-letter queue. False: there is no room now. `why` is for people.
 bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& why) {
     if (kind_of(queue.space) == Kind::transaction && queue.attributes.dead_letters.empty()) {
@@ -100,6 +110,7 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
         !is_uncommitted(&origin))
         origin.reason = uncommitted_reason;
     if (held.errors) origin.errors = *held.errors;
+    if (core.format >= format_20) add_receive_history(core, queue, held, origin);
     if (held.receives == 0) note_attempt(core, queue, held, origin.reason);
     note_dead_letter(core, queue, held, *to);
     conclude_job(core, queue, held, JobOutcome::failed);

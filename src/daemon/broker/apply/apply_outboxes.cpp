@@ -350,10 +350,13 @@ void take_parcel(Core& core, Queue& target, const Parcel& parcel, const Stored& 
     arrival.copy = message.copy;
     arrival.sizes = {&size, 1};
     arrival.admission = admission_of(core, parcel.body.size(), size);
+    const auto first = message.origin_first_received;
     if (!message.origin_queue.empty())
         arrival.origin = std::make_shared<const Origin>(
             Origin{message.origin_queue, core.store.time.at_wall(message.origin_born),
-                   message.origin_receives, message.origin_reason, message.origin_errors});
+                   message.origin_receives, message.origin_reason, message.origin_errors,
+                   first == Stamp{} ? first : core.store.time.at_wall(first),
+                   message.origin_earlier_receives});
     if (parcel.is_new()) return put_with_delay(core, target, arrival);
     rejoin_ticket(core, target, arrival);
     put(core, target, arrival);

@@ -33,6 +33,7 @@ struct ToWall {
         if (!origin) return;
         auto turned = *origin;
         turn(turned.born);
+        if (turned.first_received != Stamp{}) turn(turned.first_received);
         origin = std::make_shared<const Origin>(std::move(turned));
     }
     void turn(std::optional<FailureSummary>& summary) const {
@@ -269,7 +270,7 @@ std::uint64_t State::fan_out_of(std::string_view command) const {
 bool State::exceeds_quota(std::string_view command) const {
     auto& core = parts_->core;
     // Attributes count for each body, but are encoded once.
-    const auto most = command.size() * static_cast<std::size_t>(batch.most);
+    const auto most = command.size() * static_cast<std::size_t>(long_batch.most);
     if (quota_allows_bytes(core, namespace_in(command), most)) return false;
     const auto decoded = decode(command);
     return decoded && broker::exceeds_quota(core, *decoded);

@@ -191,7 +191,10 @@ bool Block::needs_ledger_format() const {
 }
 
 FormatVersion Block::version() const {
-    if ((dated | added) != 0) return format_20;
+    const bool has_history = std::ranges::any_of(origins_, [](const auto& entry) {
+        return entry.second->first_received != Stamp{} || entry.second->earlier_receives > 0;
+    });
+    if ((dated | added) != 0 || has_history) return format_20;
     if (needs_ledger_format()) return format_of_results(results);
     if (std::ranges::any_of(extents, &Extent::copy)) return amazon_format;
     const bool has_reasons = std::ranges::any_of(
@@ -252,6 +255,8 @@ std::string Block::encoded() const {
         out.zigzag(milliseconds_of(origin->born)).varint(origin->receives);
         if (version >= jobs_format) out.text(origin->reason);
         if (version >= ledger_format) out.text(origin->errors);
+        if (version >= format_20)
+            out.zigzag(milliseconds_of(origin->first_received)).varint(origin->earlier_receives);
     }
     if (version < push_format) return bytes;
     out.varint(sizes.size());
@@ -318,6 +323,10 @@ bool Block::decode_more(Decoder& in, FormatVersion version) {
         origin.receives = static_cast<std::uint32_t>(in.varint());
         if (version >= jobs_format) origin.reason = in.text();
         if (version >= ledger_format) origin.errors = in.text();
+        if (version >= format_20) {
+            origin.first_received = stamp_of(in.zigzag());
+            origin.earlier_receives = static_cast<std::uint32_t>(in.varint());
+        }
         origins_.emplace_back(offset, std::make_shared<const Origin>(std::move(origin)));
     }
     return true;

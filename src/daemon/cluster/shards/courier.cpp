@@ -47,6 +47,8 @@ broker::OutboxMessage outbox_message_of(const broker::Peeked::Item& item) {
     message.origin_receives = item.origin->receives;
     message.origin_reason = item.origin->reason;
     message.origin_errors = item.origin->errors;
+    message.origin_first_received = item.origin->first_received;
+    message.origin_earlier_receives = item.origin->earlier_receives;
     return message;
 }
 

@@ -24,7 +24,11 @@ broker::Delivery delivery_of(const client::Message& message) {
     delivery.salt = static_cast<std::uint32_t>(message.salt);
     if (const auto& origin = message.origin)
         delivery.origin = std::make_shared<const broker::Origin>(broker::Origin{
-            origin->queue, origin->enqueued, static_cast<std::uint32_t>(origin->receives)});
+            .queue = origin->queue,
+            .born = origin->enqueued,
+            .receives = static_cast<std::uint32_t>(origin->receives),
+            .first_received = origin->first_received,
+            .earlier_receives = static_cast<std::uint32_t>(origin->earlier_receives)});
     return delivery;
 }
 
