@@ -54,7 +54,7 @@ public:
 
     /// Calls that change something: writes, truncations, syncs, creations, renames, removals.
     struct Counts {
-        std::uint64_t reads = 0;  // change nothing, and are no calls
+        std::uint64_t reads = 0, bytes_read = 0;  // change nothing, and are no calls
         std::uint64_t calls = 0, writes = 0, syncs = 0, directory_syncs = 0, bytes_written = 0;
     };
     Counts counts() const;
@@ -115,7 +115,7 @@ private:
     void end_call();
     Status fault_now();
     Status check(const Handle& handle) const;
-    Status begin_read(const Handle& handle);
+    Status begin_read(const Handle& handle, std::uint64_t bytes);
     Result<std::shared_ptr<Inode>> find(const std::string& path) const;
     std::shared_ptr<Inode> create(const std::string& path);
     Status write(Handle& handle, std::uint64_t offset, std::string_view bytes);

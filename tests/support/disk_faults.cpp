@@ -46,8 +46,9 @@ void Disk::fail_read_after(std::uint64_t reads) {
     read_failed_ = false;
 }
 
-Status Disk::begin_read(const Handle& handle) {
+Status Disk::begin_read(const Handle& handle, std::uint64_t bytes) {
     CMQ_TRY(check(handle));
+    counts_.bytes_read += bytes;
     if (++counts_.reads != fail_read_at_) return {};
     read_failed_ = true;
     return fail(Code::io, handle.path + ": a read fails on purpose");

@@ -44,9 +44,9 @@ struct Disk::Vfs::Io {
     static int read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) {
         auto& handle = *of(file).handle;
         const std::lock_guard lock(handle.disk.mutex_);
-        if (!handle.disk.begin_read(handle)) return SQLITE_IOERR_READ;
-        const auto content = handle.inode->content.view();
         const auto want = static_cast<std::size_t>(count);
+        if (!handle.disk.begin_read(handle, want)) return SQLITE_IOERR_READ;
+        const auto content = handle.inode->content.view();
         const auto from = std::min(static_cast<std::size_t>(offset), content.size());
         const auto got = content.substr(from, want);
         got.copy(static_cast<char*>(out), got.size());

@@ -302,6 +302,21 @@ Column column_of(std::uint64_t type, std::string_view bytes) {
     return {static_cast<std::int64_t>(value) >> unused, {}};
 }
 
+Record record_of(const Cell& cell, const PageAt& page_at) {
+    Record record{{}, {cell.begin}};
+    auto& payload = record.payload;
+    payload.reserve(cell.bytes);
+    payload = cell.begin;
+    for (auto number = cell.next_page; payload.size() < cell.bytes && number != 0;) {
+        const auto page = page_at(number);
+        if (page.size() < 4) break;
+        payload += record.pieces.emplace_back(page.substr(4, cell.bytes - payload.size()));
+        number = number_at(page, 0, 4);
+    }
+    payload.resize(cell.bytes);
+    return record;
+}
+
 }  // namespace
 
 std::vector<Cell> cells_in(std::string_view page) {
@@ -318,20 +333,10 @@ std::vector<Cell> cells_in(std::string_view page) {
 }
 
 std::string payload_of(const Cell& cell, const PageAt& page_at) {
-    std::string payload;
-    payload.reserve(cell.bytes);
-    payload = cell.begin;
-    for (auto number = cell.next_page; payload.size() < cell.bytes && number != 0;) {
-        const auto page = page_at(number);
-        if (page.size() < 4) break;
-        payload += page.substr(4, cell.bytes - payload.size());
-        number = number_at(page, 0, 4);
-    }
-    payload.resize(cell.bytes);
-    return payload;
+    return record_of(cell, page_at).payload;
 }
 
-std::string record_in(std::string_view frames, std::uint64_t page_bytes, std::int64_t rowid) {
+Record record_in(std::string_view frames, std::uint64_t page_bytes, std::int64_t rowid) {
     const auto frame_bytes = wal_frame_header_bytes + page_bytes;
     std::map<std::uint64_t, std::string_view> pages;
     for (; frames.size() >= frame_bytes; frames.remove_prefix(frame_bytes))
@@ -343,7 +348,7 @@ std::string record_in(std::string_view frames, std::uint64_t page_bytes, std::in
     };
     for (const auto& [number, page] : pages)
         for (const auto& cell : cells_in(page))
-            if (cell.rowid == rowid) return payload_of(cell, page_at);
+            if (cell.rowid == rowid) return record_of(cell, page_at);
     return {};
 }
 

@@ -74,9 +74,13 @@ std::vector<Cell> cells_in(std::string_view page);
 /// The payload, with zeros in place of missing parts.
 std::string payload_of(const Cell& cell, const PageAt& page_at);
 
-/// Returns the payload of the row `rowid` in `frames`, which are those of the transaction that
-/// inserted it; "" if it is not there. Does not verify the checksums of the frames.
-std::string record_in(std::string_view frames, std::uint64_t page_bytes, std::int64_t rowid);
+struct Record {
+    std::string payload;                   // with zeros in place of a missing end
+    std::vector<std::string_view> pieces;  // the parts of the payload in their pages, in order
+};
+/// Returns the row `rowid` in `frames`, which are those of the transaction that inserted it; empty
+/// if it is not there. Does not verify the checksums of the frames.
+Record record_in(std::string_view frames, std::uint64_t page_bytes, std::int64_t rowid);
 
 struct Column {
     std::int64_t number = 0;

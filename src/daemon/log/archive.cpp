@@ -14,6 +14,8 @@ namespace {
 
 /// So many files keep their index and their cache in memory.
 constexpr std::size_t indexes_max = 8;
+/// So many segments remember where the pieces of their rows lie.
+constexpr std::size_t segments_with_pieces_max = 64;
 
 bool before(const Located& entry, raft::Index index) { return entry.index < index; }
 
@@ -51,7 +53,7 @@ bool is_cut(const Ranges& ranges) {
 struct ArchiveFile {
     enum class Kind { sealed, kept, body };
     Kind kind = Kind::sealed;
-    // One of these two reads the file. Only a sealed segment is always open.
+    // One of these two reads the file. Only a sealed segment is always open, and may have both.
     std::optional<Rows> rows;
     std::optional<KeptSegment> kept;
     WalLayout layout;  // of a sealed segment
@@ -64,6 +66,7 @@ struct ArchiveFile {
     bool is_sealed() const { return kind == Kind::sealed; }
     bool may_be_closed() const { return !is_sealed() && (rows || kept); }
     bool has_index() const { return index.has_value(); }
+    bool has_pieces() const { return kept && kept->has_pieces(); }
     /// Never with replaced entries: they would count again once the file that replaced them is
     /// dropped.
     bool is_worth_keeping(std::uint64_t alive) const {
@@ -127,6 +130,7 @@ struct Archive::Parts {
     Status open_file(std::uint64_t number, ArchiveFile& file);
     Result<raft::Entry> entry_in(std::uint64_t number, ArchiveFile& file, raft::Group group,
                                  const Located& located);
+    Result<raft::Entry> entry_in_wal(const Place& place, raft::Group group);
     Result<const FileIndex*> index_of(std::uint64_t number, ArchiveFile& file);
     void close_least_used();
 
@@ -283,7 +287,20 @@ Result<std::optional<raft::Entry>> Archive::Parts::read(raft::Group group, raft:
     CMQ_TRY(open_file(place->number, file));
     if (options.planted == Planted::body_crc_ignored && file.rows)
         return CMQ_TRY(file.rows->unchecked(place->located));
+    // If this fails, SQLite decides: it has the file open, and may have another version of a page.
+    if (file.is_sealed() && place->located.offset >= page_bytes)
+        if (auto entry = entry_in_wal(*place, group)) return *std::move(entry);
     return CMQ_TRY(entry_in(place->number, file, group, place->located));
+}
+
+/// Reads an entry of a sealed segment without SQLite, which would read all pages of the row that
+/// lie before the entry.
+Result<raft::Entry> Archive::Parts::entry_in_wal(const Place& place, raft::Group group) {
+    auto& file = *place.file;
+    if (!file.kept)
+        file.kept =
+            CMQ_TRY(KeptSegment::of_sealed(files, directory, place.number, file.layout, {}));
+    return file.kept->entry(group, place.located);
 }
 
 /// If `N.kept` was damaged while the log was open, SQLite reads that segment.
@@ -303,13 +320,13 @@ Status Archive::Parts::open_file(std::uint64_t number, ArchiveFile& file) {
 Result<raft::Entry> Archive::Parts::entry_in(std::uint64_t number, ArchiveFile& file,
                                              raft::Group group, const Located& located) {
     CMQ_TRY(open_file(number, file));
-    return file.kept ? file.kept->entry(group, located) : file.rows->entry(number, group, located);
+    return file.rows ? file.rows->entry(number, group, located) : file.kept->entry(group, located);
 }
 
 Result<const FileIndex*> Archive::Parts::index_of(std::uint64_t number, ArchiveFile& file) {
     CMQ_TRY(open_file(number, file));
     if (!file.index) {
-        file.index = CMQ_TRY(file.kept ? file.kept->index() : load_index(*file.rows, number));
+        file.index = CMQ_TRY(file.rows ? load_index(*file.rows, number) : file.kept->index());
         close_least_used();
     }
     return &*file.index;
@@ -327,6 +344,8 @@ void Archive::Parts::close_least_used() {
         if (file->rows) file->rows->drop_cache();
         if (file->kept) file->kept->drop_cache();
     }
+    if (auto* file = surplus_file(all, segments_with_pieces_max, &ArchiveFile::has_pieces))
+        file->kept->drop_pieces();
 }
 
 Result<bool> Archive::tidy_up(Settled settled, const Live& live, Thinned* thinned) {

@@ -97,11 +97,31 @@ Status KeptSegment::save(store::Files& files, const Directory& directory) const 
 }
 
 Result<raft::Entry> KeptSegment::entry(raft::Group group, const Located& located) {
-    auto payload = CMQ_TRY(body_of(located.row));
-    payload.remove_prefix(std::min<std::size_t>(located.offset, payload.size()));
-    auto entry = entry_of(number_, group, located, std::string(payload.substr(0, located.length)));
+    auto payload = CMQ_TRY(read_payload(located));
+    auto entry = entry_of(number_, group, located, std::move(payload));
     if (!entry) return tl::unexpected(in_file(name_, entry.error()));
     return entry;
+}
+
+Result<std::string> KeptSegment::read_payload(const Located& located) {
+    const auto known = rows_.find(located.row);
+    if (known == rows_.end() || loaded_row_ == located.row) {
+        auto body = CMQ_TRY(body_of(located.row));
+        body.remove_prefix(std::min<std::size_t>(located.offset, body.size()));
+        return std::string(body.substr(0, located.length));
+    }
+    const auto& [transaction, pieces] = known->second;
+    std::string payload;
+    payload.reserve(located.length);
+    std::uint64_t offset = 0;  // of the piece in the body
+    for (const auto [position, bytes] : pieces) {
+        const auto from = std::max(offset, located.offset);
+        const auto to = std::min(offset + bytes, located.offset + located.length);
+        if (from < to)
+            payload += CMQ_TRY(wal_->read(transaction + position + from - offset, to - from));
+        offset += bytes;
+    }
+    return payload;
 }
 
 Result<FileIndex> KeptSegment::index() {
@@ -131,11 +151,21 @@ Status KeptSegment::load(std::uint64_t row) {
     const auto at = ends.size() - 1 - later_rows;
     const auto begin = at == 0 ? store::wal_header_bytes : ends[at - 1];
     const auto frames = CMQ_TRY(wal_->read(begin, static_cast<std::size_t>(ends[at] - begin)));
-    auto record = store::record_in(frames, page_bytes, static_cast<std::int64_t>(row));
+    auto [record, pieces] = store::record_in(frames, page_bytes, static_cast<std::int64_t>(row));
     const auto columns = store::columns_in(record);
     if (columns.size() != row_columns) return missing();
     // The body ends the record.
-    record.erase(0, record.size() - columns.back().bytes.size());
+    auto head_bytes = record.size() - columns.back().bytes.size();
+    record.erase(0, head_bytes);
+    auto& known = rows_[row] = {begin, {}};
+    known.pieces.reserve(pieces.size());
+    for (auto piece : pieces) {
+        const auto skipped = std::min(head_bytes, piece.size());
+        head_bytes -= skipped;
+        piece.remove_prefix(skipped);
+        known.pieces.push_back({static_cast<std::uint32_t>(piece.data() - frames.data()),
+                                static_cast<std::uint32_t>(piece.size())});
+    }
     loaded_body_ = std::move(record);
     loaded_row_ = row;
     return {};

@@ -8,9 +8,13 @@
 //
 // The index file is only an optimisation, and is never synced. If it is missing or damaged, the
 // segment is treated like any other closed segment, as older releases treat it.
+//
+// Only the first read of a row takes its whole transaction. It notes where the row's pieces lie,
+// so that later reads take only the bytes of their entry.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -50,13 +54,28 @@ public:
     Result<FileIndex> index();
     /// Frees the cached batch of log entries that was read last.
     void drop_cache();
+    /// Returns whether it remembers where the pieces of any row lie, which takes 8 bytes a page.
+    bool has_pieces() const { return !rows_.empty(); }
+    void drop_pieces() { rows_.clear(); }
 
     const Ranges& ranges() const { return ranges_; }
     /// Returns the size of the file that holds the segment's entries, including unused space.
     std::uint64_t file_bytes() const { return file_bytes_; }
 
 private:
+    /// The part of a row's body that lies in one page.
+    struct Piece {
+        std::uint32_t position = 0;  // from the start of the row's transaction
+        std::uint32_t bytes = 0;
+    };
+    struct RowPieces {
+        std::uint64_t transaction = 0;  // its position in the WAL
+        std::vector<Piece> pieces;
+    };
+
     KeptSegment() = default;
+    /// Returns the entry's bytes unchecked; fewer if its row is damaged.
+    Result<std::string> read_payload(const Located& located);
     /// Returns the payload of the segment's record number `row`; it is valid until the next call.
     Result<std::string_view> body_of(std::uint64_t row);
     Status load(std::uint64_t row);
@@ -70,6 +89,7 @@ private:
     Ranges ranges_;
     std::optional<std::uint64_t> loaded_row_;  // the cached row; it often has the next entry, too
     std::string loaded_body_;
+    std::map<std::uint64_t, RowPieces> rows_;  // those that were loaded, by number
 };
 
 }  // namespace cmq::log

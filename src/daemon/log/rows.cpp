@@ -55,7 +55,9 @@ Result<Rows> Rows::open_body(store::Files& files, const std::filesystem::path& p
     return Rows(std::move(database), path.string());
 }
 
-/// Each transaction is synced, so that the last sync has little left to do.
+/// Each transaction is synced, so that the last sync has little left to do. Nothing is ever
+/// vacuumed: auto_vacuum only adds the pointer map, with which SQLite skips the pages of a row that
+/// lie before an entry.
 Result<Rows> Rows::make_body(store::Files& files, const std::filesystem::path& path) {
     auto database = CMQ_TRY(store::Database::open(path, files.vfs(), store::Access::create));
     CMQ_TRY(database.run(exclusive));
@@ -63,6 +65,7 @@ Result<Rows> Rows::make_body(store::Files& files, const std::filesystem::path& p
     constexpr auto settings =
         "PRAGMA journal_mode=OFF; PRAGMA synchronous=FULL; PRAGMA cache_size=-1024";
     CMQ_TRY(database.run(settings));
+    CMQ_TRY(database.run("PRAGMA auto_vacuum=INCREMENTAL"));
     CMQ_TRY(database.run(create_table));
     return Rows(std::move(database), path.string());
 }

@@ -213,7 +213,7 @@ TEST_SUITE("cli") {
         CHECK(verified.err.ends_with("cmq repair '" + data.string() + "'\n"));
     }
 
-    SCENARIO("a body file whose header misleads only the reading of single entries is repaired") {
+    SCENARIO("damage to a body file that misleads only the reading of single entries is repaired") {
         Broker broker;
         auto sent = send_some(broker);
         for (int large = 0; large < 5; ++large)
@@ -223,8 +223,14 @@ TEST_SUITE("cli") {
         flip_bit(wal, middle_of_content(wal));
         REQUIRE(repair(broker).empty());  // which turns the segment into a body file
         broker.kill();
-        constexpr std::streamoff auto_vacuum_byte = 55;
-        flip_bit(broker.data() / "log" / "1.body", auto_vacuum_byte);
+        const auto body = broker.data() / "log" / "1.body";
+        SUBCASE("it claims a pointer map, which files of release 0.6.0 lack") {
+            auto database = store::Database::open(body, nullptr, store::Access::read_write);
+            REQUIRE(database.value().run("PRAGMA auto_vacuum=NONE; VACUUM"));
+            constexpr std::streamoff auto_vacuum_byte = 55;
+            flip_bit(body, auto_vacuum_byte);
+        }
+        SUBCASE("its pointer map, the second page, is damaged") { write_zeros(body, 8'192, 512); }
         REQUIRE(repair(broker).empty());
         check_all_there(broker, sent, {});
     }

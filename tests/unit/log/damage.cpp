@@ -76,6 +76,7 @@ TEST_SUITE("unit/log") {
 
     SCENARIO("a flipped bit in a body file is reported, or was in nothing that matters") {
         Written written;
+        written.in_both_layouts();
         const auto body = written.newest(".body");
         const auto size = written.disk.size_of(body);
         CHECK(flip(written, body, 0, size, 61) > 10);

@@ -113,6 +113,7 @@ bool has_copy(Disk& disk, const std::filesystem::path& file) {
 TEST_SUITE("unit/log") {
     SCENARIO("a sound log is verified without a change") {
         Written written;
+        written.in_both_layouts();
         const auto before = written.disk.counts().calls;
         const auto report = verified(written.disk);
         CHECK(written.disk.counts().calls == before);
@@ -141,7 +142,7 @@ TEST_SUITE("unit/log") {
         }
     }
 
-    SCENARIO("a body file whose header misleads only the reading of single entries is repaired") {
+    SCENARIO("damage to a body file that misleads only the reading of single entries is repaired") {
         Written written;
         auto& node = written.node;
         node.options.segment_bytes = 1 << 20;
@@ -154,16 +155,25 @@ TEST_SUITE("unit/log") {
         const auto path = written.newest(".body");
         const auto whole = readable_entries(written, *written.disk.copy());
 
-        // With auto-vacuum, SQLite skips pages of a row by a map that this file does not have.
-        constexpr std::uint64_t auto_vacuum_byte = 55;
-        const auto done =
-            repair(written, [&](Disk& disk) { disk.flip_bit(path, auto_vacuum_byte, 2); });
+        std::function<void(Disk&)> damage;
+        SUBCASE("the header claims a pointer map, by which SQLite skips pages of a row") {
+            constexpr std::uint64_t auto_vacuum_byte = 55;
+            remove_pointer_maps(written.disk);
+            damage = [&](Disk& disk) { disk.flip_bit(path, auto_vacuum_byte, 2); };
+        }
+        SUBCASE("a sector of the pointer map, which is the second page, is damaged") {
+            damage = [&](Disk& disk) {
+                for (auto at = page_bytes; at < page_bytes + 512; ++at) disk.flip_bit(path, at, 7);
+            };
+        }
+        const auto done = repair(written, damage);
         CHECK_FALSE(says(done.plan, "gives up"));
         CHECK(done.readable == whole);
     }
 
     SCENARIO("one flipped bit costs nothing, wherever it is") {
         Written written;
+        written.in_both_layouts();
         const auto whole = readable_entries(written, *written.disk.copy());
         for (const auto* suffix : {".seg-wal", ".body"})
             for (const std::size_t skip : {0, 1}) {
@@ -184,6 +194,7 @@ TEST_SUITE("unit/log") {
 
     SCENARIO("a damaged sector costs the entry that it lies in") {
         Written written;
+        written.in_both_layouts();
         const auto whole = readable_entries(written, *written.disk.copy());
         for (const auto& path :
              {written.newest(".seg-wal"), written.newest(".seg-wal", 1), written.newest(".body")}) {

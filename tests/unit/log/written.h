@@ -5,10 +5,24 @@
 
 #include <algorithm>
 
+#include "store/database.h"
 #include "store/sqlite_format.h"
 #include "tests/unit/log/model.h"
 
 namespace cmq::log::test {
+
+/// Rewrites all body files without a pointer map, as release 0.6.0 writes them.
+inline void remove_pointer_maps(support::Disk& disk) {
+    for (const auto& path : disk.paths()) {
+        if (path.extension() != ".body") continue;
+        auto database = store::Database::open(path, disk.vfs(), store::Access::read_write).value();
+        REQUIRE(database.number("PRAGMA auto_vacuum").value() != 0);
+        REQUIRE(
+            database.run("PRAGMA journal_mode=OFF; PRAGMA temp_store=MEMORY;"
+                         "PRAGMA auto_vacuum=NONE; VACUUM"));
+        REQUIRE(database.number("PRAGMA auto_vacuum").value() == 0);
+    }
+}
 
 /// A log with sealed segments, body files, and some commits in the active segment; closed.
 struct Written {
@@ -21,6 +35,11 @@ struct Written {
         REQUIRE(node.tidy({25}));
         append(7);
         node.close();
+    }
+    /// Runs the rest of the test case twice: body files have a pointer map, and then have none.
+    void in_both_layouts() {
+        SUBCASE("with pointer maps") {}
+        SUBCASE("without pointer maps") { remove_pointer_maps(disk); }
     }
     /// Neighbours have different letters.
     void append(unsigned count) {
