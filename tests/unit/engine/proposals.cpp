@@ -60,14 +60,20 @@ TEST_SUITE("unit/engine") {
         CHECK(counts == std::vector<std::size_t>{1, 3, 1, 1, 1, 1, 1, 1});
     }
 
-    TEST_CASE("a delayed message lies in a small entry, whatever is sent before and after it") {
+    TEST_CASE("a message with a delay, group or priority lies in a small entry, whatever is near") {
         const std::string body(1'000, 'x');
         const broker::Send plain{"q", 0, {}, {body}};
-        auto delayed = plain, timed = plain;
-        delayed.delay = 60;
-        timed.at = stamp_of(60'000);
+        auto first = plain, second = plain;
+        SUBCASE("a delay, and a time") {
+            first.delay = 60;
+            second.at = stamp_of(60'000);
+        }
+        SUBCASE("a group, and a priority") {
+            first.properties.group = "g";
+            second.properties.priority = 1;
+        }
         Proposals proposals;
-        for (const auto& send : {plain, delayed, plain, timed, plain})
+        for (const auto& send : {plain, first, plain, second, plain})
             for (int count = 0; count < 12; ++count)
                 proposals.add(std::get<Proposal>(request_of({{}, send}, {})).command, {}, 0, {});
         std::vector<std::size_t> counts;

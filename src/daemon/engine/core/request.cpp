@@ -24,6 +24,17 @@ EncodedCommand with_entry_room(const broker::Command& command, std::size_t expec
     return encoded;
 }
 
+/// Returns whether a delay, a group or a priority decides when the command's messages come next.
+bool is_reordered(const broker::Command& command) {
+    const auto is_ranked = [](const broker::Properties& properties) {
+        return !properties.group.empty() || properties.priority != 0;
+    };
+    if (const auto* send = std::get_if<broker::Send>(&command.action))
+        return send->delay > 0 || send->at != Stamp{} || is_ranked(send->properties);
+    const auto* publish = std::get_if<broker::Publish>(&command.action);
+    return publish && is_ranked(publish->properties);
+}
+
 }  // namespace
 
 Request request_of(const broker::Command& command, std::optional<std::chrono::seconds> wait) {
@@ -51,8 +62,7 @@ Request request_of(const broker::Command& command, std::optional<std::chrono::se
         proposal.command.buffer.reserve(bytes);
         broker::encode(command, proposal.command.buffer);
     }
-    if (const auto* send = std::get_if<broker::Send>(&command.action))
-        proposal.command.is_delayed = send->delay > 0 || send->at != Stamp{};
+    proposal.command.is_reordered = is_reordered(command);
     return proposal;
 }
 

@@ -49,7 +49,7 @@ struct EncodedCommand {
 
     std::string buffer;
     std::size_t headroom = 0;
-    bool is_delayed = false;  // sends messages that are due at a time of their own
+    bool is_reordered = false;  // its messages may be delivered apart from those sent beside them
 };
 
 /// A command for the log.

@@ -11,9 +11,9 @@ constexpr std::size_t length_bytes = 4;  // of a command in its entry, at most
 /// What each queue that gets a published message adds to the weight of the command, in bytes.
 constexpr std::size_t copy_weight = 8;
 
-/// A delayed message is delivered apart from those sent with it, and its whole entry is read then.
-/// This much fits in one page of the log.
-constexpr std::size_t delayed_entry_bytes_max = 8'000;
+/// A message with a delay, a group or a priority is delivered apart from those sent with it, and
+/// its whole entry is read then. This much fits in one page of the log.
+constexpr std::size_t reordered_entry_bytes_max = 8'000;
 
 /// How long an answer waits for a copy that is missing, or for room on the disk.
 constexpr std::chrono::seconds patience{1};
@@ -50,7 +50,7 @@ Blob Proposals::next_entry(raft::Index index, raft::Term term, EntryWriter write
     const auto room = is_in_place ? first.command.buffer.capacity() - first.command.headroom : most;
     std::size_t count = 0, weight = 0, bytes = 0;
     for (const auto& next : pending_) {
-        if (next.command.is_delayed) most = std::min(most, delayed_entry_bytes_max);
+        if (next.command.is_reordered) most = std::min(most, reordered_entry_bytes_max);
         const bool stands_apart = next.origin.is_alone || first.origin.is_alone ||
                                   next.command.headroom > 0 ||
                                   bytes + next.command.size() + length_bytes > room;
