@@ -93,6 +93,21 @@ export const always = {
 };
 
 export const fullRunOnly = {
+  async "only a key that may peek sees the body of a schedule"(test) {
+    const broker = await test.broker("--queue", "orders");
+    await broker.cmq("schedule", "add", "tick", "confidential", "--to", "orders", "--every", "1h");
+    for (const right of ["inspect", "send", "peek"]) {
+      const tab = await test.console(broker, await broker.createKey("--allow", `${right}:orders`));
+      const answer = tab.page.waitForResponse((each) =>
+        /ListSchedule/.test(each.request().postData()),
+      );
+      await tab.go("/schedules");
+      await tab.showsRow("Schedules", { Schedule: "tick" });
+      for (const text of [await tab.page.content(), await (await answer).text()])
+        assert.equal(text.includes("confidential"), right === "peek", right);
+    }
+  },
+
   async "a pasted key works until it is disabled"(test) {
     const broker = await test.broker("--queue", "orders");
     const key = await broker.createKey("--role", "admin");

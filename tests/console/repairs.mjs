@@ -202,7 +202,7 @@ export const fullRunOnly = {
       seq 2 | cmq send orders --lines --group ann
       cmq receive orders --no-ack --name packer`);
     const tab = await test.console(broker, await broker.createKey("--allow", "peek:orders"));
-    await tab.showsRow("Queues", { Queue: "orders", Consumers: "1" });
+    await tab.showsRow("Queues", { Queue: "orders", "Consumers (last 5 min)": "1" });
     await tab.go("/queues/orders");
     await tab.showsRow("Consumers", { Name: "packer", Address: /127\.0\.0\.1/, Holds: "1" });
     await tab.showsRow("Messages", { Body: "1", State: "in flight", "Held by": "packer" });

@@ -17,8 +17,10 @@ import * as origins from "./origins.mjs";
 import * as outages from "./outages.mjs";
 import * as proxies from "./proxies.mjs";
 import * as repairs from "./repairs.mjs";
+import * as repeats from "./repeats.mjs";
 import * as scale from "./scale.mjs";
 import * as screens from "./screens.mjs";
+import * as statements from "./statements.mjs";
 import { Test } from "./test.mjs";
 
 // Most of these start processes for every window. The list replaces Playwright's own.
@@ -84,6 +86,8 @@ const files = {
   actions,
   consent,
   repairs,
+  repeats,
+  statements,
   findings,
   losses,
   keyboard,

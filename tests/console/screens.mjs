@@ -13,7 +13,7 @@ async function overview(tab, { broker }) {
     Ready: "2",
     "In flight": "1",
     Delayed: "1",
-    Consumers: /^[1-9]/,
+    "Consumers (last 5 min)": /^[1-9]/,
     Oldest: /\d/,
   });
   await tab.showsRow("Topics", { Topic: "events", Subscriptions: "2", Backlog: "1" });

@@ -9,6 +9,7 @@ import { selectionOptions, selectionParams } from "./selection_actions.js";
 /** @import { Action, Field, Values } from "./dialog.js" */
 /** @import { Context, Message } from "./types.js" */
 
+const notEditable = 11170;
 const lineEnd = /\r\n|\r|\n/g;
 
 /**
@@ -90,11 +91,15 @@ export async function bodyEdit(context, queueName, message) {
       return `printf %s ${quote(base64 ?? msgBody)} |${base64 ? " base64 -d |" : ""}\n${edit}`;
     },
     async run(values) {
-      const target = { queueName, msgId, sequence, oldBodySha256 };
       const body = editedBody(message, values);
-      await context.api.change("EditMessage", { ...target, ...contentParams(body) });
-      // The dialog may run again after a failed redrive.
-      oldBodySha256 = await sha256Of({ ...message, ...body });
+      const params = { queueName, msgId, sequence, ...contentParams(body) };
+      const newSha256 = await sha256Of({ ...message, ...body });
+      await context.api.change("EditMessage", { ...params, oldBodySha256 }).catch((error) => {
+        if (error.number !== notEditable) throw error;
+        // If the browser has repeated the request, the message has the new body already.
+        return context.api.change("EditMessage", { ...params, oldBodySha256: newSha256 });
+      });
+      oldBodySha256 = newSha256; // The dialog may run again after a failed redrive.
       return `Edited message ${msgId}.`;
     },
   };

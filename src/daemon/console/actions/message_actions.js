@@ -16,14 +16,24 @@ import { link } from "./widgets.js";
  *   uncommittedMsgNum?: number, skippedTransactionNum?: number}} Moved
  */
 
+export const tagRange = "Up to five tags of 16 characters each";
+export const bindingRange = "Up to five keys of 64 bytes and 15 dots each";
 export const redriveEffect = "Each dead letter returns to the end of the queue that it came from.";
 
 /** @type {Field} */
-export const bodyField = { name: "body", label: "Body", type: "lines", rows: 6, required: true };
+export const bodyField = {
+  name: "body",
+  label: "Body",
+  parameter: "msgBody",
+  type: "lines",
+  rows: 6,
+  required: true,
+};
 /** @type {Field} */
 export const attributesField = {
   name: "attributes",
   label: "Attributes",
+  parameter: "msgAttributeName msgAttributeValue",
   type: "lines",
   rows: 2,
   hint: "One NAME=VALUE on each line; NAME:Number=12 gives it a type of SQS and SNS",
@@ -34,6 +44,7 @@ const orderFields = [
     name: "group",
     label: "Group",
     parameter: "msgGroup",
+    range: "Up to 128 bytes",
     isHalf: true,
     hint: "For FIFO and fair queues",
   },
@@ -41,6 +52,7 @@ const orderFields = [
     name: "dedupId",
     label: "Deduplication id",
     parameter: "dedupId",
+    range: "Up to 128 bytes",
     isHalf: true,
     hint: "Stored once within 5 minutes",
   },
@@ -101,21 +113,29 @@ function checkType(name, type, value) {
 }
 
 /**
+ * Returns the name of the attribute that holds the type of the attribute `name`.
+ * @param {string} name
+ */
+export const typeAttribute = (name) => `AWS.Type.${name}`;
+
+/**
  * Returns the names and values for lines of NAME=VALUE or NAME:TYPE=VALUE.
  * @param {string} text
  */
 export function attributePairs(text) {
-  return linesOf(text).flatMap((line) => {
+  const pairs = linesOf(text).flatMap((line) => {
     const [, name, type = "String", value] = /^([^=:]+)(?::([^=]+))?=(.*)$/s.exec(line) ?? [];
     if (!name) throw new Error("Attributes: write each as NAME=VALUE.");
-    checkType(name, type, value);
     return type === "String"
       ? [[name, value]]
       : [
           [name, value],
-          [`AWS.Type.${name}`, type],
+          [typeAttribute(name), type],
         ];
   });
+  const values = Object.fromEntries(pairs);
+  for (const [name, value] of pairs) checkType(name, values[typeAttribute(name)] ?? "String", value);
+  return pairs;
 }
 
 /** @param {string} text */
@@ -162,7 +182,13 @@ export function sendMessage(context, { queueName, fifo, priorities }) {
       bodyField,
       attributesField,
       ...orderFields,
-      !fifo && { name: "delay", label: "Delay", isHalf: true, hint: "Such as 30s or 2h" },
+      !fifo && {
+        name: "delay",
+        label: "Delay",
+        parameter: "delaySeconds",
+        isHalf: true,
+        hint: "0s to 365d, below the retention",
+      },
       Boolean(priorities) && {
         name: "priority",
         label: "Priority",
@@ -200,10 +226,10 @@ export function publishMessage(context, topic, route) {
     ? {
         label: "Routing key",
         parameter: "routingKey",
-        hint: "Words separated by dots",
+        hint: "Words separated by dots; up to 64 bytes and 15 dots",
         required: true,
       }
-    : { label: "Tags", parameter: "msgTag", hint: "Up to five, separated by commas" };
+    : { label: "Tags", parameter: "msgTag", hint: `${tagRange}, separated by commas` };
   openAction(context, {
     title: `Publish to ${topicName}`,
     confirm: "Publish",

@@ -122,7 +122,7 @@ export function editQueue(context, queue) {
       // Under format 19, removing the dead-letter queue takes a request of its own.
       const unlinksLater = unlinks && !context.api.hasFormat20();
       const changes = {
-        ...settings.paramsOf(others, values),
+        ...settings.paramsOf(others, queue, values),
         deadLetterQueueNameCleared: (unlinks && !unlinksLater) || undefined,
       };
       const dropping = settings.droppingIn(changed, queue, values);
@@ -141,7 +141,14 @@ function pause(context, name) {
     text:
       "Nothing is delivered meanwhile. New messages are accepted, and old ones still expire if " +
       "the retention is limited.",
-    fields: [{ name: "length", label: "For", hint: "Such as 10m; empty until it is resumed" }],
+    fields: [
+      {
+        name: "length",
+        label: "For",
+        parameter: "pauseSeconds",
+        hint: "Such as 10m; empty until it is resumed",
+      },
+    ],
     command: ({ length }) => command("queue pause", [name], { "--for": length || undefined }),
     async run({ length }, task) {
       const pauseSeconds = length ? parseDuration(length, "For") : settings.forever;

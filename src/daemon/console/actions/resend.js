@@ -4,7 +4,7 @@ import { command, quote } from "./command.js";
 import { openAction, Warning } from "./dialog.js";
 import { contentParams, editedBody, editorOf } from "./edit_body.js";
 import { explain } from "./errors.js";
-import { attributePairs, attributesField } from "./message_actions.js";
+import { attributePairs, attributesField, typeAttribute } from "./message_actions.js";
 import { splitSubscription } from "./names.js";
 import { messageHref } from "./router.js";
 import { mayDelete, selectionOptions, selectionParams } from "./selection_actions.js";
@@ -14,8 +14,15 @@ import { link } from "./widgets.js";
 /** @import { Context, Message } from "./types.js" */
 
 /** @param {Message} message */
-const attributeLines = ({ msgAttributes = {} }) =>
-  Object.entries(msgAttributes).map((pair) => pair.join("="));
+function attributeLines({ msgAttributes = {} }) {
+  const types = new Set(Object.keys(msgAttributes).map(typeAttribute));
+  return Object.entries(msgAttributes)
+    .filter(([name]) => !types.has(name))
+    .map(([name, value]) => {
+      const type = msgAttributes[typeAttribute(name)];
+      return `${name}${type ? `:${type}` : ""}=${value}`;
+    });
+}
 
 /** @param {Message} message @param {Values} values @returns {Message} */
 function edited(message, { attributes, ...values }) {
@@ -80,6 +87,7 @@ function resend(context, queue, message, { title, fields, deletes }) {
         label: "Then delete the original",
         type: "checkbox",
         value: deletes,
+        isPinned: true,
       },
     ],
     command(values) {
@@ -121,7 +129,7 @@ export function editedResend(context, queue, message) {
     title: `Edit message ${message.msgId}`,
     deletes: "on",
     fields: [
-      { ...editorOf(message), rows: 4 }, // The last field must fit above the command.
+      { ...editorOf(message), rows: 4 },
       // A value of several lines would not survive this field.
       !/[\r\n]/.test(lines.join()) && { ...attributesField, value: lines.join("\n") },
       {

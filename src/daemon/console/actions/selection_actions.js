@@ -24,6 +24,7 @@ import { button } from "./widgets.js";
  */
 
 const notCancellable = 11070;
+const notUndecided = 10750;
 
 /** @param {string} queueName @param {Message[]} messages */
 export const selectionParams = (queueName, messages) => ({
@@ -71,7 +72,12 @@ function deciding(verb) {
       // One at a time, so that an error says exactly how far it got.
       for (const [at, { msgId }] of messages.entries())
         await api.change("ConfirmTransaction", { queueName, state, msgId }).catch((error) => {
-          throw new Error(`${done} ${at} of ${messages.length}. ${msgId}: ${explain(error)}`);
+          // The browser may have repeated the request, or the producer may have decided.
+          const why =
+            error.number === notUndecided
+              ? "It is no longer undecided, so this may or may not have been done."
+              : explain(error);
+          throw new Error(`${done} ${at} of ${messages.length}. ${msgId}: ${why}`);
         });
       return `${done} ${counted(messages.length, "message")}.`;
     },

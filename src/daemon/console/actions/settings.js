@@ -127,8 +127,8 @@ function backlogLimit(name, option, label, unit, range) {
 const retryDelay = {
   option: "--retry-delay",
   label: "Retry delay",
-  parameter: "retryDelaySeconds",
-  hint: "Such as 1s..10m; empty for none",
+  parameter: "retryDelaySeconds maxRetryDelaySeconds",
+  hint: "Such as 1s..10m, up to 12h; empty for none",
   none: "0",
   read({ retryDelaySeconds: least, maxRetryDelaySeconds: most }) {
     return least ? `${formatDuration(least)}..${formatDuration(Math.max(least, most))}` : "";
@@ -192,8 +192,8 @@ const dedupByContent = onOff(
   "Deduplicate by body (SQS, SNS)",
 );
 const sqsSizes = onOff("sqsSizes", "--sqs-sizes", "Accept 1 MiB (SQS, SNS)");
-const maxRate = optional("maxMsgPerHour", "--rate", "Maximum rate", rate, "Such as 20/s or 5/h");
-const maxBurst = optional("maxBurst", "--burst", "Maximum burst", whole, "Needs a rate");
+const maxRate = optional("maxMsgPerHour", "--rate", "Maximum rate", rate, "1/h to 1000000/s");
+const maxBurst = optional("maxBurst", "--burst", "Maximum burst", whole, "1 to 1000000, with a rate");
 const retention = dropLimit(
   "msgRetentionSeconds",
   "--retention",
@@ -329,9 +329,17 @@ export function changedIn(settings, attributes, values) {
 export const droppingIn = (changed, attributes, values) =>
   changed.find(({ canDrop, option }) => canDrop?.(attributes, values[option]))?.label;
 
-/** @param {Setting[]} settings @param {Values} values @returns {Params} */
-export const paramsOf = (settings, values) =>
-  Object.assign({}, ...settings.map((setting) => setting.parse(values[setting.option])));
+/**
+ * As with the commands, a shorter retention shortens the rewind period, unless that is given too.
+ * @param {Setting[]} settings @param {Attributes} attributes @param {Values} values
+ * @returns {Params}
+ */
+export function paramsOf(settings, attributes, values) {
+  const params = Object.assign({}, ...settings.map((each) => each.parse(values[each.option])));
+  if (params.msgRetentionSeconds < attributes.rewindSeconds)
+    params.rewindSeconds ??= params.msgRetentionSeconds;
+  return params;
+}
 
 /** @param {Setting[]} settings @param {Values} values @returns {Options} */
 export function optionsOf(settings, values) {

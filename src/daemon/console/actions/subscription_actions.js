@@ -4,6 +4,7 @@ import { command } from "./command.js";
 import { openAction } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, counted } from "./format.js";
+import { bindingRange, tagRange } from "./message_actions.js";
 import { subscriptionParams } from "./names.js";
 import { changeSettings } from "./queue_actions.js";
 import { pagesOf } from "./redrive.js";
@@ -66,6 +67,7 @@ function editableSettings({ protocol, endpoint, filterTag = [], bindingKey = [] 
       parameter,
       label,
       hint: "Separated by commas",
+      field: { range: bindingKey.length > 0 ? bindingRange : tagRange },
       isList: true,
       read: () => words.join(", "),
       parse(text) {
@@ -105,7 +107,7 @@ export function editSubscription(context, subscription) {
       const clears = (/** @type {string} */ option) =>
         changed.some((each) => each.option === option) && parseList(values[option]).length === 0;
       const params = {
-        ...settings.paramsOf(changed, values),
+        ...settings.paramsOf(changed, subscription, values),
         deadLetterQueueNameCleared: clears("--dead-letter") || undefined,
       };
       const dropping = settings.droppingIn(changed, subscription, values);

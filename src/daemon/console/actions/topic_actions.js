@@ -2,7 +2,7 @@
 
 import { command } from "./command.js";
 import { openAction } from "./dialog.js";
-import { hasRoutingKeys } from "./message_actions.js";
+import { bindingRange, hasRoutingKeys, tagRange } from "./message_actions.js";
 import { subscriptionParams, topicOf } from "./names.js";
 import { contentsOf } from "./queue_actions.js";
 import { href, topicHref } from "./router.js";
@@ -69,7 +69,8 @@ export function editTopic(context, topic) {
     async run(values) {
       const changed = changedIn(topicSettings, topic, values);
       if (changed.length === 0) return "Nothing was changed.";
-      await context.api.change("SetTopicAttributes", { topicName, ...paramsOf(changed, values) });
+      const params = paramsOf(changed, topic, values);
+      await context.api.change("SetTopicAttributes", { topicName, ...params });
       return `Saved ${topicName}.`;
     },
   });
@@ -119,9 +120,10 @@ export function subscribe(context, topic) {
     ? {
         label: "Binding keys",
         value: "#",
+        range: bindingRange,
         hint: "Separated by commas; * matches one word, # any number",
       }
-    : { label: "Tags", hint: "Separated by commas; empty for every message" };
+    : { label: "Tags", range: tagRange, hint: "Separated by commas; empty for every message" };
   const [option, parameter] = hasRoutingKeys(topic)
     ? ["--binding-key", "bindingKey"]
     : ["--tag", "filterTag"];
@@ -139,9 +141,10 @@ export function subscribe(context, topic) {
       {
         name: "to",
         label: "Deliver to",
+        parameter: "endpoint",
         hint: "queue:NAME, https://HOST/PATH or function:URL; empty if a consumer receives from it",
       },
-      { name: "filter", ...filter },
+      { name: "filter", parameter, ...filter },
     ],
     command: ({ name, to, filter }) =>
       command("subscribe", [topicName, name || "NAME"], {

@@ -19,6 +19,27 @@ const cachedLists = {
   ListSubscriptionByTopic: "subscriptionList",
   Diagnose: "findingList",
 };
+/**
+ * For each action that creates something: the action that looks it up, and the errors that say
+ * that it is missing, and that it exists.
+ * @type {Record<string, [string, number, number]>}
+ */
+const creations = {
+  CreateQueue: ["GetQueueAttributes", 10100, 10210],
+  CreateTopic: ["GetTopicAttributes", 10600, 10550],
+  Subscribe: ["GetSubscriptionAttributes", 10560, 10470],
+  CreateSchedule: ["ListSchedule", 11080, 11081],
+};
+/**
+ * For each action that deletes something, the error that says that it is gone.
+ * @type {Record<string, number>}
+ */
+const deletions = {
+  DeleteQueue: 10100,
+  DeleteTopic: 10600,
+  Unsubscribe: 10560,
+  DeleteSchedule: 11080,
+};
 const cachedItemsMax = 1000;
 const unstatedFormat = 19; // Answers state only a later one.
 const timeoutMs = 20_000;
@@ -73,17 +94,42 @@ export class Api {
   }
 
   /**
-   * Makes a change. It is not repeated after a lost answer, because it may have been carried out.
+   * Makes a change. If the connection drops before the answer, the browser may repeat the request
+   * without telling the page. So a message gets a deduplication id, and the refusal that a repeat
+   * would get counts as success.
    * @param {string} action
    * @param {Params} params
    */
   async change(action, params) {
+    if (/^(Send|Publish)Message$/.test(action))
+      params = { ...params, dedupId: params.dedupId ?? crypto.randomUUID() };
+    const wasMissing = action in creations && (await this.#exists(action, params)) === false;
     try {
       return await this.#call(action, params);
     } catch (error) {
-      if (!(error instanceof ApiError && error.isUnanswered)) throw error;
+      if (!(error instanceof ApiError)) throw error;
+      if (error.number === deletions[action]) return {};
+      // The name may also be taken by something that this key cannot see.
+      const isTaken = wasMissing && error.number === creations[action][2];
+      if (isTaken && (await this.#exists(action, params))) return {};
+      if (!error.isUnanswered) throw error;
       throw new ApiError(0, "The broker did not answer, so this may or may not have been done");
     }
+  }
+
+  /**
+   * Returns whether the key sees the object that `action` creates, or undefined if that is unknown.
+   * @param {string} action
+   * @param {Params} params
+   */
+  #exists(action, { queueName, topicName, subscriptionName, scheduleName }) {
+    const [lookUp, missing] = creations[action];
+    const isSame = (/** @type {{scheduleName: string}} */ each) =>
+      each.scheduleName.toLowerCase() === String(scheduleName).toLowerCase();
+    return this.#call(lookUp, { queueName, topicName, subscriptionName }).then(
+      ({ scheduleList }) => scheduleList?.some(isSame) ?? true,
+      (error) => (error.number === missing ? false : undefined), // The change reports any other.
+    );
   }
 
   /**

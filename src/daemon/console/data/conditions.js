@@ -122,6 +122,13 @@ function parseCondition(text) {
 }
 
 /**
+ * Returns whether `text` is searched for as it is, although it may be meant as a condition.
+ * @param {string} text
+ */
+export const resemblesCondition = (text) =>
+  new RegExp(`^(?:${subject})(?: |.*[=<>~])`).test(text) && !grammar.test(text);
+
+/**
  * Reads conditions that are joined by " && ". Returns undefined unless `text` begins with one, and
  * throws if one is malformed.
  * @param {string} text

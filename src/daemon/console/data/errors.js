@@ -33,6 +33,7 @@ export class ApiError extends Error {
     this.isThrottled = code === 4420 || code === 4480;
     this.lacksLeader = number === 10092 || number === 10093;
     this.wouldDrop = wouldDrop;
+    this.lacksRange = number === 10350 && !rest.includes(": ");
     this.isKeyRefused = code === 4100 || number === 10450;
     this.isTemporary = this.isUnanswered || this.isThrottled || code === 6000 || number === 11153;
   }

@@ -2,7 +2,7 @@
 
 /** @import { Api } from "./api.js" */
 /** @import { Params } from "./signing.js" */
-/** @import { Context, Namespace, Queue, Schedule, Subscription, Topic } from "./types.js" */
+/** @import { Context, Key, Namespace, Queue, Schedule, Subscription, Topic } from "./types.js" */
 
 /**
  * @typedef {object} Inventory
@@ -104,6 +104,12 @@ export async function loadSchedules({ api }, signal) {
     for (const schedule of page.scheduleList) all.set(schedule.scheduleName, schedule);
   }
   return [...all.values()];
+}
+
+/** @param {Api} api @param {AbortSignal} signal @returns {Promise<Key[]>} */
+export async function loadKeys(api, signal) {
+  const request = { action: "ListKeys", member: "keyList", params: { limit: 200 } };
+  return (await list({ api }, request, () => {}, signal)).items;
 }
 
 /** @param {Api} api @param {AbortSignal} signal */

@@ -6,6 +6,7 @@ import { holderText } from "./consumers.js";
 import { explain } from "./errors.js";
 import { contains, hasId, isMessageId } from "./names.js";
 
+/** @import { Api } from "./api.js" */
 /** @import { PageReader } from "./page_reader.js" */
 /** @import { Message } from "./types.js" */
 
@@ -49,7 +50,6 @@ const folded = (text) =>
 
 /** @param {Message} message */
 const textsOf = (message) => [
-  message.msgId,
   message.msgBody,
   message.msgGroup,
   message.routingKey,
@@ -94,6 +94,32 @@ async function lookUp(reader, { queueName, state, from, filter }, signal) {
     found.requests++;
   }
   return { ...found, examined: found.messages.length };
+}
+
+/**
+ * Returns where the last page begins. The API pages only forward, and the latest messages may be in
+ * other states, so this is a binary search for the last start that fills a page.
+ * @param {Api} api
+ * @param {{queueName: string, phase: string}} params
+ * @param {number} sent How many messages the queue has ever had.
+ * @param {AbortSignal} signal
+ */
+export async function lastPageStart(api, params, sent, signal) {
+  const fillsPage = async (/** @type {number} */ startSequence) => {
+    let numOfMsg = pageSize;
+    for (let requests = 0; requests < requestsMax; requests++) {
+      const request = { ...params, startSequence, numOfMsg, withBodies: false };
+      const page = await api.read("PeekMessage", request, signal);
+      numOfMsg -= page.msgInfoList.length;
+      if (numOfMsg === 0 || page.nextSequence === undefined) break;
+      startSequence = page.nextSequence;
+    }
+    return numOfMsg === 0;
+  };
+  let [low, high] = [0, Math.max(sent - pageSize, 0)];
+  for (let middle = high; low < high; middle = Math.ceil((low + high) / 2))
+    [low, high] = (await fillsPage(middle)) ? [middle, high] : [low, middle - 1];
+  return low;
 }
 
 /**

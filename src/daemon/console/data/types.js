@@ -187,6 +187,7 @@
  * @property {number} [shard]
  * @property {string} [duty]
  * @property {number} [disk_free_bytes]
+ * @property {number} [disk_reserve_bytes]
  * @property {boolean} [disk_low]
  * @property {number} [certificate_expires]
  * @property {string} [backup_state]

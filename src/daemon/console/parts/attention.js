@@ -51,12 +51,19 @@ const uncheckedItem = (what) =>
 const isCalm = ({ findingList, unchecked }) =>
   unchecked.length === 0 && !findingList.some(isProblem);
 
-/** @param {Diagnosis} diagnosis @param {boolean} hasDrops Recent ones, that is. */
-export function calmBadge(diagnosis, hasDrops) {
+/**
+ * @param {Context} context
+ * @param {Diagnosis} diagnosis
+ * @param {string | false} trouble What the page marks in red, although it is not a finding.
+ */
+export function calmBadge({ rights }, diagnosis, trouble) {
   const { length } = diagnosis.findingList;
+  const calm = rights.isOperator
+    ? badge("Nothing needs attention", "good")
+    : badge("No problems that this key can see");
   return (
     isCalm(diagnosis) && [
-      hasDrops ? badge("Messages were dropped", "bad") : badge("Nothing needs attention", "good"),
+      trouble ? badge(trouble, "bad") : calm,
       length > 0 && link(hrefWith({ attention: "all" }), counted(length, "suggestion")),
     ]
   );

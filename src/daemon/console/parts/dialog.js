@@ -1,7 +1,7 @@
 // The dialog of an action: its fields, the equivalent command, a confirmation, and the result.
 
 import { h, render, valueOf } from "./dom.js";
-import { explain } from "./errors.js";
+import { ApiError, explain } from "./errors.js";
 import { poll, sleep } from "./polling.js";
 import { button, commandLine } from "./widgets.js";
 
@@ -18,7 +18,9 @@ import { button, commandLine } from "./widgets.js";
  * @property {Record<string, string>} [choices] Labels by value; makes the field a list.
  * @property {string} [value] The initial one.
  * @property {string} [hint]
- * @property {string} [parameter] Its name in the API, which errors replace with the label.
+ * @property {string} [parameter] Its names in the API, which errors replace with the label.
+ * @property {string} [range] What an error says about the valid values, if the hint does not.
+ * @property {boolean} [isPinned] Whether it stands beside the buttons, so that it is seen with them.
  * @property {number} [rows]
  * @property {boolean} [required]
  * @property {boolean} [isHalf] Whether it shares its line with another field.
@@ -165,15 +167,25 @@ class ActionDialog {
     } catch (error) {
       if (error instanceof Warning) return this.#ask(error.message, values);
       if (this.#action.staysOpen) this.#status = "";
-      this.#error = explain(error).replace(/\w+/g, (word) => {
-        const field = this.#fields.find(({ parameter }) => parameter === word);
-        return field ? `“${field.label}”` : word;
-      });
+      this.#error = this.#explain(error);
       if (this.#closed.signal.aborted) notify(this.#error);
     }
     this.#isRunning = false;
     this.#draw();
     this.#context.refresh();
+  }
+
+  /** @param {unknown} error */
+  #explain(error) {
+    let range = "";
+    const text = explain(error).replace(/\w+/g, (word) => {
+      const name = word[0].toLowerCase() + word.slice(1); // It may begin the sentence.
+      const wanted = /[A-Z]/.test(name) ? name : word;
+      const field = this.#fields.find(({ parameter }) => parameter?.split(" ").includes(wanted));
+      range ||= field?.range ?? field?.hint ?? "";
+      return field ? `“${field.label}”` : word;
+    });
+    return range && error instanceof ApiError && error.lacksRange ? `${text} ${range}.` : text;
   }
 
   /** @param {string} warning @param {Values} values Those that it is about. */
@@ -273,7 +285,7 @@ class ActionDialog {
         text && h("p", text),
         h(
           "div.fields",
-          this.#fields.map((field) => this.#field(field)),
+          this.#fields.map((field) => !field.isPinned && this.#field(field)),
         ),
         h("div.preview", { "aria-live": "polite" }, this.#status),
         h(
@@ -284,6 +296,7 @@ class ActionDialog {
             button(this.#copyLabel, () => void this.#copy(command)),
             h("div", { tabindex: 0, role: "group", "aria-label": "Command" }, commandLine(command)),
           ),
+          this.#fields.map((field) => field.isPinned && this.#field(field)),
           problem && h("p.problem", { role: "alert" }, problem),
           h(
             "div.actions",

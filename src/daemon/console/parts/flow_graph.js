@@ -134,13 +134,15 @@ export function flowGraph({ queues, topics, subscriptions }, schedules, rates, n
     if (heldBy(queue) > 0) box.tone = "warning";
     inferRates(box, rates.latest("queue", queue.queueName)?.in);
   }
-  for (const source of [...queues, ...subscriptions].filter((each) => recentDrop(each, now))) {
+  for (const source of [...queues, ...subscriptions]) {
     const box =
       "subscriptionName" in source
         ? graph.find("subscription", source.subscriptionName)
         : graph.find("queue", source.queueName);
-    box.note = box.note.replace(/^(queue|subscription)\b/, "had drops");
-    box.tone = "bad";
+    const hasDrops = recentDrop(source, now) > 0;
+    if (hasDrops) box.note = box.note.replace(/^(queue|subscription)\b/, "had drops");
+    if (source.paused) box.note = box.note.replace(/^(\w+ · )?/, "paused · ");
+    if (hasDrops || source.paused) box.tone = hasDrops ? "bad" : "warning";
   }
   return [...graph.boxes.values()];
 }

@@ -2,6 +2,7 @@
 
 import { bodyPreview, phaseBadge } from "./body.js";
 import { command } from "./command.js";
+import { resemblesCondition } from "./conditions.js";
 import { holderName } from "./consumers.js";
 import { h } from "./dom.js";
 import { count, counted, short } from "./format.js";
@@ -11,7 +12,7 @@ import { PageReader } from "./page_reader.js";
 import { sleep } from "./polling.js";
 import { heldBy } from "./rates.js";
 import { hrefWith, messageHref, numberParam, param } from "./router.js";
-import { examinedMax, pageSize, scan } from "./scan.js";
+import { examinedMax, lastPageStart, pageSize, scan } from "./scan.js";
 import { isSelectable, selectionButtons } from "./selection_actions.js";
 import { pager, table } from "./table.js";
 import { badge, button, card, empty, link, moment, number, paramInput, tabs } from "./widgets.js";
@@ -77,7 +78,7 @@ export class MessageList {
 
   /** @param {QueueDetails} queue @param {AbortSignal} signal */
   async load(queue, signal) {
-    const { rights, redraw } = this.#context;
+    const { api, rights, redraw } = this.#context;
     if (!rights.may("peek", queue.queueName)) return;
     const [search, state, from, filter] = [
       currentSearch(),
@@ -85,6 +86,12 @@ export class MessageList {
       numberParam("from"),
       param("filter").trim(),
     ];
+    if (param("from") === "newest") {
+      const params = { queueName: queue.queueName, phase: state };
+      const start = await lastPageStart(api, params, queue.sentMsgNum ?? 0, signal);
+      const earlier = filter ? examinedMax - pageSize : 0;
+      return location.replace(hrefWith({ from: Math.max(start - earlier, 0) || undefined }));
+    }
     const isNew = search !== this.#search;
     if (!isNew && !this.#isStale && this.#isPaused()) return;
     this.#examined = 0;
@@ -229,7 +236,7 @@ export class MessageList {
       Oldest: from > 0 && hrefWith({ from: undefined }),
       Previous: previous !== undefined && hrefWith({ from: previous || undefined }),
       Next: next !== undefined && hrefWith({ from: next }),
-      Newest: next !== undefined && newest > from && hrefWith({ from: newest }),
+      Newest: next !== undefined && newest > from && hrefWith({ from: "newest" }),
     });
   }
 }
@@ -294,9 +301,13 @@ function nothingFound({ queueName, rewindSeconds }, { examined, next, problem })
       next === undefined
         ? ""
         : ` One search covers up to ${count(examinedMax)}; Next continues it.`;
+    const advice = resemblesCondition(param("filter").trim())
+      ? " This is not a condition, which needs one of == != < <= > >= ~ between spaces, or ends " +
+        "in exists or missing, as in /total > 100."
+      : "";
     return empty(
       "No message matches",
-      `Searched the ids, bodies and attributes of ${counted(examined, "message")}.${more}`,
+      `Searched the ids, bodies and attributes of ${counted(examined, "message")}.${more}${advice}`,
     );
   }
   if (next !== undefined)

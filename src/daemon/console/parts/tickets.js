@@ -18,6 +18,7 @@ export const ticketParams = ["ticket", "after-job"];
 const jobsPerRequest = 256;
 const requestsMax = 20;
 const failuresMax = 50;
+const inputBytesMax = 48; // The broker keeps no more of a job with its result.
 
 /** @param {Ticket} ticket */
 const failedIn = (ticket) => ticket.finishedJobNum - ticket.succeededJobNum;
@@ -48,10 +49,14 @@ const retryColumn = (context, queueName) => ({
       : none,
 });
 
+/** @param {JobResult} job */
+const inputOf = ({ bodyStart }) =>
+  new Blob([bodyStart]).size < inputBytesMax ? bodyStart : `${bodyStart}…`;
+
 /** @type {Column<JobResult>[]} */
 const jobColumns = [
   { title: "Job", cell: (job) => count(job.job) },
-  { title: "Input", class: "mono wraps", cell: (job) => job.bodyStart },
+  { title: "Input", class: "mono wraps", cell: inputOf },
   { title: "Attempts", class: "number wide", cell: (job) => number(job.attempts) },
   {
     title: "Reason",
@@ -85,6 +90,7 @@ export class Tickets {
   #failures;
   /** What `#failures` answers. Results include the output, so not every refresh reads them. */
   #search = "";
+  #searchedAt = 0;
 
   invalidate() {
     this.#search = "";
@@ -98,9 +104,11 @@ export class Tickets {
       const list = (this.#list = await context.api.read("ListTickets", { queueName }, signal));
       const open = list.ticketList.find(({ ticket }) => ticket === param("ticket"));
       const search = JSON.stringify([ticketParams.map(param), open && failedIn(open)]);
-      if (search === this.#search) return;
+      const now = Date.now();
+      const changedAt = now - (open?.unchangedSeconds ?? Infinity) * 1000;
+      if (search === this.#search && changedAt < this.#searchedAt) return;
       this.#failures = open && { ...open, ...(await findFailures(context, queueName, open, signal)) };
-      this.#search = search;
+      [this.#search, this.#searchedAt] = [search, now];
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       this.#list = error; // The rest of the page still works.

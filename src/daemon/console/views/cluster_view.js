@@ -38,8 +38,11 @@ const splitStages = {
   finished: "Both shards serve; each is deleting what it does not own",
 };
 
-/** @param {ClusterNode | Peer} node */
-const nodeName = (node) => node.name || `Node ${node.number}`;
+/**
+ * Findings and commands name a node by its number.
+ * @param {ClusterNode | Peer} node
+ */
+const nodeName = ({ name, number }) => `Node ${number}${name ? ` (${name})` : ""}`;
 
 /** @param {ClusterNode} node */
 const shardOf = (node) => node.shard ?? 1;
@@ -139,7 +142,7 @@ function linkBadges(node, diagnosis) {
 function nodeTile(node, now, diagnosis) {
   const { duty = "replica", disk_free_bytes: free, certificate_expires: expires } = node;
   const role = isBackup(node) ? "backup" : node.role;
-  const lag = node.backup_lag_ms;
+  const { backup_lag_ms: lag, disk_reserve_bytes: reserve } = node;
   return h(
     "li.node",
     { key: node.id, class: node.state === "down" && !node.backup_state ? "down" : undefined },
@@ -162,6 +165,7 @@ function nodeTile(node, now, diagnosis) {
         free !== undefined &&
           h("span", { class: node.disk_low ? "problem" : undefined }, bytes(Number(free))),
       ],
+      ["Disk reserve", reserve !== undefined && bytes(Number(reserve))],
       ["Certificate expires", expires !== undefined && moment(expires * 1000, now)],
     ]),
   );

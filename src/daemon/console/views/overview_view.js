@@ -83,7 +83,7 @@ function queueColumns({ api, rates }) {
     counter("Delayed", (queue) => queue.delayMsgNum, "wide"),
     counter("Dropped", droppedBy, "wide"),
     {
-      ...counter("Consumers", (queue) => queue.consumerNum ?? -1, "wide"),
+      ...counter("Consumers (last 5 min)", (queue) => queue.consumerNum ?? -1, "wide"),
       cell: ({ consumerNum }) => (consumerNum === undefined ? none : number(consumerNum)),
     },
     {
@@ -239,7 +239,9 @@ export function overviewView(context) {
       ];
       const named = diagnosis ? namesWithShownDrops(context, diagnosis) : [];
       const drops = inventory && recentDropsCard(inventory, named, context.api.now());
-      const badges = diagnosis && inventory && calmBadge(diagnosis, Boolean(drops));
+      const isFailing = inventory?.subscriptions.some((each) => each.failure && !each.paused);
+      const trouble = drops ? "Messages were dropped" : Boolean(isFailing) && "A delivery failed";
+      const badges = diagnosis && inventory && calmBadge(context, diagnosis, trouble);
       return [
         heading({ title: "Overview", badges, actions }),
         !isSearching && diagnosis && attentionCard(context, diagnosis),

@@ -33,8 +33,8 @@ function addSchedule(context) {
         ...half,
         name: "when",
         label: "When",
-        parameter: "cronExpression",
-        hint: "An interval such as 5m, or a cron expression",
+        parameter: "cronExpression intervalSeconds",
+        hint: "An interval of 1s to 365d, or a cron expression",
       },
       {
         name: "zone",
