@@ -23,11 +23,24 @@ std::string where_the_rest_is(const client::QueueDetails& queue) {
            "be delivered again)";
 }
 
+/// Returns why the consumer has stopped. Its count includes the jobs that ended after the deadline.
+Status cause_of_stop(const State& state) {
+    if (!state.ending.is_out_of_time) return state.ending.status;
+    const auto& rules = state.rules;
+    auto text = "--timeout " + config::format_duration(rules.timeout.value_or(forever)) +
+                " passed after " + counted(taken(state), "message");
+    if (rules.end.are_ready && rules.end.count > taken(state))
+        text += ", with " + std::to_string(rules.end.count - taken(state)) + " to go";
+    if (rules.end.empty_for) text += ", before the queue was found empty";
+    const auto& fault = state.ending.status.error().message;
+    return fail(Code::timed_out, fault.empty() ? text : text + ": " + fault);
+}
+
 Status verdict(const State& state) {
     const auto& held = state.holding;
     const bool prints = state.rules.use == Rules::Use::print;
     // Messages that were handed on and may come again matter more than the outage that caused it.
-    if (!state.outage.expired || held.undeleted == 0) CMQ_TRY(state.ending.status);
+    if (!state.outage.expired || held.undeleted == 0) CMQ_TRY(cause_of_stop(state));
     CMQ_TRY(verdict_on_jobs(state));
     const auto were = [](std::uint64_t count) {
         return counted(count, "message") + (count == 1 ? " was" : " were");
@@ -120,15 +133,14 @@ void note_signal(State& state) {
 
 void set_deadline(State& state, Steady deadline) { state.ending.deadline = deadline; }
 
-Error out_of_time(const State& state) {
-    return {Code::timed_out, "--timeout " +
-                                 config::format_duration(state.rules.timeout.value_or(forever)) +
-                                 " passed after " + counted(taken(state), "message")};
+void stop_at_deadline(State& state, std::string fault) {
+    state.ending.is_out_of_time |= state.ending.status.has_value();
+    stop(state, fail(Code::timed_out, std::move(fault)));
 }
 
 bool stops_if_late(State& state) {
     if (state.now.steady >= state.ending.deadline) {
-        stop(state, tl::unexpected(out_of_time(state)));
+        stop_at_deadline(state);
     } else if (state.outage.expired) {
         give_up(state, *state.outage.expired);
     }

@@ -83,12 +83,12 @@ void stop_at_kept_message(State& state) {
 
 void delete_passed(State& state, const std::vector<Key>& keys) {
     const auto& slot = state.slots.front();
+    const std::size_t most = has_long_batches(state) ? long_batch_max : batch_max;
     const bool is_alone =
-        state.prefetch.window == 1 && slot.tasks + slot.asked == 0 && keys.size() <= batch_max;
-    for (std::size_t first = 0; first < keys.size(); first += batch_max) {
+        state.prefetch.window == 1 && slot.tasks + slot.asked == 0 && keys.size() <= most;
+    for (std::size_t first = 0; first < keys.size(); first += most) {
         Delete task;
-        for (const auto key : std::span(keys).subspan(
-                 first, std::min<std::size_t>(batch_max, keys.size() - first))) {
+        for (const auto key : std::span(keys).subspan(first, std::min(most, keys.size() - first))) {
             auto& held = state.table.at(key);
             set_phase(state, held, Phase::settling);
             task.keys.push_back(key);
@@ -127,7 +127,8 @@ void remember(State& state, const Held& held, Started what) {
 /// time, and more as it keeps reading: `| head -3` removes three messages.
 std::uint32_t room_in_output(const State& state, const Slot& slot) {
     constexpr std::uint64_t trust = 8;  // messages to print before one more goes ahead
-    if (!has_reader(state)) return state.rules.batch;
+    // Only a wide window shows that the output is fast: what has started can no longer go back.
+    if (!has_reader(state)) return receive_size(state);
     const auto unread = slot.count(Phase::passed);
     // Pacing a --count would let its first messages come again, in place of later ones.
     if (state.rules.keeps)
@@ -155,12 +156,13 @@ bool was_given_back(const State& state, const Held& held, const client::NotDelet
            (refusal.error.code == Code::not_found && held.lease.is_in_time(state.now));
 }
 
-/// Reports printed or forwarded messages whose delete has failed.
+/// Reports printed or forwarded messages whose delete has failed. The line has no count, so that a
+/// run of failed deletes prints it once.
 void report_undeleted(State& state, std::size_t count, const Error& why) {
     state.holding.undeleted += count;
     if (is_queue_missing(why)) return say_news(state, "the queue was deleted");
-    say_news(state, std::to_string(count) +
-                        (state.rules.use == Rules::Use::print ? " printed" : " moved") +
+    say_news(state, std::string("messages were ") +
+                        (state.rules.use == Rules::Use::print ? "printed" : "moved") +
                         (why.code == Code::unknown_outcome
                              ? " but may not have been deleted, so they may be delivered again: "
                              : " but not deleted, so they will be delivered again: ") +

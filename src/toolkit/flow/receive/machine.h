@@ -48,6 +48,7 @@
 namespace cmq::cmd::receiving {
 
 inline constexpr auto batch_max = static_cast<std::uint32_t>(broker::batch.most);
+inline constexpr auto long_batch_max = static_cast<std::uint32_t>(broker::long_batch.most);
 
 struct Rules {
     enum class Use : std::uint8_t { print, forward, run };
@@ -123,7 +124,7 @@ struct Prefetch {
     bool keeps_up = false;     // The latest message was printed or forwarded promptly.
     Steady next_attributes{};  // when to fetch the queue's settings, which limit the window
     std::uint64_t asked = 0;   // messages requested by the pending receives of all slots
-    std::uint32_t window = 1;  // in batches of messages
+    std::uint32_t window = 1;  // in batches of Rules::batch, even if a receive asks for more
     /// Prefetching would reorder messages: some were released, or did not fit a broker response.
     bool has_gap = false;
 };
@@ -151,6 +152,9 @@ struct Ending {
     Steady active_at{};  // when a message last left the table
     Stage stage = Stage::running;
     Status status{};
+    /// The deadline stopped the consumer. `status` then has only the broker's fault, if any: the
+    /// count of messages is not known before the exit.
+    bool is_out_of_time = false;
     bool is_signalled = false;
     ReaderIs reader = ReaderIs::reading;
     std::uint64_t admitted = 0;  // the waiting and started messages, which count towards End::count
@@ -224,6 +228,11 @@ struct State {
 /// the I/O that the caller must perform. Do not call it again after Actions::exit is set.
 Actions step(State& state, std::vector<Event> events, Now now);
 
+/// Returns whether the consumer prints, and the broker takes requests for `long_batch_max`.
+inline bool has_long_batches(const State& state) {
+    return state.rules.use == Rules::Use::print && state.queue &&
+           state.queue->format >= broker::format_20;
+}
 inline std::uint64_t taken(const State& state) {
     return state.holding.passed + state.jobs.tally.taken();
 }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cli/errors.h"
+#include "client/connection.h"
 #include "client/retry.h"
 #include "flow/receive/transitions.h"
 
@@ -101,9 +102,11 @@ void note_failure(State& state, const Error& error) {
     auto& outage = state.outage;
     if (state.ending.reader == ReaderIs::gone)
         return;  // The receive was cancelled for that reason.
-    if (error.code == Code::timed_out && state.now.steady >= state.ending.deadline)
-        return stop(state,
-                    fail(Code::timed_out, out_of_time(state).message + ": " + error.message));
+    if (error.code == Code::timed_out && state.now.steady >= state.ending.deadline) {
+        const bool has_just_answered =
+            outage.is_answering && state.now.steady < outage.answered_at + client::late_answer_time;
+        return stop_at_deadline(state, has_just_answered ? "" : error.message);
+    }
     if (outage.expired) return give_up(state, *outage.expired);
     note_attempt(state, error, std::max(state.ending.active_at, outage.answered_at));
     const bool may_pass = is_worth_awaiting(state, error);

@@ -36,6 +36,8 @@ void wake_at(State& state, Steady time);
 /// Issues receives until the prefetch window of the parallel worker `slot` is full. Prefetching
 /// receives never long-poll, and their empty responses never make the consumer exit.
 void ask(State& state, std::uint32_t slot);
+/// Returns how many messages a receive asks for if there is room for them.
+std::uint32_t receive_size(const State& state);
 /// Asks for more messages for the waiting batch of `slot`. Returns false if none can be expected.
 bool fill_batch(State& state, std::uint32_t slot);
 /// Returns how much longer the consumer waits for its next message.
@@ -84,7 +86,8 @@ void note_lost(State& state, std::uint64_t count, Steady awaited_until = {});
 void note_reader(State& state, ReaderIs reader);
 void note_signal(State& state);
 void set_deadline(State& state, Steady deadline);
-Error out_of_time(const State& state);
+/// Stops the consumer because the deadline has passed. `fault` says what ails the broker, if any.
+void stop_at_deadline(State& state, std::string fault = {});
 /// Stops the consumer if the deadline or the limit of an outage has passed. Returns whether it did.
 bool stops_if_late(State& state);
 /// Asks whether the queue is empty, if that could end the consumer now.

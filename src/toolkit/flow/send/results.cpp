@@ -10,6 +10,8 @@
 #include "cli/outcome_text.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "client/connection.h"
+#include "config/values.h"
 #include "flow/inspect/emptiness.h"
 
 namespace cmq::cmd {
@@ -89,6 +91,15 @@ std::string remark_on(const broker::RemainingDeadLetter& letter) {
 Steady reader_deadline(const Context& context, const Clock& clock) {
     const auto timeout = context.timeout().value_or(std::nullopt);  // The command has checked it.
     return timeout ? clock.steady() + *timeout : Steady::max();
+}
+
+/// Returns the error of a collector whose time has passed while `left` of `jobs` were unfinished.
+Error out_of_time(const Context& context, std::uint64_t left, std::uint64_t jobs) {
+    const auto timeout = context.timeout().value_or(std::nullopt);
+    return {Code::timed_out, "--timeout " +
+                                 (timeout ? config::format_duration(*timeout) + ' ' : "") +
+                                 "passed with " + std::to_string(left) + " of " +
+                                 counted(jobs, "job") + " unfinished"};
 }
 
 /// Whether jobs that end make the room that is lacking.
@@ -224,10 +235,19 @@ void ResultCollector::poll(const std::function<bool()>& has_other_work) {
     for (int failures = 0; is_waiting_ && !failure_ && !stop_.happened();) {
         if (clock_.steady() < next_look_ && has_other_work()) break;
         const auto before = printed_ + counts_.finished;
+        const auto asked = clock_.steady();
         const auto has_more = take_page();
         failures = has_more ? 0 : failures + 1;
         if (!has_more && (ends_watching(has_more.error()) || failures == result_tries))
             failure_ = has_more.error();
+        if (failure_ && failure_->code == Code::timed_out && collected_earlier_ &&
+            failure_->message != reader_too_slow) {
+            const auto jobs = std::max(counts_.jobs, sent_ - closed_jobs_);
+            failure_ = out_of_time(context_, jobs - std::max(counts_.finished, through_), jobs);
+            // The deadline also cuts off a request that a sound broker had no time to answer.
+            if (clock_.steady() >= asked + client::late_answer_time)
+                failure_->message += ": " + has_more.error().message;
+        }
         const bool has_advanced = printed_ + counts_.finished != before;
         if (has_advanced) stalled_since_ = clock_.steady();
         if (has_more.value_or(false)) continue;
@@ -424,7 +444,7 @@ Status ResultCollector::finish() {
     progress_.clear();
     const bool is_gone = !collected && collected.error().code == Code::not_found;
     const bool is_refused = !collected && is_named_ && collected.error().code == Code::forbidden;
-    if (!collected)
+    if (!collected && (collected.error().code != Code::timed_out || !collected_earlier_))
         collected.error().message = "could not collect results from " + in_quotes(queue_) + ": " +
                                     collected.error().message;
     if ((is_gone || is_refused) && sent_ + counts_.jobs == 0) return collected;
