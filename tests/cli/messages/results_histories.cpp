@@ -113,11 +113,11 @@ private:
     /// Returns false if no job was delivered.
     bool work(bool succeeds) {
         const auto number = std::to_string(++runs_);
-        const auto ended =
-            cmq({"receive", queue_, "--", "sh", "-c", "echo ran $(cat) >&2; printf $0; $1", number,
-                 succeeds ? "true" : "false"});
+        const auto* script = R"(body=$(cat); echo "$body" | sed 's/^/ran /' >&2; printf $0; $1)";
+        const auto ended = cmq({"receive", queue_, below(2) == 0 ? "--batch-size=3" : "--count=1",
+                                "--", "sh", "-c", script, number, succeeds ? "true" : "false"});
         if (ended.status == 4) return false;
-        REQUIRE(has(ended.err, "ran "));
+        REQUIRE(count(ended.err, "ran ") == 1);  // A job with a result shares no run.
         const int job = std::stoi(ended.err.substr(ended.err.find("ran ") + 4));
         auto& runs = jobs_[job];
         runs.last = std::to_string(job) + (succeeds ? " succeeded " : " failed ") + number;
@@ -260,6 +260,7 @@ private:
     void add_worker(int slots) {
         const auto* script = R"(run="run $0 $(cat) $$"; : > "$run"; left=9000
             while [ -e "$run" ] && [ $((left -= 1)) -gt 0 ]; do sleep 0.05; done; rm "good $run" 2> /dev/null)";
+        const bool takes_batches = below(2) == 0;
         auto options = broker_.options();
         options.error_file = log_of(workers_.size());
         const Line words{cmq_binary(),
@@ -268,13 +269,15 @@ private:
                          "--follow",
                          "--parallel",
                          std::to_string(slots),
+                         takes_batches ? "--batch-size=3" : "--name=single",
                          "--",
                          "sh",
                          "-c",
                          script,
                          std::to_string(workers_.size())};
         workers_.push_back({.slots = slots, .process = std::make_unique<Process>(words, options)});
-        story_ += "a worker has " + std::to_string(slots) + " slots\n";
+        story_ += "a worker has " + std::to_string(slots) + " slots" +
+                  (takes_batches ? " for batches\n" : "\n");
     }
 
     std::vector<Run> running() const {

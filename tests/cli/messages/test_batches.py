@@ -1,14 +1,19 @@
-"""A worker runs batches, ends cancelled jobs, and runs a job alone that may have killed a worker."""
+"""Workers with batches, cancelled jobs, jobs that kill them, timeouts and rewinds."""
 
 import itertools
+import os
+import re
 import subprocess
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from broker import Broker
+from process import BINARY, Command
 from waiting import TIMEOUT, wait_until
 
+PREVIOUS_BINARY = os.environ.get("CMQ_PREVIOUS_BINARY") or BINARY.with_name("cmq_previous")
 NUMBERS = itertools.count()
 
 
@@ -99,6 +104,77 @@ def test_a_job_with_a_result_has_its_own_run_and_can_fail_for_good(queue: Queue)
     assert queue.lines("runs") == ["a", "b", "plain"]
     assert queue.cmq("queue", "peek", queue.name, "-o", "template={body}").split() == ["plain"]
     assert queue.cmq("results", queue.name, "-o", "template={failed}").split() == ["2"]
+
+
+def test_batches_keep_the_order_of_a_fifo_queue(queue: Queue) -> None:
+    queue.name += "-fifo"
+    queue.cmq("queue", "create", queue.name, "--fifo")
+    for group in "ab":
+        queue.cmq("send", queue.name, "--lines", "--group", group, stdin="".join(f"{group}{n}\n" for n in range(20)))
+    script = 'case "$*" in *a7*) mkdir failed && exit 1; esac; printf "%s\\n" "$@"; echo $# >> sizes'
+    assert queue.work(script, "--batch-size=5", "--arg", "--parallel=3", "--until-empty") == 0
+    for group in "ab":
+        assert [line for line in queue.lines() if line[0] == group] == [f"{group}{n}" for n in range(20)]
+    assert 1 < max(map(int, queue.lines("sizes"))) <= 5
+    assert queue.counts() == [0, 0]
+
+
+@pytest.mark.parametrize("option", ["--batch-size=2", "--dead-letter-exit=65"])
+def test_format_19_refuses_before_a_job_runs(cmq: Any, option: str) -> None:
+    with Command(PREVIOUS_BINARY) as old:
+        Broker(old).use()
+        old("queue", "create", "q", "--results=on")
+        old("send", "q", "x")
+        old.execute(cmq.binary, "receive", "q", option, "--", "touch", "ran", statuses=[7])
+        assert not (old.home / "ran").exists()
+        assert old("queue", "peek", "q", "-o", "template={phase} {receives}") == "ready 0\n"
+
+
+def test_a_timeout_counts_the_runs_that_end_after_it(queue: Queue) -> None:
+    queue.send(*range(100))
+    ended = queue.cmq.run("receive", queue.name, "--drain", "--timeout=2s", "--parallel=2", "--batch-size=5",
+                          "--", "sh", "-c", "sleep 2; cat", statuses=[5])
+    done = len(ended.stdout.split())
+    assert queue.counts() == [100 - done, 0]
+    assert re.findall(r"\d+", ended.stderr) == ["2", str(done), str(100 - done)]
+
+
+def test_a_timeout_says_what_is_left_and_blames_no_broker(queue: Queue) -> None:
+    cmq, name = queue.cmq, queue.name + "-results"
+    cmq("queue", "create", name, "--results=on")
+    cmq("send", name, "--lines", "--ticket=t", "--detach", stdin="a\nb\nc\n")
+    cmq("receive", name, "--", "true")
+    for words in ["send", name, "--lines", "--ticket=t"], ["results", name, "t"]:
+        error = cmq.run(*words, "--timeout=2s", stdin="a\nb\nc\n", statuses=[5]).stderr.splitlines()[-1]
+        assert "--timeout" in error and re.findall(r"\d+", error) == ["2", "2", "3"]
+    cmq("receive", name, "--no-ack", "--count=2", "--visibility-timeout=1h")
+    error = cmq.run("receive", name, "--until-empty", "--timeout=2s", "--", "true", statuses=[5]).stderr
+    assert error.count("--timeout") == 1 and "broker" not in error
+
+
+def test_a_rewind_does_not_restore_a_failed_job_beside_its_retry(queue: Queue) -> None:
+    cmq, name = queue.cmq, queue.name + "-results"
+    cmq("queue", "create", name, "--results=on")
+    cmq("send", name, "bad", "--ticket=t", "--attempts=1", "--detach")
+    cmq("receive", name, "--", "false", statuses=[1])
+    cmq("results", name, "t", "--retry", "--detach")
+    cmq("receive", name, "--", "true")
+    assert cmq.json("rewind", name, "--to=10m")["messages"] == 1
+    assert cmq("receive", name, "--drain") == "bad\n"
+
+
+def test_a_rewind_stores_an_output_again_and_a_redelivery_does_not(queue: Queue) -> None:
+    """Several rounds, so that some rewind falls into the second of the receive before it."""
+    cmq, target = queue.cmq, queue.name + "-out"
+    cmq("queue", "create", target)
+    cmq("queue", "set", queue.name, "--max-receives=9")
+    queue.send("a")
+    release = f'"{cmq.binary}" release "$CMQ_QUEUE" "$CMQ_MESSAGE_HANDLE" > /dev/null; cat'
+    for _ in range(3):
+        assert queue.work(release, "--output-to", target) == 0
+        assert queue.work("cat", "--output-to", target) == 0
+        assert cmq("receive", target, "--drain") == "a\n"
+        cmq("rewind", queue.name, "--to=1m")
 
 
 @pytest.mark.parametrize("options", [["--replace"], ["--output-to=other"], ["--lambda-event"]])

@@ -180,7 +180,7 @@ TEST_SUITE("unit/flow") {
         queue.time.pass(1s);
         CHECK(is_partial(again.send(40), "39 of 40 jobs did not succeed; cancelled 38 jobs"));
         CHECK(again.said("halted after 1 failure\n"));
-        CHECK(again.counts().is_printed);
+        CHECK(again.output.lines == jobs_from(1, 40));
         CHECK(queue.runs == 2);
     }
 
@@ -196,7 +196,7 @@ TEST_SUITE("unit/flow") {
         CHECK(sender.said("--halt 1 --retry; then repeat the send\n"));
     }
 
-    TEST_CASE("only a sender that has printed all results marks the ticket") {
+    TEST_CASE("neither a sender, a reader nor a retry marks the ticket") {
         JobQueue queue("t");
         Collecting interrupted(queue), reader(queue), retrying(queue);
         queue.work(1s, 1);
@@ -204,10 +204,9 @@ TEST_SUITE("unit/flow") {
         CHECK(interrupted.send(5).has_value());
         CHECK(interrupted.context.status == 130);
         CHECK(is_partial(reader.results.finish(), "1 of 5 jobs"));
-        CHECK_FALSE(reader.counts().is_printed);
-        CHECK(reader.counts().is_read == true);
         CHECK(retrying.results.retry().has_value());
-        CHECK(reader.counts().is_printed);
+        CHECK_FALSE(reader.counts().is_printed);
+        CHECK(reader.counts().is_read != true);
         CHECK(queue.runs == 6);
     }
 }
