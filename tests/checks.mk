@@ -67,6 +67,7 @@ bench-cost: $(BUILD)/cmq $(if $(filter --check,$(ARGS))$(wildcard build/sources/
 	+@tests/bench/all_counts.sh '$^' $(ARGS)
 bench-commands: $(BUILD)/cmq build/peers
 	+@$(PYTHON) -B tests/bench/commands.py $^
+	+@$(PYTHON) -B tests/bench/growth.py $<
 bench-peers: $(BUILD)/cmq $(addprefix $(BUILD)/bench/,peer_load sqs_load bare_log) build/peers
 	+@tests/bench/peers.sh $^
 build/peers: third_party/peers.sh
