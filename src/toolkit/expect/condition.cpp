@@ -101,11 +101,19 @@ bool is_attribute_character(char c) {
     return is_alphabetic || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
 }
 
-}  // namespace
+Json json_of(const std::string& text) {
+    if (is_deeper_than(depth_max, text)) return Json(Json::value_t::discarded);
+    return Json::parse(text, nullptr, false);
+}
 
-Json json_of(const std::string& body) {
-    if (is_deeper_than(depth_max, body)) return Json(Json::value_t::discarded);
-    return Json::parse(body, nullptr, false);
+const Json* value_at(const Json& json, const std::string& pointer) {
+    if (json.is_discarded()) return nullptr;
+    try {
+        const Json::json_pointer path(pointer);
+        return json.contains(path) ? &json.at(path) : nullptr;
+    } catch (const Json::exception&) {  // a word where a list wants a number
+        return nullptr;
+    }
 }
 
 const std::string* payload_in(const Json& json) {
@@ -117,19 +125,44 @@ const std::string* payload_in(const Json& json) {
     return type && *type == "Notification" && text("TopicArn") ? text("Message") : nullptr;
 }
 
-std::optional<std::string> opened_for(const std::string& pointer, const Json& json) {
-    const auto* payload = pointer.starts_with("/Message/") ? payload_in(json) : nullptr;
-    if (!payload || !Json::accept(*payload)) return {};
-    const std::string_view bom = payload->starts_with("\xef\xbb\xbf") ? "\xef\xbb\xbf" : "";
-    return R"({"Message":)" + payload->substr(bom.size()) + '}';
+}  // namespace
+
+const Json& Body::json() const {
+    if (!json_) json_ = std::make_shared<const Json>(json_of(text_));
+    return *json_;
 }
 
-bool fulfils(const std::string& body, std::span<const Condition> conditions, Attributes attributes,
+const Json* Body::at(const std::string& pointer) const {
+    const auto [known, is_new] = values_.try_emplace(pointer);
+    if (is_new) known->second = value_at(json(), pointer);
+    return known->second;
+}
+
+const Body* Body::payload() const {
+    if (!payload_) {
+        const auto* text = payload_in(json());
+        payload_ = text ? std::make_shared<const Body>(*text) : nullptr;
+    }
+    return payload_->get();
+}
+
+const Body& Body::opened_for(const std::string& pointer) const {
+    if (!pointer.starts_with("/Message/") || !payload()) return *this;
+    if (!opened_) {
+        const auto& text = payload()->text();
+        const std::string_view bom = text.starts_with("\xef\xbb\xbf") ? "\xef\xbb\xbf" : "";
+        opened_.emplace();
+        if (Json::accept(text))
+            opened_ =
+                std::make_shared<const Body>(R"({"Message":)" + text.substr(bom.size()) + '}');
+    }
+    return *opened_ ? **opened_ : *this;
+}
+
+bool fulfils(const Body& body, std::span<const Condition> conditions, Attributes attributes,
              Attributes origin) {
-    if (conditions.empty()) return true;
-    const auto json = json_of(body);
     return std::ranges::none_of(conditions, [&](const auto& one) {
-        return one.fault_in(body, json, attributes, origin).has_value();
+        return one.fault_in(body, attributes, origin).has_value();
     });
 }
 
@@ -139,16 +172,6 @@ bool is_pointer(const std::string& text) {
         return true;
     } catch (const Json::exception&) {
         return false;
-    }
-}
-
-const Json* value_at(const Json& json, const std::string& pointer) {
-    if (json.is_discarded()) return nullptr;
-    try {
-        const Json::json_pointer path(pointer);
-        return json.contains(path) ? &json.at(path) : nullptr;
-    } catch (const Json::exception&) {  // a word where a list wants a number
-        return nullptr;
     }
 }
 
@@ -283,32 +306,33 @@ bool Condition::accepts(std::partial_ordering order) const {
     return test_ == Test::above || test_ == Test::at_least;
 }
 
-std::optional<Condition::Fault> Condition::fault_in(const std::string& body, const Json& json,
-                                                    Attributes attributes,
-                                                    Attributes origin) const {
-    if (!attribute_.empty()) return fault_in_attribute(is_about_origin_ ? origin : attributes);
+std::optional<Condition::Fault> Condition::fault_in(const Body& whole, Attributes attributes,
+                                                    Attributes origin, Wording wording) const {
+    if (!attribute_.empty())
+        return fault_in_attribute(is_about_origin_ ? origin : attributes, wording);
+    const auto& body = whole.opened_for(pointer_);
+    const auto& text = body.text();
     if (pointer_.empty()) {
-        if (is_ordering() && json.is_number()) return fault_in_value("the body", json, body);
+        if (is_ordering() && body.json().is_number())
+            return fault_in_value("the body", body.json(), text, wording);
         if (is_ordering()) return Fault{"the body is not a number", 3, true};
-        if (holds(body)) return {};
-        return Fault{"the body is " + shortened(body)};
+        if (holds(text)) return {};
+        return Fault{wording == Wording::needed ? "the body is " + shortened(text) : ""};
     }
-    if (const auto opened = opened_for(pointer_, json)) return fault_in(*opened, json_of(*opened));
-    if (const auto* value = value_at(json, pointer_)) return fault_in_value(pointer_, *value, body);
-    if (!json.is_discarded()) return fault_without_value(pointer_);
-    if (is_deeper_than(depth_max, body))
+    if (const auto* value = body.at(pointer_))
+        return fault_in_value(pointer_, *value, text, wording);
+    if (!body.json().is_discarded()) return fault_without_value(pointer_);
+    if (is_deeper_than(depth_max, text))
         return Fault{"the body is nested more than " + std::to_string(depth_max) + " deep", 3,
                      true};
     return Fault{"the body is not JSON", 3, test_ == Test::differs || test_ == Test::missing};
 }
 
-std::optional<std::string> Condition::meant_for_payload(const std::string& body,
-                                                        const Json& json) const {
-    const auto* payload = payload_in(json);
+std::optional<std::string> Condition::meant_for_payload(const Body& body) const {
+    const auto* payload = body.payload();
     if (!payload || !attribute_.empty() || pointer_.starts_with("/Message/")) return {};
-    const auto inner = json_of(*payload);
-    if (!is_about_body() && !value_at(inner, pointer_)) return {};
-    const auto outside = fault_in(body, json), inside = fault_in(*payload, inner);
+    if (!is_about_body() && !payload->at(pointer_)) return {};
+    const auto outside = fault_in(body), inside = fault_in(*payload);
     // What the condition has found in the envelope, it was meant to find there.
     if (!outside && test_ != Test::differs && test_ != Test::missing) return {};
     if (outside && inside ? outside->is_undecided == inside->is_undecided : !outside && !inside)
@@ -319,12 +343,13 @@ std::optional<std::string> Condition::meant_for_payload(const std::string& body,
     return (test_ == Test::equals ? "/Message == " : "/Message != ") + written(Json(value_));
 }
 
-std::optional<Condition::Fault> Condition::fault_in_attribute(Attributes attributes) const {
+std::optional<Condition::Fault> Condition::fault_in_attribute(Attributes attributes,
+                                                              Wording wording) const {
     const auto subject = (is_about_origin_ ? "" : "attribute ") + attribute_;
     for (const auto& [name, text] : attributes) {
         if (name != attribute_) continue;
         const auto parsed = json_ && json_->is_number() ? json_of(text) : Json();
-        return fault_in_value(subject, parsed.is_number() ? parsed : Json(text), text);
+        return fault_in_value(subject, parsed.is_number() ? parsed : Json(text), text, wording);
     }
     return fault_without_value(subject);
 }
@@ -335,9 +360,11 @@ std::optional<Condition::Fault> Condition::fault_without_value(const std::string
 }
 
 std::optional<Condition::Fault> Condition::fault_in_value(const std::string& subject,
-                                                          const Json& value,
-                                                          std::string_view text) const {
-    const auto found = [&] { return subject + " is " + shortened(written(value)); };
+                                                          const Json& value, std::string_view text,
+                                                          Wording wording) const {
+    const auto found = [&] {
+        return wording == Wording::needed ? subject + " is " + shortened(written(value)) : "";
+    };
     bool is_good = false;
     if (test_ == Test::exists || test_ == Test::missing) {
         is_good = test_ == Test::exists;
@@ -346,7 +373,8 @@ std::optional<Condition::Fault> Condition::fault_in_value(const std::string& sub
     } else if (value.is_number() && json_->is_number()) {
         is_good = accepts(compare(number_of(value, text, pointer_), number_));
     } else if (value.is_string() && json_->is_string()) {
-        is_good = accepts(value.get<std::string>() <=> json_->get<std::string>());
+        is_good =
+            accepts(value.get_ref<const std::string&>() <=> json_->get_ref<const std::string&>());
     } else if (is_ordering()) {
         return Fault{found() + (json_->is_number() ? ", not a number" : ", not a text"), 1, true};
     } else {

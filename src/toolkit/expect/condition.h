@@ -18,6 +18,8 @@
 
 #include <array>
 #include <compare>
+#include <cstdint>
+#include <map>
 #include <memory>
 #include <nlohmann/json_fwd.hpp>
 #include <optional>
@@ -42,6 +44,30 @@ using Attributes = std::span<const std::pair<std::string, std::string>>;
 inline constexpr std::array<std::string_view, 3> origin_keys{
     "dead_letter_from", "dead_letter_reason", "dead_letter_attempts"};
 
+/// The body of a message. It is parsed at most once, however many conditions look at it.
+class Body {
+public:
+    Body(std::string text) : text_(std::move(text)) {}
+
+    const std::string& text() const { return text_; }
+    /// Returns a discarded value if the body is not JSON, or is nested so deeply that parsing it
+    /// could exhaust the stack.
+    const nlohmann::json& json() const;
+    /// Returns the value that `pointer` leads to; null: there is none.
+    const nlohmann::json* at(const std::string& pointer) const;
+    /// Returns the payload of an SNS envelope; null: this is no envelope.
+    const Body* payload() const;
+    /// If `pointer` enters the JSON payload of an envelope, returns a body in which it can be
+    /// followed like any other. Otherwise it returns this one.
+    const Body& opened_for(const std::string& pointer) const;
+
+private:
+    std::string text_;
+    mutable std::shared_ptr<const nlohmann::json> json_;
+    mutable std::map<std::string, const nlohmann::json*> values_;          // by pointer
+    mutable std::optional<std::shared_ptr<const Body>> payload_, opened_;  // null: there is none
+};
+
 class Condition {
 public:
     /// errors  invalid: what is wrong, and how it should look.
@@ -57,14 +83,15 @@ public:
         /// `missing` found no JSON, or the body is too deep to be parsed.
         bool is_undecided = false;
     };
-    /// Returns why the message does not meet the condition; nothing: it does. `json` is
-    /// json_of(body).
-    std::optional<Fault> fault_in(const std::string& body, const nlohmann::json& json,
-                                  Attributes attributes = {}, Attributes origin = {}) const;
-    /// Returns the condition that was probably meant, if `json` is an SNS envelope whose payload
+    /// The text of a fault costs more than its detection, and few are ever shown.
+    enum class Wording : std::uint8_t { needed, needless };
+    /// Returns why the message does not meet the condition; nothing: it does.
+    std::optional<Fault> fault_in(const Body& body, Attributes attributes = {},
+                                  Attributes origin = {},
+                                  Wording wording = Wording::needless) const;
+    /// Returns the condition that was probably meant, if `body` is an SNS envelope whose payload
     /// would decide this one otherwise.
-    std::optional<std::string> meant_for_payload(const std::string& body,
-                                                 const nlohmann::json& json) const;
+    std::optional<std::string> meant_for_payload(const Body& body) const;
     const std::string& text() const { return text_; }
 
 private:
@@ -77,11 +104,11 @@ private:
     Status parse_value();
     bool holds(const std::string& value) const;
     bool accepts(std::partial_ordering order) const;
-    std::optional<Fault> fault_in_attribute(Attributes attributes) const;
+    std::optional<Fault> fault_in_attribute(Attributes attributes, Wording wording) const;
     std::optional<Fault> fault_without_value(const std::string& subject) const;
     /// `value` is what the pointer selects in the JSON `text`; without a pointer, all of it.
     std::optional<Fault> fault_in_value(const std::string& subject, const nlohmann::json& value,
-                                        std::string_view text) const;
+                                        std::string_view text, Wording wording) const;
 
     std::string text_;
     std::string pointer_, attribute_;  // at most one of them; neither: the whole body
@@ -94,23 +121,11 @@ private:
     Number number_;                               // `json_`, if that is a number
 };
 
-/// A discarded value if the body is not JSON, or is nested so deeply that parsing it could exhaust
-/// the stack.
-nlohmann::json json_of(const std::string& body);
-
-/// Returns the payload of an SNS envelope; null: `json` is no envelope.
-const std::string* payload_in(const nlohmann::json& json);
-/// If `pointer` enters the JSON payload of an envelope, returns a JSON text in which it can be
-/// followed like any other.
-std::optional<std::string> opened_for(const std::string& pointer, const nlohmann::json& json);
-
 /// Whether a message with this body and these attributes meets all conditions.
-bool fulfils(const std::string& body, std::span<const Condition> conditions,
-             Attributes attributes = {}, Attributes origin = {});
+bool fulfils(const Body& body, std::span<const Condition> conditions, Attributes attributes = {},
+             Attributes origin = {});
 
 /// RFC 6901: /customer/name
 bool is_pointer(const std::string& text);
-/// The value that `pointer` leads to; null: there is none.
-const nlohmann::json* value_at(const nlohmann::json& json, const std::string& pointer);
 
 }  // namespace cmq::expect

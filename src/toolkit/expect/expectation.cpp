@@ -19,12 +19,15 @@ std::string messages(std::uint64_t count) {
 }
 
 /// The start of an SNS envelope says nothing about the message, so its payload is shown.
-void add_sample(std::vector<std::string>& samples, const std::string& id, const std::string& body,
-                const Json& json) {
+void add_sample(std::vector<std::string>& samples, const Arrival& message) {
     if (samples.size() == samples_max) return;
-    const auto* payload = payload_in(json);
-    samples.push_back(id + (payload ? ": an SNS envelope with " : ": ") +
-                      (payload ? *payload : body).substr(0, shown_bytes_max));
+    const auto* payload = message.body.payload();
+    samples.push_back(message.id + (payload ? ": an SNS envelope with " : ": ") +
+                      (payload ? *payload : message.body).text().substr(0, shown_bytes_max));
+}
+
+std::string shown(const Arrival& message) {
+    return message.id + ": " + message.body.text().substr(0, shown_bytes_max);
 }
 
 std::string seconds(std::chrono::milliseconds time) {
@@ -75,50 +78,62 @@ std::string Expectation::text() const {
     return all;
 }
 
-bool Judge::take(const std::string& id, const std::string& body, Time now, Attributes attributes,
-                 Attributes origin, std::uint64_t copy) {
-    const auto [known, is_new] = known_.emplace(std::pair(id, copy), false);
-    if (!is_new) return known->second;
-    const auto json = json_of(body);
-    std::string faults;
+bool Judge::take(const Arrival& message, Time now) {
+    if (!mark_seen(message.number)) return expected_[message.number];
     int distance = 0;
     bool is_ruled_out = false;
     for (const auto& condition : expectation_.conditions) {
-        if (const auto meant = condition.meant_for_payload(body, json))
+        if (const auto meant = condition.meant_for_payload(message.body))
             note_envelope(condition.text(), *meant);
-        const auto fault = condition.fault_in(body, json, attributes, origin);
+        const auto fault = condition.fault_in(message.body, message.attributes, message.origin);
         if (!fault) continue;
-        faults += (faults.empty() ? " " : ", ") + fault->text;
         distance += fault->distance;
         is_ruled_out = is_ruled_out || !fault->is_undecided;
     }
-    const auto shown = id + ": " + body.substr(0, shown_bytes_max);
     // A message that may or may not match counts against the expectation, whichever way that is.
-    if (expectation_.is_none ? !is_ruled_out : faults.empty()) {
+    if (expectation_.is_none ? !is_ruled_out : distance == 0) {
         ++counted_;
-        add_sample(first_matches_, id, body, json);
+        add_sample(first_matches_, message);
         const auto wanted = expectation_.wanted();
         if (counted_ == wanted) complete_ = now;
         if (counted_ == wanted + 1)
-            surplus_ = faults.empty() ? shown : shown + " (" + faults.substr(1) + ')';
-        check_payload(json);
-        check_order(id, json);
-        check_unique(id, body, json);
-        return known->second = counted_ <= wanted;
+            surplus_ = shown(message) + (distance == 0 ? "" : " (" + faults_in(message) + ')');
+        check_payload(message.body);
+        check_order(message);
+        check_unique(message);
+        return expected_[message.number] = counted_ <= wanted;
     }
-    add_sample(first_others_, id, body, json);
-    if (others_ == 0) unwanted_ = shown;
+    add_sample(first_others_, message);
+    if (others_ == 0) unwanted_ = shown(message);
     if (others_++ > 0 && distance >= nearest_distance_) return false;
     nearest_distance_ = distance;
-    nearest_ = id + ':' + faults;
+    nearest_ = message.id + ": " + faults_in(message);
     return false;
 }
 
-void Judge::count_surplus(const std::string& id, const std::string& body, Attributes attributes,
-                          Attributes origin, std::uint64_t copy) {
-    if (known_.emplace(std::pair(id, copy), false).second &&
-        fulfils(body, expectation_.conditions, attributes, origin))
+void Judge::count_surplus(const Arrival& message) {
+    if (mark_seen(message.number) &&
+        fulfils(message.body, expectation_.conditions, message.attributes, message.origin))
         ++counted_;
+}
+
+bool Judge::mark_seen(std::size_t number) {
+    if (number >= seen_.size()) {
+        seen_.resize(2 * number + 1);
+        expected_.resize(seen_.size());
+    }
+    if (seen_[number]) return false;
+    seen_[number] = true;
+    return true;
+}
+
+std::string Judge::faults_in(const Arrival& message) const {
+    std::string all;
+    for (const auto& condition : expectation_.conditions)
+        if (const auto fault = condition.fault_in(message.body, message.attributes, message.origin,
+                                                  Condition::Wording::needed))
+            all += (all.empty() ? "" : ", ") + fault->text;
+    return all;
 }
 
 void Judge::note_envelope(const std::string& written, const std::string& meant) {
@@ -128,25 +143,24 @@ void Judge::note_envelope(const std::string& written, const std::string& meant) 
 }
 
 /// Checks whether the order or the uniqueness was meant for the payload.
-void Judge::check_payload(const Json& json) {
-    const auto* payload = payload_in(json);
+void Judge::check_payload(const Body& body) {
+    const auto* payload = body.payload();
     if (!payload) return;
     for (const auto& [option, key] : {std::pair{"order_by ", expectation_.order_by},
                                       std::pair{"unique_by ", expectation_.unique_by}})
-        if (key.starts_with('/') && !key.starts_with("/Message/") && !value_at(json, key) &&
-            value_at(json_of(*payload), key))
+        if (key.starts_with('/') && !key.starts_with("/Message/") && !body.at(key) &&
+            payload->at(key))
             note_envelope(option + key, "/Message" + key);
-    if (expectation_.unique_by == "body" && !payloads_.insert(*payload).second)
+    if (expectation_.unique_by == "body" && !payloads_.insert(payload->text()).second)
         note_envelope("unique_by body", "/Message");
 }
 
 /// Numbers are compared by value, texts byte by byte. Null, and values of different types, have no
 /// order.
-void Judge::check_order(const std::string& id, const Json& json) {
-    if (expectation_.order_by.empty() || !disorder_.empty()) return;
-    if (const auto opened = opened_for(expectation_.order_by, json))
-        return check_order(id, json_of(*opened));
-    const auto* value = value_at(json, expectation_.order_by);
+void Judge::check_order(const Arrival& message) {
+    const auto& key = expectation_.order_by;
+    if (key.empty() || !disorder_.empty()) return;
+    const auto* value = message.body.opened_for(key).at(key);
     if (value && value->is_null()) value = nullptr;
     const auto follows = [value](const Json& last) {
         const bool is_alike =
@@ -157,23 +171,23 @@ void Judge::check_order(const std::string& id, const Json& json) {
         last_ = std::make_shared<const Json>(*value);
         return;
     }
-    disorder_ = id + ": " + expectation_.order_by +
+    disorder_ = message.id + ": " + key +
                 (value ? " is " + value->dump() + ", after " + last_->dump() : " is missing");
 }
 
-void Judge::check_unique(const std::string& id, const std::string& body, const Json& json) {
+void Judge::check_unique(const Arrival& message) {
     const auto& key = expectation_.unique_by;
     if (key.empty() || !repeated_.empty()) return;
-    if (const auto opened = opened_for(key, json))
-        return check_unique(id, *opened, json_of(*opened));
-    const auto* value = key == "body" ? nullptr : value_at(json, key);
+    const auto& id = message.id;
+    const auto& body = message.body.opened_for(key);
+    const auto* value = key == "body" ? nullptr : body.at(key);
     if (key != "body" && !value) {
         repeated_ = id + ": " + key + " is missing";
         return;
     }
-    auto text = value ? value->dump() : body;
+    auto text = value ? value->dump() : body.text();
     if (value && value->is_number())  // Parsing rounds a very large integer.
-        if (const auto number = number_of(*value, body, key); !number.digits.empty())
+        if (const auto number = number_of(*value, body.text(), key); !number.digits.empty())
             text = (number.rounded < 0 ? "-" : "") + number.digits;
     if (const auto [first, is_new] = first_with_.emplace(text, id); !is_new)
         repeated_ =

@@ -43,6 +43,15 @@ struct Expectation {
     std::string text() const;  // `3 messages in "orders" where /type == "paid"`
 };
 
+/// A message, as it is shown to every judge of its queue.
+struct Arrival {
+    std::size_t number =
+        0;  // among the messages of its queue, from 0; the same if it is seen again
+    std::string id;
+    Body body;
+    std::vector<std::pair<std::string, std::string>> attributes{}, origin{};
+};
+
 class Judge {
 public:
     enum class Verdict { open, met, failed };
@@ -51,12 +60,10 @@ public:
     explicit Judge(Expectation expectation) : expectation_(std::move(expectation)) {}
 
     /// Takes a message; one that was taken before changes nothing. Returns whether it is one of the
-    /// `count` that are expected. `copy` tells apart the copies of one publish, which share an id.
-    bool take(const std::string& id, const std::string& body, Time now, Attributes attributes = {},
-              Attributes origin = {}, std::uint64_t copy = 0);
+    /// `count` that are expected.
+    bool take(const Arrival& message, Time now);
     /// Counts a message that arrives after the expectation is met for good, without judging it.
-    void count_surplus(const std::string& id, const std::string& body, Attributes attributes,
-                       Attributes origin, std::uint64_t copy);
+    void count_surplus(const Arrival& message);
     std::uint64_t matches() const { return counted_; }
     /// Whether fewer than `count` messages have matched.
     bool needs_more() const { return counted_ < expectation_.wanted(); }
@@ -76,13 +83,15 @@ public:
 private:
     Verdict judge(Time now) const;
     void note_envelope(const std::string& written, const std::string& meant);
-    void check_payload(const nlohmann::json& json);
-    void check_order(const std::string& id, const nlohmann::json& json);
-    void check_unique(const std::string& id, const std::string& body, const nlohmann::json& json);
+    bool mark_seen(std::size_t number);  // false: it was seen before
+    std::string faults_in(const Arrival& message) const;
+    void check_payload(const Body& body);
+    void check_order(const Arrival& message);
+    void check_unique(const Arrival& message);
 
     const Expectation expectation_;
-    /// By id and copy: whether the message is one of those that are expected.
-    std::map<std::pair<std::string, std::uint64_t>, bool> known_;
+    /// By number: whether a message was seen, and whether it is one of those that are expected.
+    std::vector<bool> seen_, expected_;
     std::vector<std::string> first_matches_, first_others_;
     std::uint64_t counted_ = 0, others_ = 0;
     std::optional<Time> complete_;  // when the last that was needed came

@@ -39,7 +39,7 @@ bool passes_none(const std::string& text, const std::string& body,
     expectation.is_none = true;
     expectation.conditions.push_back(condition_of(text));
     Judge judge(expectation);
-    judge.take("1", body, {}, attributes);
+    judge.take({0, "1", body, attributes}, {});
     return judge.verdict(expectation.within) == Judge::Verdict::met;
 }
 

@@ -15,9 +15,13 @@ namespace {
 std::string fault(const char* condition, const std::string& body) {
     const auto parsed = Condition::parse(condition);
     REQUIRE_MESSAGE(parsed, parsed.error().message);
-    return parsed->fault_in(body, nlohmann::json::parse(body, nullptr, false))
+    return parsed->fault_in(body, {}, {}, Condition::Wording::needed)
         .value_or(Condition::Fault{})
         .text;
+}
+
+Arrival message(std::size_t number, const std::string& body) {
+    return {number, std::to_string(number), body};
 }
 
 std::string wrong(const char* condition) {
@@ -78,7 +82,7 @@ TEST_SUITE("unit/expect") {
             for (const auto& text : conditions)
                 expectation.conditions.push_back(*Condition::parse(text));
             Judge judge(expectation);
-            judge.take("1", body, 0ms);
+            judge.take(message(1, body), 0ms);
             return judge.verdict(expectation.within);
         };
         for (const auto* body : {"{}", "hello"}) {
@@ -88,7 +92,7 @@ TEST_SUITE("unit/expect") {
             CHECK(verdict({"/price == 0"}, true, body) == met);
             CHECK(verdict({"/price ~ 0"}, true, body) == met);
             CHECK(verdict({"/price != 0", "== other"}, true, body) == met);
-            CHECK_FALSE(fulfils(body, std::vector{*Condition::parse("/price != 0")}));
+            CHECK_FALSE(fulfils(Body(body), std::vector{*Condition::parse("/price != 0")}));
         }
         const auto deep =
             R"({"price":0,"x":)" + std::string(600, '[') + std::string(600, ']') + '}';
@@ -102,8 +106,8 @@ TEST_SUITE("unit/expect") {
             expectation.count = 2;
             expectation.order_by = "/0";
             Judge judge(expectation);
-            judge.take("1", '[' + first + ']', 0ms);
-            judge.take("2", '[' + second + ']', 0ms);
+            judge.take(message(1, '[' + first + ']'), 0ms);
+            judge.take(message(2, '[' + second + ']'), 0ms);
             return judge.verdict(0ms);
         };
         CHECK(verdict("-1", "1.5") == met);
@@ -121,9 +125,9 @@ TEST_SUITE("unit/expect") {
 
     TEST_CASE("messages count once, and the nearest of the others is shown") {
         Judge judge(paid(2));
-        judge.take("1", R"({"type":"paid"})", 1ms);
-        judge.take("1", R"({"type":"paid"})", 2ms);
-        judge.take("2", R"({"type":"open"})", 3ms);
+        judge.take(message(1, R"({"type":"paid"})"), 1ms);
+        judge.take(message(1, R"({"type":"paid"})"), 2ms);
+        judge.take(message(2, R"({"type":"open"})"), 3ms);
         CHECK(judge.verdict(9'999ms) == open);
         CHECK(judge.verdict(10'000ms) == failed);
         CHECK(judge.difference() ==
@@ -131,12 +135,22 @@ TEST_SUITE("unit/expect") {
                                        "nearest: 2: /type is \"open\""});
     }
 
+    TEST_CASE("a body, its payload and their values are made once") {
+        const Body body(R"({"Type":"Notification","TopicArn":"t","Message":"{\"n\":1}"})");
+        const auto& opened = body.opened_for("/Message/n");
+        REQUIRE(opened.at("/Message/n"));
+        CHECK(opened.at("/Message/n") == body.opened_for("/Message/x").at("/Message/n"));
+        CHECK(&body.opened_for("/Type") == &body);
+        CHECK(body.at("/Type") == &body.json().at("Type"));
+        CHECK(body.payload()->at("/n") == &body.payload()->json().at("n"));
+    }
+
     TEST_CASE("a value that differs is nearer than one that is missing, and that than no JSON") {
         Judge judge(paid(1));
-        judge.take("1", "hello", 1ms);
-        judge.take("2", R"({"n":1})", 2ms);
-        judge.take("3", R"({"type":"open"})", 3ms);
-        judge.take("4", R"({"n":2})", 4ms);
+        judge.take(message(1, "hello"), 1ms);
+        judge.take(message(2, R"({"n":1})"), 2ms);
+        judge.take(message(3, R"({"type":"open"})"), 3ms);
+        judge.take(message(4, R"({"n":2})"), 4ms);
         CHECK(judge.difference().back() == "nearest: 3: /type is \"open\"");
     }
 
@@ -144,19 +158,19 @@ TEST_SUITE("unit/expect") {
         auto expectation = paid(1);
         expectation.no_extra = true;
         Judge judge(expectation);
-        judge.take("1", R"({"type":"paid"})", 1ms);
-        judge.take("2", "hello", 2ms);
+        judge.take(message(1, R"({"type":"paid"})"), 1ms);
+        judge.take(message(2, "hello"), 2ms);
         CHECK(judge.verdict(2ms) == failed);
         CHECK(judge.difference().back() == "not expected: 2: hello");
     }
 
     TEST_CASE("the first five matches are shown, or else the first other messages") {
         Judge judge(paid(9));
-        judge.take("1", "hello\n", 0ms);
+        judge.take(message(1, "hello\n"), 0ms);
         CHECK(judge.samples() ==
               std::vector<std::string>{"arrived: 1: " + cmq::printable("hello\n")});
-        for (std::uint64_t copy = 0; copy < 7; ++copy)
-            judge.take("2", R"({"type":"paid"})", 0ms, {}, {}, copy);
+        for (std::size_t copy = 2; copy < 9; ++copy)
+            judge.take({copy, "2", Body(R"({"type":"paid"})")}, 0ms);
         std::vector<std::string> lines(5, R"(matched: 2: {"type":"paid"})");
         lines.emplace_back("and 2 more");
         CHECK(judge.samples() == lines);
@@ -168,9 +182,9 @@ TEST_SUITE("unit/expect") {
         expectation.settle = 500ms;
         for (const bool comes : {false, true}) {
             Judge judge(expectation);
-            judge.take("1", R"({"type":"paid"})", 100ms);
+            judge.take(message(1, R"({"type":"paid"})"), 100ms);
             CHECK(judge.verdict(599ms) == open);
-            if (comes) judge.take("2", R"({"type":"open"})", 599ms);
+            if (comes) judge.take(message(2, R"({"type":"open"})"), 599ms);
             CHECK(judge.verdict(600ms) == (comes ? failed : met));
         }
     }
@@ -179,11 +193,11 @@ TEST_SUITE("unit/expect") {
         auto expectation = paid(1);
         expectation.is_none = true;
         Judge judge(expectation);
-        judge.take("1", R"({"type":"open"})", 0ms);
+        judge.take(message(1, R"({"type":"open"})"), 0ms);
         CHECK(judge.verdict(9'999ms) == open);
         CHECK(judge.verdict(10s) == met);
         Judge other(expectation);
-        other.take("1", R"({"type":"paid"})", 0ms);
+        other.take(message(1, R"({"type":"paid"})"), 0ms);
         CHECK(other.verdict(0ms) == failed);
     }
 
@@ -192,10 +206,10 @@ TEST_SUITE("unit/expect") {
         expectation.count = 3;
         expectation.order_by = "/seq";
         Judge judge(expectation);
-        judge.take("1", R"({"seq":9})", 0ms);
-        judge.take("2", R"({"seq":10})", 0ms);
+        judge.take(message(1, R"({"seq":9})"), 0ms);
+        judge.take(message(2, R"({"seq":10})"), 0ms);
         CHECK(judge.verdict(0ms) == open);
-        judge.take("3", R"({"seq":8})", 0ms);
+        judge.take(message(3, R"({"seq":8})"), 0ms);
         CHECK(judge.verdict(0ms) == failed);
         CHECK(judge.difference().back() == "out of order: 3: /seq is 8, after 10");
     }

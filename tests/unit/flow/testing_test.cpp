@@ -109,7 +109,7 @@ private:
         for (std::size_t index = 0; index < record.entries.size(); ++index)
             if (const auto& one = record.entries[index];
                 one.queue == queue_of(event) && one.is_listening())
-                record.add_arrival(index, message, now);
+                record.add_arrival(index, message, record.arrival_of(one.queue, message), now);
     }
 
     /// Another namespace has something due every ten minutes, so each `advance` is used up.

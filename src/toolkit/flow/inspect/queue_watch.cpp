@@ -84,7 +84,7 @@ void EnvelopeWatch::read_all() {
             const auto is_of_sns = [](const auto& one) {
                 return one.first == broker::notification_note;
             };
-            if (expect::payload_in(expect::json_of(message.body)))
+            if (expect::Body(message.body).payload())
                 ++target.envelopes;
             else if (std::ranges::none_of(message.attributes, is_of_sns))
                 ++target.bare;

@@ -217,6 +217,8 @@ void Expecting::dispatch(Source& source, const client::PeekedMessage& message,
                          std::size_t first_index) {
     const bool is_busy = message.phase == "inflight" || message.phase == "delayed";
     const auto label = testing::message_label(message);
+    const auto arrival = record_.arrival_of(record_.entries[source.cases.front()].queue, message);
+    const auto time = now();
     for (const auto index : source.cases) {
         auto& one = cases_[index];
         auto& entry = record_.entries[index];
@@ -227,9 +229,7 @@ void Expecting::dispatch(Source& source, const client::PeekedMessage& message,
         }
         if (index < first_index) continue;
         if (!entry.is_listening()) {
-            if (entry.is_counting())
-                entry.judge.count_surplus(testing::message_name(message), message.body,
-                                          message.attributes, origin_fields(message), message.copy);
+            if (entry.is_counting()) entry.judge.count_surplus(arrival);
             continue;
         }
         if (message.phase == "damaged" && !expectation.conditions.empty()) {
@@ -240,10 +240,10 @@ void Expecting::dispatch(Source& source, const client::PeekedMessage& message,
         }
         const bool consumes = mode_ == Mode::consume && !one.live;
         if (consumes && is_busy && entry.judge.needs_more() &&
-            expect::fulfils(message.body, expectation.conditions, message.attributes,
-                            origin_fields(message)))
+            expect::fulfils(arrival.body, expectation.conditions, arrival.attributes,
+                            arrival.origin))
             return source.deferred.push_back({message, index});
-        if (!record_.add_arrival(index, message, now())) continue;
+        if (!record_.add_arrival(index, message, arrival, time)) continue;
         if (message.phase == "delayed") one.delayed.insert(message.sequence);
         if (consumes) {
             one.claimed[label] = message.sequence;

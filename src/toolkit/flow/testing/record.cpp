@@ -48,19 +48,25 @@ Record::Record(const std::vector<expect::Expectation>& expectations, Settings it
     }
 }
 
-bool Record::add_arrival(std::size_t index, const client::PeekedMessage& message, Time now) {
+expect::Arrival Record::arrival_of(const std::string& queue, const client::PeekedMessage& message) {
+    auto& numbers = numbers_[queue];
+    const auto number = numbers.try_emplace(message_label(message), numbers.size()).first->second;
+    return {number, message_name(message), message.body, message.attributes,
+            origin_fields(message)};
+}
+
+bool Record::add_arrival(std::size_t index, const client::PeekedMessage& message,
+                         const expect::Arrival& arrival, Time now) {
     auto& entry = entries[index];
-    const auto label = message_label(message);
     const bool is_timed = entry.began && entry.expectation.settle.count() > 0;
     const bool needed_more = entry.judge.needs_more();
-    const bool is_needed = entry.judge.take(
-        message_name(message), message.body, is_timed ? now - *entry.began : Time{0},
-        message.attributes, origin_fields(message), message.copy);
+    const bool is_needed = entry.judge.take(arrival, is_timed ? now - *entry.began : Time{0});
     ++arrivals;
     if (is_needed && needed_more) entry.needed = advanced;
     entry.schedules.insert(fired.begin(), fired.end());
     if (const auto& origin = message.origin; origin && entry.expectation.count != 0) {
         const auto why = origin->reason.empty() ? "" : " (" + origin->reason + ')';
+        const auto label = message_label(message);
         auto& source = dead_letters[entry.queue].emplace(label, origin->queue + why).first->second;
         if (is_needed) source.clear();
     }

@@ -104,8 +104,11 @@ struct Turn {
 struct Record {
     Record(const std::vector<expect::Expectation>& expectations, Settings its);
 
+    /// Prepares a message of `queue` for all assertions about that queue.
+    expect::Arrival arrival_of(const std::string& queue, const client::PeekedMessage& message);
     /// Checks a message against assertion `index`. Returns whether it is an expected message.
-    bool add_arrival(std::size_t index, const client::PeekedMessage& message, Time now);
+    bool add_arrival(std::size_t index, const client::PeekedMessage& message,
+                     const expect::Arrival& arrival, Time now);
     /// Records the broker's state. Returns whether a lease has ended since the last observation.
     bool add_observation(Observation observation);
     /// Records a warning, unless there is already one of this `kind` about `name`.
@@ -158,6 +161,8 @@ private:
         std::uint64_t before = 0;  // the event's count when the test began
     };
     std::map<std::string, Counted> incidents_;
+    /// By queue and label: the number of each message that was seen.
+    std::map<std::string, std::map<std::string, std::size_t>> numbers_;
     bool has_observed_ = false;
 };
 
