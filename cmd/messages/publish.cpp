@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "api/attributes.h"
-#include "base/clock.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "client/retry.h"
@@ -21,8 +20,6 @@ struct Publish final : Putting {
     /// Whether a message gets an envelope without --sns if a subscription wants one. Set by `pace`.
     Result<bool> may_wrap = false;
     client::Client* connected = nullptr;  // set by `pace`
-
-    bool may_be_sns() const { return is_sns || may_wrap.value_or(false); }
 
     Publish()
         : Putting("publish", "Publish messages to a topic and print their ids",
@@ -61,15 +58,15 @@ struct Publish final : Putting {
                 .attempt = "publish to",
                 .call = call,
                 .kind = Error::Subject::topic,
-                .takes_batches = !may_be_sns(),
-                .deduplicates = may_be_sns() && broker::is_fifo_name(target)};
+                .batch_max = is_sns || may_wrap.value_or(false) ? 1 : broker::batch.most,
+                .deduplicates = is_sns && broker::is_fifo_name(target)};
     }
 
     Outbox::Pace pace(Context&, client::Client& client) override {
         const client::SkippingFaults skipping(client);
         connected = &client;
         if (!is_sns) may_wrap = may_need_envelopes(client);
-        if (may_be_sns() && broker::is_fifo_name(target) && common.dedup_id.empty())
+        if (is_sns && broker::is_fifo_name(target) && common.dedup_id.empty())
             if (const auto topic = client.topics().find(target))  // The broker checks it, too.
                 needs_dedup_id = !topic->attributes.dedup_by_content;
         return Outbox::Pace::ahead;
@@ -96,10 +93,12 @@ struct Publish final : Putting {
 
     /// Returns whether a message may reach a subscription with envelopes on a development broker.
     /// A stream asks in advance, so that it keeps its batches if there is no such subscription.
+    /// Before format 20, a publish with an envelope cannot keep our rules for duplicates.
     Result<bool> may_need_envelopes(client::Client& client) const {
         const auto is_development = client.admin().is_development();
         if (!is_development) return false_unless_outage(is_development.error());
-        if (!*is_development || !is_stream()) return *is_development;
+        if (!*is_development || CMQ_TRY(client.format()) < broker::format_20) return false;
+        if (!is_stream()) return true;
         return has_envelopes(client, client.topics().subscriptions(target));
     }
 
@@ -117,21 +116,20 @@ struct Publish final : Putting {
     }
 
     Result<client::Call> call_for(std::span<const std::string> bodies,
-                                  client::SendOptions options) const {
+                                  const client::SendOptions& options) const {
         if (is_sns) return notifying(bodies, options);
         if (!may_wrap) return tl::unexpected(may_wrap.error());
         if (!*may_wrap) return client::publishing(target, bodies, options);
         const client::SkippingFaults skipping(*connected);
         const auto reached = connected->topics().matching(target, options, bodies.front());
-        if (CMQ_TRY(has_envelopes(*connected, reached))) {
-            auto call = notifying(bodies, options);
-            if (!call)
-                call.error().message += " (a subscription with content envelope implies --sns)";
-            return call;
-        }
-        // For a FIFO topic, the outbox has made up no id, but repeats the call.
-        if (options.dedup_id.empty()) options.dedup_id = amazon::uuid_of(random_bytes(16));
-        return client::publishing(target, bodies, options);
+        if (!CMQ_TRY(has_envelopes(*connected, reached)))
+            return client::publishing(target, bodies, options);
+        auto call = notifying(bodies, options);
+        if (call)
+            call->parameters.emplace_back("compareContent", "true");
+        else
+            call.error().message += " (a subscription with content envelope implies --sns)";
+        return call;
     }
 };
 

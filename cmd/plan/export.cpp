@@ -70,6 +70,10 @@ std::vector<Difference> in_full(const client::SubscriptionDetails& subscription)
     if_absent = with_defaults(if_absent, broker::subscription_table);
     if (!is_webhook_target(subscription.to))
         std::erase_if(if_absent, [](const auto& one) { return one.first == "content_type"; });
+    // The masks keep --defaults from removing what the file cannot carry.
+    const auto mask = config::yaml_quoted(broker::redacted);
+    if (!subscription.headers_digest.empty()) settings.emplace_back("header_file", mask);
+    if (!subscription.basic_auth_digest.empty()) settings.emplace_back("basic_auth_file", mask);
     return in_full(std::move(settings), if_absent);
 }
 
@@ -119,11 +123,11 @@ void note_omissions(Context& context, const std::string& name,
     const auto note = [&](bool has, const std::string& what) {
         if (has) note_omission(context, 6, "subscription " + in_quotes(name) + " has " + what);
     };
-    const std::string add = ", which an export leaves out; add ";
+    const std::string left_out = ", which an export leaves out; ";
     note(!details.secret.empty() || details.to.starts_with("cmq+"),
-         "a secret" + add + "secret_file");
-    note(!details.headers_digest.empty(), "a list of headers" + add + "header_file");
-    note(!details.basic_auth_digest.empty(), "a password" + add + "basic_auth_file");
+         "a secret" + left_out + "add secret_file");
+    note(!details.headers_digest.empty(), "a list of headers" + left_out + "set header_file");
+    note(!details.basic_auth_digest.empty(), "a password" + left_out + "set basic_auth_file");
     note(broker::is_redacted_url(details.to),
          "a URL whose path only a key with the right manage sees; complete it");
     const std::string of_sns = " of SNS, which a file cannot set";

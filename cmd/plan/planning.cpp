@@ -647,7 +647,7 @@ private:
             options.removes_target = false;
             options.secret.clear();
             options.keep_old_secret.reset();
-            CMQ_TRY(add(wish, before, std::move(options), clears_tags));
+            CMQ_TRY(add(wish, before, options, clears_tags));
         } else {
             const auto& dead_letters = before.attributes.dead_letters;
             if (!dead_letters.empty() && CMQ_TRY(if_there(client_.queue(dead_letters))))
@@ -734,7 +734,7 @@ private:
         CMQ_TRY(plan_secret(wish, before, *options));
         if (is_outdated(before, options->secret))
             return add_outdated(wish, before, *std::move(options), clears_tags);
-        return add(wish, present, *std::move(options), clears_tags);
+        return add(wish, present, *options, clears_tags);
     }
 
     /// Whether the step confirms a webhook with envelopes, which only a development broker allows.
@@ -750,12 +750,29 @@ private:
                              "file; use SNS's Subscribe or, for raw delivery, add content: body");
     }
 
+    /// Returns `options` without the masks of an export, which keep the present credentials.
+    client::SubscribeOptions without_masks(const SubscriptionWish& wish,
+                                           const client::SubscriptionDetails& before,
+                                           client::SubscribeOptions options) {
+        const auto keep = [&](const char* key, auto& wanted, const std::string& digest) {
+            if (wanted != broker::redacted) return;
+            wanted.reset();
+            if (digest.empty())
+                err_ << "cmq: warning: subscription " << in_quotes(wish.full_name())
+                     << " has nothing that the mask in " << key << " could keep; name a file\n";
+        };
+        keep("header_file", options.attributes.headers, before.headers_digest);
+        keep("basic_auth_file", options.attributes.basic_auth, before.basic_auth_digest);
+        return options;
+    }
+
     Status add(const SubscriptionWish& wish,
                const std::optional<client::SubscriptionDetails>& present,
-               client::SubscribeOptions options, bool clears_tags) {
+               const client::SubscribeOptions& named, bool clears_tags) {
         const bool is_new = !present;
         const auto usual = CMQ_TRY(new_subscription(context_.home, wish));
         auto before = present.value_or(usual);
+        auto options = without_masks(wish, before, named);
         const auto& state = before.attributes.confirmation;
         // A webhook from SNS's Subscribe stores the content json, but gets envelopes.
         if (!state.empty() && before.content == "json" && options.content == "envelope")
@@ -789,7 +806,7 @@ private:
             all.push_back(
                 {"secret_file", "another secret", printable(wish.given.secret_file->string())});
         std::erase_if(all, [&](const Difference& one) { return is_hidden(one.key); });
-        const auto omitted = subscription_defaults(options, after, usual.attributes).keys;
+        const auto omitted = subscription_defaults(named, after, usual.attributes).keys;
         if (before.to == after.to && before.secret == options.secret) options.secret.clear();
         if (before.to == options.to) options.to.clear();  // or waiting messages would begin anew
         if (confirms) options.to = after.to;  // The broker confirms a webhook that a request names.
@@ -830,7 +847,10 @@ private:
     /// The broker cannot change a schedule, so one that differs is removed and added again.
     Status add(const ScheduleWish& wish, const client::Schedule& before) {
         const bool is_new = before.name.empty();
-        const auto after = changed_schedule(resets_ ? client::Schedule{} : before, wish);
+        client::Schedule reset;
+        reset.name = before.name;
+        reset.body = before.body;  // It has no default, and an export may lack it.
+        const auto after = changed_schedule(resets_ ? reset : before, wish);
         if (!after) return wanted_.wrong(wish.place, after.error());
         const bool hides_body = !is_new && before.body.empty();
         auto compared = *after;

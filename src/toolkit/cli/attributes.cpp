@@ -284,7 +284,8 @@ void TextOption::describe(Arguments& arguments, std::string_view name, std::stri
     option.assign = [this, is_file, bytes_max,
                      has_comments = name == "--header-file"](const std::string& word) -> Status {
         auto text = word;
-        if (is_file && !word.empty()) text = CMQ_TRY(read_secret_text(word));
+        if (is_file && !word.empty() && word != broker::redacted)  // An export writes that mask.
+            text = CMQ_TRY(read_secret_text(word));
         if (has_comments && !word.empty()) text = CMQ_TRY(without_comments(text));
         if (text.size() > bytes_max)
             return fail(Code::invalid, "the value has " + std::to_string(text.size()) +

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
 #include "tests/support/broker.h"
 #include "tests/support/process.h"
@@ -165,6 +166,63 @@ TEST_SUITE("cli") {
         CHECK(pay.good({"receive", "raw", "--drain"}).out == "a\nb\nc\ne\nf\ng\x01\n");
     }
 
+    SCENARIO("the implied --sns does not change what a duplicate is") {
+        const Payments pay;
+        pay.good({"topic", "create", "pay.fifo"});
+        pay.good({"queue", "create", "in.fifo", "--fifo"});
+        pay.good(
+            {"subscribe", "pay.fifo", "sns", "--to", "queue:in.fifo", "--content", "envelope"});
+        pay.good({"subscribe", "pay.fifo", "plain"});
+        for (const std::string topic : {"pay", "pay.fifo"}) {
+            CAPTURE(topic);
+            const auto publish = [&](const char* body, const char* id, Words words = {}) {
+                words.insert(words.begin(), {"publish", topic, body, "--dedup-id", id});
+                words.insert(words.end(), {"--group", "g"});
+                return pay.own.cmq(words);
+            };
+            const auto first = publish("C", "1");
+            REQUIRE_MESSAGE(first.status == 0, first.err);
+            CHECK(publish("C", "1").out == first.out);
+            const auto other = publish("D", "1");
+            CHECK(other.status == 7);
+            CHECK(has(other.err, "11050"));
+            CHECK(publish("C", "1", {"--attribute", "a=b"}).status == 7);
+            CHECK(publish("D", "1", {"--sns"}).out == first.out);
+
+            // A repeat is one, too, if only one of the attempts has an envelope.
+            pay.good({"subscription", "set", topic, "sns", "--filter-policy", R"({"a":["b"]})"});
+            CHECK(publish("C", "1").out == first.out);
+            const auto bare = publish("E", "2");
+            REQUIRE(bare.status == 0);
+            pay.good({"subscription", "set", topic, "sns", "--filter-policy", "{}"});
+            CHECK(publish("E", "2").out == bare.out);
+        }
+        const Words same{"publish", "pay.fifo", "same", "--group", "g"};
+        pay.good(same);
+        pay.good({"topic", "set", "pay.fifo", "--dedup-by-content", "on"});
+        pay.good(same);
+        pay.good({"chaos", "--lose-next", "1", "--action", "PublishMessage"});
+        pay.good(same);
+        CHECK(
+            pay.is_met_silently({"--exactly", "3", "--match", R"(/Message == "same")"}, "in.fifo"));
+    }
+
+    SCENARIO("format 19 implies no --sns, and trace refuses an SNS MessageId") {
+        const Broker old({}, {}, cmq_previous_binary());
+        const auto made = old.shell(R"("$0" topic create t && "$0" queue create q &&
+            "$0" subscribe t s --to queue:q --content envelope && "$0" publish t C --dedup-id 1)");
+        REQUIRE_MESSAGE(made.status == 0, made.err);
+        CHECK(old.cmq({"publish", "t", "D", "--dedup-id", "1"}).status == 7);
+        CHECK(old.cmq({"receive", "q", "--drain"}).out == "C\n");
+
+        REQUIRE(old.cmq({"publish", "t", "--sns", "E"}).status == 0);
+        const auto envelope = nlohmann::json::parse(old.cmq({"receive", "q"}).out);
+        const auto traced = old.cmq({"trace", envelope.at("MessageId").get<std::string>()});
+        CHECK(traced.status == 7);
+        CHECK_MESSAGE(has(traced.err, "format 20"), traced.err);
+        CHECK(traced.out == "");
+    }
+
     SCENARIO("a body that was sent to the queue is not blamed on envelopes that are gone") {
         const Payments pay;
         pay.good({"publish", "pay", "--sns", "a"});
@@ -205,7 +263,6 @@ TEST_SUITE("cli") {
         refuses(grouped, "--dedup-id");
         pay.good({"topic", "set", "pay.fifo", "--dedup-by-content", "on"});
         CHECK(pay.good(grouped).out == pay.good(grouped).out);
-        pay.good({"publish", "pay.fifo", "a", "--group", "g"});  // a duplicate, too
         CHECK(pay.is_met_silently({"--no-extra", "--match", R"(/Message == "a")"}, "in.fifo"));
 
         pay.good({"chaos", "--lose-next", "1", "--action", "PublishMessage"});

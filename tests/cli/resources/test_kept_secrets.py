@@ -47,6 +47,8 @@ def test_the_body_of_a_schedule_needs_peek(cmq: Command, schedule: None, verb: s
     assert ("hunter2" in exported.stdout) == ("body:" in exported.stdout) == bool(body)
     assert ("peek" in exported.stderr) == (not body)
     cmq("apply", "--diff", "--strict", "-", stdin=exported.stdout)
+    for checker in key, {}:
+        cmq("apply", "-", "--prune", "--defaults", "--diff", stdin=exported.stdout, variables=checker)
 
 
 def test_apply_neither_guesses_nor_loses_a_hidden_body(cmq: Command, schedule: None) -> None:
@@ -62,7 +64,8 @@ def test_apply_neither_guesses_nor_loses_a_hidden_body(cmq: Command, schedule: N
     assert apply(every="2h", status=FORBIDDEN) == unchanged
     assert apply(body="new", status=FORBIDDEN) == unchanged
     assert apply("--diff", "--strict", body="new", status=UNMET) == unchanged
-    assert apply("--defaults", status=USAGE) == unchanged
+    assert apply("--defaults", status=0) == unchanged
+    assert apply("--defaults", every="2h", status=FORBIDDEN) == unchanged
     assert apply(body="new", every="2h", status=0) == ("new", "every 2h")
 
 
@@ -85,6 +88,38 @@ def test_credentials_follow_a_new_path(cmq: Command, webhook: None) -> None:
     cmq("subscription", "set", "t.s", "--to", HOOK + "/b")
     shown = cmq.json("subscription", "show", "t.s")
     assert (shown["to"], shown["headers"], shown["basic_auth"]) == (HOOK + "/b", ["X-Key"], True)
+
+
+def test_an_export_keeps_the_credentials_that_it_cannot_carry(cmq: Command, webhook: None) -> None:
+    def credentials() -> tuple[list[str], bool]:
+        shown = cmq.json("subscription", "show", "t.s")
+        return shown["headers"], shown["basic_auth"]
+
+    exported = cmq.run("apply", "--export").stdout
+    reset = "apply", "-", "--prune", "--defaults", "--yes"
+    assert "header_file" not in cmq.run(*reset, "--diff", stdin=exported).stderr
+    cmq("subscription", "set", "t.s", "--parallel", "3")
+    cmq.run(*reset, stdin=exported)
+    assert cmq.run("apply", "--export").stdout == exported
+    assert "11181" in cmq.run(*reset, stdin=exported.replace(HOOK, HOOK + "0"), statuses=[CONFLICT]).stderr
+    assert credentials() == (["X-Key"], True)
+
+    cmq.run(*reset, stdin=exported.replace('basic_auth_file: "***"', ""))
+    assert credentials() == (["X-Key"], False)
+    assert "basic_auth_file" in cmq.run(*reset, stdin=exported).stderr
+    assert credentials() == (["X-Key"], False)
+    cmq("subscription", "set", "t.s", "--header-file", "***", statuses=[USAGE])
+
+
+@pytest.mark.parametrize("first", [HOOK + "/a", "function:" + HOOK + "/a"])
+@pytest.mark.parametrize("to", [{"to": "queue:q"}, {}], ids=["queue", "consumers"])
+def test_the_signing_secret_ends_with_the_pushes(cmq: Command, webhook: None, first: str, to: dict[str, str]) -> None:
+    cmq("subscription", "set", "t.s", "--to", first)
+    assert cmq.json("subscription", "show", "t.s", "--reveal")["secret"] == "hunter2"
+    file = json.dumps({"queues": {"q": {}}, "topics": {"t": {"subscriptions": {"s": to}}}})
+    cmq.run("apply", "-", "--defaults", "--yes", stdin=file)
+    assert not cmq.json("subscription", "show", "t.s", "--reveal").get("secret")
+    assert "secret_file" not in cmq.run("apply", "--export").stdout
 
 
 def test_a_seed_skips_an_entry_that_would_move_credentials(cmq: Command, broker: Broker, webhook: None) -> None:

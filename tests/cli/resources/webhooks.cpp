@@ -156,8 +156,8 @@ TEST_SUITE("cli") {
         check_hides_secrets(exported);
         CHECK(has(exported.out, "application/json; charset=utf-8"));
         for (const std::string key : {"header_file", "basic_auth_file"}) {
-            CHECK_MESSAGE(has(exported.err, "an export leaves out; add " + key), exported.err);
-            CHECK_MESSAGE(has(exported.out, "an export leaves out; add " + key), exported.out);
+            CHECK_MESSAGE(has(exported.err, "an export leaves out; set " + key), exported.err);
+            CHECK_MESSAGE(has(exported.out, "an export leaves out; set " + key), exported.out);
         }
         CHECK_FALSE(has(exported.err, "secret_file"));
         good(own.cmq({"apply", "--diff", files.write("all.yaml", exported.out)}));

@@ -62,6 +62,45 @@ TEST_SUITE("unit/broker") {
         }
     }
 
+    SCENARIO("a push that fails after the endpoint became a queue goes there at once") {
+        for (const std::int64_t retry_after : {3'600'000, -1}) {
+            Changing broker;
+            REQUIRE(broker.apply(Subscribe{.topic = "news", .name = "s", .to = web}));
+            broker.publish_some(1);
+            const auto handles = broker.receive(1);
+            REQUIRE(broker.send_to(to_queue));
+            broker.settle();
+            broker.publish_some(1);
+            broker.settle();
+            CHECK(broker.view().ready == 1);
+            REQUIRE(broker.in_subscriptions(
+                Settle{"news.s", {}, {}, handles[0], retry_after, "it is down"}));
+            broker.settle();
+            CHECK(broker.view().ready == 2);
+            CHECK(broker.show("s").failure == "");
+        }
+    }
+
+    SCENARIO("what a consumer had in flight goes to the new queue when it comes back") {
+        Changing broker;
+        REQUIRE(broker.apply(Subscribe{.topic = "news", .name = "s"}));
+        broker.publish_some(3);
+        const auto handles = broker.receive(3);
+        broker.now += std::chrono::seconds(visibility_timeout.usual - 1);
+        REQUIRE(broker.send_to(to_queue));
+        broker.settle();
+        CHECK(broker.view().ready == 0);
+        REQUIRE(broker.in_subscriptions(Unreceive{"news.s", {handles[0]}}));
+        broker.settle();
+        CHECK(broker.view().ready == 1);
+        REQUIRE(broker.in_subscriptions(ChangeVisibility{"news.s", handles[1], 0}));
+        broker.settle();
+        CHECK(broker.view().ready == 2);
+        broker.now += 1s;
+        broker.settle();
+        CHECK(broker.view().ready == 3);
+    }
+
     SCENARIO("what waits for a queue follows as soon as that is there, or has room") {
         Changing broker;
         REQUIRE(broker.subscribe("s", {}, "q"));

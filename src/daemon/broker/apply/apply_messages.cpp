@@ -194,6 +194,16 @@ LeaseOutcome release_lease(Core& core, const Context& context, Queue& queue, Hel
     return {outcomes::waiting_for_room, outcome.delay, queue.attributes.dead_letters};
 }
 
+/// Makes the next tick move what a former pusher or consumer has returned to `queue`, if that is
+/// the backlog of a subscription that now delivers to a queue.
+void forward_returned(Core& core, const Queue& queue) {
+    if (core.format < format_20 || kind_of(queue.space) != Kind::subscription) return;
+    auto* subscription = core.topics.subscription(queue.id());
+    if (!subscription || subscription->protocol != Protocol::queue) return;
+    core.topics.move_at(*subscription, core.clock);
+    core.attend_later(*subscription);
+}
+
 }  // namespace
 
 void record_lease_end(Core& core, const Queue& queue, std::uint64_t lease, const char* ended_by,
@@ -362,6 +372,7 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     held = queue.held.find(sequence);  // null: that was its last attempt
     if (held && held->phase == HeldPhase::delayed) until = held->until;
     core.wake(queue);
+    forward_returned(core, queue);
     core.reschedule(queue);
     return VisibilityChanged{until, holder, std::move(outcome)};
 }
@@ -385,6 +396,7 @@ Outcome on(Core& core, const Context& context, const Unreceive& command) {
         if (core.format >= burial_format) core.look_at_ages(queue);
         core.wake(queue);
     }
+    forward_returned(core, queue);
     core.reschedule(queue);
     return VisibilityChanged{context.now, 0, {outcome}};
 }

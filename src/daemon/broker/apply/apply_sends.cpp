@@ -324,10 +324,23 @@ std::uint64_t untraced_content_of(const Sending& sending) {
     return digest_of(sending.bodies, digest + sending.bodies.size());
 }
 
+/// Returns the digest of what the producer sent. From format_20 on, it leaves out an envelope and
+/// SNS's notes, which the broker adds anew to each attempt.
+std::uint64_t sent_content_of(const Core& core, const Publish& publish) {
+    if (!publish.has_envelope || core.format < format_20) return untraced_content_of(publish);
+    auto bare = publish;
+    bare.bodies.resize(1);
+    std::erase_if(bare.properties.attributes, [](const auto& one) {
+        return one.first == notification_note || one.first == "AWS.DeduplicationId";
+    });
+    return untraced_content_of(bare);
+}
+std::uint64_t sent_content_of(const Core&, const Send& send) { return untraced_content_of(send); }
+
 /// The first attempt may have been made before content_format came into force.
 template <class Sending>
 bool has_content(const Core& core, const Sending& sending, std::uint64_t digest) {
-    return (core.format >= content_format && digest == untraced_content_of(sending)) ||
+    return (core.format >= content_format && digest == sent_content_of(core, sending)) ||
            digest == content_of(sending);
 }
 
@@ -373,7 +386,7 @@ void remember(Core& core, Queue& queue, const Context& context, const Sending& s
     if (sending.dedup_id.empty()) return;
     Dedup::Earlier earlier{sent, {}};
     if (core.format >= content_format) {
-        earlier.content = untraced_content_of(sending);
+        earlier.content = sent_content_of(core, sending);
     } else if (core.format >= FormatVersion{2}) {
         earlier.content = content_of(sending);
     }
@@ -488,8 +501,9 @@ void deliver(Core& core, Subscription& subscription, const Publish& publish, con
         !cause.why.empty())
         return give_up_on(core, subscription, message, cause);
     const auto now = message.first.born;
-    if (target && waiting.tally.undeleted == 0 && takes(*target, message.grouping) &&
-        may_forward(waiting, target, now)) {
+    const bool can_move =
+        target && takes(*target, message.grouping) && may_forward(waiting, target, now);
+    if (can_move && waiting.tally.undeleted == 0) {
         if (core.traces(*target))
             core.track(*target, message.first.id, Happening::arrived, "from ", waiting.name);
         else
@@ -502,8 +516,10 @@ void deliver(Core& core, Subscription& subscription, const Publish& publish, con
         core.track(waiting, message.first.id, Happening::waits, "there is no queue ",
                    subscription.address);
     append_waiting(core, subscription, message, bytes);
-    if (subscription.move_at != never) return;
-    core.topics.move_at(subscription, next_forward(waiting, now));
+    // What a former endpoint or consumer still has in flight does not hold up this message.
+    const bool moves_now = can_move && waiting.tally.leased > 0 && core.format >= format_20;
+    if (!moves_now && subscription.move_at != never) return;
+    core.topics.move_at(subscription, moves_now ? now : next_forward(waiting, now));
     core.attend_later(subscription);
 }
 

@@ -327,6 +327,8 @@ void store_settings(Core& core, Subscription& subscription, const SetSubscriptio
     const bool ends_stream =
         subscription.protocol == Protocol::stream && protocol != Protocol::stream;
     if (ends_stream && core.format >= jobs_format) subscription.secret.clear();
+    if (is_webhook(subscription.protocol) && !is_webhook(protocol) && core.format >= format_20)
+        subscription.secret.clear();
     if (to) set(core, subscription, *to);
     subscription.secret = command.secret.value_or(subscription.secret);
     subscription.old_secret = old_secret;
@@ -384,9 +386,11 @@ std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Sta
                             "there is no queue " + subscription.address);
     }
     const bool goes_on = budget == 0 && (target || waiting.keeps_expired);
-    core.topics.move_at(subscription, waiting.tally.undeleted == 0 ? never
-                                      : goes_on                    ? now
-                                                                   : next_forward(waiting, now));
+    auto next = goes_on ? now : next_forward(waiting, now);
+    // A message may be in flight or delayed since before the subscription had this target.
+    if (const auto waking = waiting.held.first_waking(); waking && core.format >= format_20)
+        next = std::min(next, std::max(waking->first, now));
+    core.topics.move_at(subscription, waiting.tally.undeleted == 0 ? never : next);
     return budget;
 }
 
@@ -608,14 +612,17 @@ Outcome on(Core& core, const Context& context, const Settle& settle) {
             finish(core.store, waiting, *held, Ending::deleted, Fate::deleted);
             count_delivered(core, waiting);
         }
+    // The failure of a former endpoint must not delay or drop what now goes to a queue or consumer.
+    const bool is_former = core.format >= format_20 && !subscription->is_pushed();
     if (auto* held = find_leased(waiting, settle.failed, context.now))
-        fail_push(core, *subscription, *held, settle, context.now);
+        is_former ? take_back(core.store, waiting, *held)
+                  : fail_push(core, *subscription, *held, settle, context.now);
     for (const auto handle : settle.untried)
         if (auto* held = find_leased(waiting, handle, context.now))
             take_back(core.store, waiting, *held);
     for (auto left = due_at_once_max; settle.anew && left > 0; --left)
         if (auto* held = waiting.held.first_leased()) take_back(core.store, waiting, *held);
-    if (settle.failed != 0 || !settle.delivered.empty())
+    if (!is_former && (settle.failed != 0 || !settle.delivered.empty()))
         core.topics.note(*subscription, settle.failure, context.now);
     core.wake(waiting);
     core.reschedule(waiting);
