@@ -55,7 +55,7 @@ STORED(OfQueue, "queue/queue.h",
        &Queue::next, &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors,
        &Queue::floor_born, &Queue::complete_since, &Queue::rewinds, &Queue::swept, &Queue::due,
        &Queue::throttle, &Queue::failed_attempts, &Queue::last_failure, &Queue::failures_from,
-       &Queue::jobs, &Queue::lost_until, &Queue::restore);
+       &Queue::jobs, &Queue::lost_until, &Queue::restore, &Queue::cancelled_runs);
 STORED(OfRewinds, "queue/rewind.h", "", &Rewinds::epoch_, &Rewinds::pairs_);
 STORED(OfChunk, "queue/chunk.h", "", &Chunk::tally, &Chunk::born, &Chunk::bytes, &Chunk::present_,
        &Chunk::deletions, &Chunk::added, &Chunk::added_blocks);
@@ -66,7 +66,7 @@ STORED(OfMembers, "queue/members.h", "", &Members::runs_);
 STORED(OfHeld, "queue/held.h", "linked_ holder has_failed", &Held::phase, &Held::lease,
        &Held::until, &Held::eligible, &Held::receives, &Held::earlier, &Held::first_received,
        &Held::stored, &Held::reason, &Held::sqs_lease, &Held::earlier_leases, &Held::errors,
-       &Held::requeued, &Held::workers);
+       &Held::requeued, &Held::workers, &Held::received_again);
 STORED(OfGroup, "queue/groups.h", "busy_ free_", &Group::first, &Group::last, &Group::since,
        &Group::turn);
 STORED(OfDedup, "queue/dedup.h", "place", &Dedup::Entry::id, &Dedup::Entry::earlier,
@@ -98,7 +98,7 @@ STORED(OfTimeline, "timeline.h", "", &Timeline::ahead_, &Timeline::back_, &Timel
 STORED(OfCore, "apply/core.h",
        "format shards store newest rows directory topics streams schedules due_budget queues names "
        "tenants queues_of dead_letter_sources due woken dead_letters tracing audit_log tickets "
-       "hold ended_leases",
+       "hold ended_leases traces_all",
        &Core::clock, &Core::applied, &Core::secret, &Core::next_queue, &Core::next_message);
 
 using AllLists =
@@ -291,6 +291,7 @@ TEST_SUITE("unit/broker") {
                     queue.swept.has_lapsed = false;
                     queue.restore.reset();
                 }
+                if (!queue.ledger) queue.cancelled_runs.clear();
                 if (!queue.ledger) queue.throttle = {};
                 if (!queue.ledger) queue.jobs = {};
                 if (!queue.ledger) queue.failed_attempts = 0;

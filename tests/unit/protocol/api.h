@@ -25,6 +25,11 @@ public:
         REQUIRE(state_.apply({space, broker::FoundCluster{secret}}, now, next_index(), slot));
     }
 
+    void raise_format(broker::FormatVersion to) {
+        std::uint32_t slot = 0;
+        REQUIRE(state_.apply({space, broker::RaiseFormat{to, {}}}, now, next_index(), slot));
+    }
+
     /// The whole answer to a POST of `form`; common parameters are added.
     std::string answer_to(std::string_view form) {
         const auto body = std::string(form) + "&Timestamp=1700000000&Nonce=7&SecretId=AKIDx" +

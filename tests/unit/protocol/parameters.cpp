@@ -442,9 +442,10 @@ const std::vector<Case> ours = {
     {"peek: from a word", peek + "startSequence=first", 4000, 10360},
 };
 
-void check(const std::vector<Case>& cases) {
+void check(const std::vector<Case>& cases, broker::FormatVersion format = broker::oldest_format) {
     for (const auto& one : cases) {
         TestApi api;
+        api.raise_format(format);
         api.good("Action=CreateQueue&queueName=orders");
         api.good("Action=CreateQueue&queueName=large&maxMsgSize=1048576");
         api.good("Action=CreateQueue&queueName=rewindable&rewindSeconds=100");
@@ -473,7 +474,7 @@ TEST_SUITE("unit/protocol") {
     SCENARIO("odd receives are refused") { check(takes); }
     SCENARIO("odd deletes are refused") { check(deletes); }
     SCENARIO("odd rewinds are refused") { check(rewinds); }
-    SCENARIO("odd values of our own actions are refused") { check(ours); }
+    SCENARIO("odd values of our own actions are refused") { check(ours, broker::format_20); }
 
     SCENARIO("each common parameter is asked for by name") {
         const std::string whole = "Action=ListQueue&Timestamp=1&Nonce=1&SecretId=s&Signature=x";
