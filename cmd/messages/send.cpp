@@ -22,6 +22,7 @@ struct Send : Putting {
     bool wants_results = false, reruns = false;
     ResultOptions result_options;
     broker::Attributes settings;  // of the queue, if `pace` could read them
+    bool has_format_20 = false;   // as far as `pace` has found out
 
     using Putting::Putting;
     Send()
@@ -105,6 +106,9 @@ struct Send : Putting {
             return Outbox::Pace::single;
         const auto queue = client.queue(target);  // an error comes again with the first message
         if (queue) settings = queue->attributes;
+        // A refusal tells the format, too. Without an answer, asking would wait once more.
+        if (queue || queue.error().code == Code::forbidden)
+            has_format_20 = client.format().value_or(broker::format_19) >= broker::format_20;
         if (queue) csv.row_bytes_max = static_cast<std::size_t>(settings.max_message_bytes);
         const bool is_fifo = queue && queue->attributes.fifo;
         if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
@@ -159,7 +163,11 @@ struct Send : Putting {
         const auto call = [this](auto bodies, const auto& options) {
             return client::sending(target, bodies, options);
         };
-        return {.name = target, .attempt = "send to", .call = call, .checks_follows = is_stream()};
+        return {.name = target,
+                .attempt = "send to",
+                .call = call,
+                .batch_max = (has_format_20 ? broker::long_batch : broker::batch).most,
+                .checks_follows = is_stream()};
     }
 
     Status deliver(Context& context, Form form) override {
@@ -308,7 +316,8 @@ struct Import final : Send {
     /// An import into a FIFO queue keeps the order of the whole file, even across retries.
     Outbox::Pace pace(Context& context, client::Client& client) override {
         const auto of_send = Send::pace(context, client);
-        return of_send == Outbox::Pace::by_group ? Outbox::Pace::single : of_send;
+        if (of_send != Outbox::Pace::by_group) return of_send;
+        return has_format_20 ? Outbox::Pace::chained : Outbox::Pace::single;
     }
 
     /// Says how the message will differ from the exported one.

@@ -149,10 +149,10 @@ private:
     Status nothing(client::Client& client) const {
         const bool traces_all = CMQ_TRY(client.admin().is_development());
         if (queue.empty())
-            return fail(Code::empty, "nothing is known of message " + *id +
-                                         ": it never existed, or " +
-                                         (traces_all ? "it came in a full batch, and " : "") +
-                                         "its queue had --trace off; see cmq queue set --trace");
+            return fail(Code::empty,
+                        "nothing is known of message " + *id + ": it never existed, or " +
+                            (traces_all ? "it came in a batch of 16 or more, and " : "") +
+                            "its queue had --trace off; see cmq queue set --trace");
         const auto details = client.queue(queue);
         if (!details && is_queue_missing(details.error()) && !client.topics().find(queue))
             return explained(client, "trace", queue, details.error());

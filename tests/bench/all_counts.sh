@@ -12,10 +12,12 @@ shift
 case " $* " in *' --check '*) check=--check ;; *) check= ;; esac
 
 $python "$here/one_send.py" build/bench-cost $binaries $check
+$python "$here/stream_lines.py" "$cmq" build/bench-cost $check
 $python "$here/counts.py" "$cmq" build/bench-cost "$@"
 $python "$here/copies.py" "$cmq" "$@"
 $python "$here/wire_bytes.py" "$cmq" $check
 "$here/wakeups.sh" "$cmq" $check
 $python "$here/compaction.py" "$cmq" $check
+$python "$here/cold_reads.py" "$cmq" $check
 $python "$here/commits.py" "$cmq" $check
 [ -z "$check" ] || $python "$here/unauthenticated.py" "$cmq"

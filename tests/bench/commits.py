@@ -1,10 +1,11 @@
-"""Counts the messages for each commit of one node, in two streams of the commands.
+"""Counts the messages for each commit of one node, in three streams of the commands.
 
     commits.py BINARY [--check]
 
 `make bench-cost` runs it. Each stream has 100,000 short messages, and is fast if its requests share commits. So the
-budgets are lower bounds: `cmq send --lines` of one FIFO group must reach over 200, and `cmq receive --drain` into a
-file over 250. The counts depend on timing, so the budgets hold for the optimized build on an idle machine.
+budgets are lower bounds: `cmq send --lines` of one FIFO group must reach over 200, `cmq receive --drain` into a file
+over 250, and `cmq import` into a FIFO queue, with another group on each line, over 100. The counts depend on timing, so
+the budgets hold for the optimized build on an idle machine.
 """
 
 import argparse
@@ -18,8 +19,8 @@ MESSAGES = 100_000
 LINES = "".join(f"{number}\n" for number in range(MESSAGES))
 
 
-def messages_per_commit(cmq, client, words, stdin=subprocess.DEVNULL):
-    """Runs a command that must print a line for each message into a file."""
+def messages_per_commit(cmq, client, words, stdin=subprocess.DEVNULL, lines=MESSAGES):
+    """Runs a command that must print so many different `lines` into a file."""
     def commits():
         return float(re.search(r"(?m)^cmq_log_commits_total (\S+)", client.request("GET", "/metrics")[1])[1])
 
@@ -28,7 +29,7 @@ def messages_per_commit(cmq, client, words, stdin=subprocess.DEVNULL):
         status = cmq.start(*words.split(), stdin=stdin, stdout=output).wait(TIMEOUT)
         count = MESSAGES / max(commits() - before, 1)
         output.seek(0)
-        if status != 0 or len(set(output)) != MESSAGES:
+        if status != 0 or len(set(output)) != lines:
             raise RuntimeError(f"cmq {words} did not handle every message; exit status {status}")
     return count
 
@@ -47,6 +48,11 @@ def counts(binary):
             count = messages_per_commit(cmq, client, "send ordered --lines --group g", lines)
         yield "send of one group", count, 200
         yield "receive --drain", messages_per_commit(cmq, client, "receive plain --drain"), 250
+        cmq("queue", "create", "mixed", "--fifo")
+        (cmq.home / "input").write_text("".join(f'{{"body":"{at}","group":"g{at % 50}"}}\n' for at in range(MESSAGES)))
+        with open(cmq.home / "input") as lines:
+            count = messages_per_commit(cmq, client, "import mixed", lines, lines=1)
+        yield "import of mixed groups", count, 100
 
 
 def main():

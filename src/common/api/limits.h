@@ -37,6 +37,8 @@ inline constexpr Range query_interval{1, 3'600, 10};  // s, between questions to
 inline constexpr Range max_queries{1, 1'000, 15};     // about one transaction
 inline constexpr Range redrive{1, 1'000, 100};        // messages a request
 inline constexpr Range batch{1, 16, 1};               // messages or handles a request
+/// In place of `batch` for a send, receive or delete with `anyRange`, since format 20.
+inline constexpr Range long_batch{1, 128, 1};
 inline constexpr Range peek{1, 100, 10};
 inline constexpr Range track_page{1, 1'000, 100};  // events of a track
 /// Seconds before a message is a dead letter; at most the retention.

@@ -19,7 +19,7 @@ enum class Reason : std::uint8_t {
     rewind_beyond_retention,
     body_empty,
     body_too_large,
-    batch_size,       // A batch must have 1 to 16 items; Refusal::field names the parameter.
+    batch_size,       // A batch has no items or too many; Refusal::field names the parameter.
     batch_too_large,  // The bodies of a batch are too large in total.
     /// A delivery delay is too long or negative; Refusal::field names the parameter. If lowering a
     /// queue's retention would expire messages that are still delayed, the field has their count.

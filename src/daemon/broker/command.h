@@ -184,6 +184,8 @@ struct Send {
     std::uint64_t first_job = 0;  // of a named ticket, from 1. Jobs that it has are only compared
     std::vector<std::uint64_t> lines{};         // one for each body; none: the numbers of the jobs
     std::optional<std::uint64_t> halt_after{};  // as in ChangeTicket
+    /// The group of the sends that `follows` names, if that is another one. Since version 20.
+    std::optional<std::string_view> follows_group{};
 
     /// Most callers need only one of the traits.
     [[gnu::always_inline]] Traits traits() const {
@@ -193,7 +195,8 @@ struct Send {
         const bool is_for_jobs = at != Stamp{} || properties.priority != 0;
         const bool is_for_ledger = !ticket.empty() || attempts > 0 || !follows.empty();
         const bool is_for_batches = redeliveries > 0 || first_job > 0 || !lines.empty();
-        const auto format = halt_after       ? outcome_format
+        const auto format = follows_group    ? format_20
+                            : halt_after     ? outcome_format
                             : is_for_batches ? successor_format
                             : is_for_ledger  ? ledger_format
                             : is_for_jobs    ? jobs_format
@@ -913,6 +916,18 @@ struct GetTraffic {
 struct SumTraffic {};
 /// Ours: the running totals of all that the caller may inspect. Since version 18.
 struct DescribeFlow {};
+/// Ours: a page of the names of queues or topics, sorted byte by byte. The answer is QueueList,
+/// without a total. Since version 20.
+struct ListNames {
+    std::string_view prefix{};  // in the same case
+    std::string_view from{};    // the first name, or one before it
+    std::uint64_t limit = 0;
+};
+/// Ours: the subscriptions of `topic` that are called `name` or deliver to the queue `target`. The
+/// answer is Described. Since version 20.
+struct FindSubscriptions {
+    std::string_view topic{}, name{}, target{};
+};
 /// Holds the place of a question that is gone: nodes name a question by its index.
 template <int index>
 struct RetiredQuestion {};
@@ -923,7 +938,7 @@ using AnyQuestion =
                  ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
                  ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
                  RetiredQuestion<30>, DescribeFlow, RetiredQuestion<32>, RetiredQuestion<33>,
-                 PeekRestore, CheckCancelled, PeekLongestRunning>;
+                 PeekRestore, CheckCancelled, PeekLongestRunning, ListNames, FindSubscriptions>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

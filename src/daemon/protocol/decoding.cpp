@@ -64,12 +64,11 @@ Decoded<Place> place_named(std::string_view name, broker::Namespace space) {
     return Place{broker::space_of(space, broker::Kind::subscription), name};
 }
 
-Decoded<void> check_bodies(const std::vector<std::string_view>& bodies) {
+Decoded<void> check_bodies(const std::vector<std::string_view>& bodies, broker::Range counts) {
     using broker::Reason;
     constexpr auto most = static_cast<std::size_t>(broker::max_message_bytes.most);
     if (bodies.empty()) return refuse(Row::missing, "msgBody");
-    if (bodies.size() > static_cast<std::size_t>(broker::batch.most))
-        return refuse(Reason::batch_size, "msgBody");
+    if (std::ssize(bodies) > counts.most) return refuse(Reason::batch_size, "msgBody");
     std::size_t sum = 0;
     for (const auto body : bodies) {
         if (body.empty()) return refuse(Reason::body_empty, "msgBody");
@@ -81,7 +80,8 @@ Decoded<void> check_bodies(const std::vector<std::string_view>& bodies) {
     return {};
 }
 
-Decoded<std::vector<std::string_view>> bodies_of(const Fields& fields, Bodies how_many) {
+Decoded<std::vector<std::string_view>> bodies_of(const Fields& fields, Bodies how_many,
+                                                 broker::Range counts) {
     std::vector<std::string_view> bodies;
     if (how_many == Bodies::several) bodies = CMQ_TRY(fields.list("msgBody"));
     if (bodies.empty() && !fields.names("msgBody")) return refuse(Row::missing, "msgBody");
@@ -89,7 +89,7 @@ Decoded<std::vector<std::string_view>> bodies_of(const Fields& fields, Bodies ho
     // The broker decides whether the copy of an SNS envelope may exceed the usual limit.
     const bool is_envelope = bodies.size() == 1 && bodies[0].size() <= broker::answer_bytes_max &&
                              bodies[0].starts_with(R"({"Type":"Notification",)");
-    if (!is_envelope) CMQ_TRY(check_bodies(bodies));
+    if (!is_envelope) CMQ_TRY(check_bodies(bodies, counts));
     if (!std::ranges::all_of(bodies, is_utf8) && !has_base64_mark(fields))
         return refuse(Row::wrong_type, "msgBody");
     return bodies;

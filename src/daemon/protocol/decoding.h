@@ -45,10 +45,12 @@ Decoded<Place> place_named(std::string_view name, broker::Namespace space);
 
 /// Refuses bodies that no queue or topic accepts before they reach the log; the broker checks them
 /// again against the limits of the queue.
-Decoded<void> check_bodies(const std::vector<std::string_view>& bodies);
+Decoded<void> check_bodies(const std::vector<std::string_view>& bodies,
+                           broker::Range counts = broker::batch);
 /// Whether a request may have only `msgBody`, or also a list: `msgBody.N`.
 enum class Bodies { one, several };
-Decoded<std::vector<std::string_view>> bodies_of(const Fields& fields, Bodies how_many);
+Decoded<std::vector<std::string_view>> bodies_of(const Fields& fields, Bodies how_many,
+                                                 broker::Range counts = broker::batch);
 /// errors  10350: too long.
 Decoded<std::string_view> dedup_id_of(const Fields& fields);
 

@@ -21,6 +21,11 @@ Decoded<std::int64_t> delay_of(const Fields& fields, broker::Range range) {
     return refuse(broker::Reason::delay_out_of_range, "delaySeconds");
 }
 
+/// Returns how many messages a send, receive or delete may have.
+Decoded<broker::Range> batch_range_of(const Fields& fields) {
+    return CMQ_TRY(has_any_range(fields)) ? broker::long_batch : broker::batch;
+}
+
 /// Seconds until the producer of a transaction is first asked about it; 0: the queue's setting.
 constexpr broker::Range first_query{0, broker::query_interval.most, 0};
 
@@ -134,8 +139,13 @@ Decoded<Call> send(const Fields& fields, broker::Namespace space, Bodies how_man
         if (std::ssize(*id) > broker::dedup_id_bytes_max)
             return refuse(Row::out_of_range, broker::follows_field);
         send.follows.push_back(*id);
+        if (fields.names("followsGroup"))  // An empty value stands for no group.
+            send.follows_group = fields.find("followsGroup").value_or("");
+        if (send.follows_group.value_or("").size() > broker::group_bytes_max)
+            return refuse(Row::out_of_range, "followsGroup");
     }
-    send.bodies = CMQ_TRY(bodies_of(fields, how_many));
+    const auto counts = CMQ_TRY(batch_range_of(fields));
+    send.bodies = CMQ_TRY(bodies_of(fields, how_many, counts));
     send.stream = CMQ_TRY(stream_of(fields));
     send.properties = CMQ_TRY(properties_of(fields));
     CMQ_TRY(add_topic_properties(fields, send.properties));
@@ -241,7 +251,8 @@ Decoded<Call> receive_message(const Fields& fields, broker::Namespace space) {
 
 Decoded<Call> batch_receive_message(const Fields& fields, broker::Namespace space) {
     CMQ_TRY(fields.required("numOfMsg"));
-    const auto count = *CMQ_TRY(within(fields, "numOfMsg", broker::batch));
+    const auto counts = CMQ_TRY(batch_range_of(fields));
+    const auto count = *CMQ_TRY(within(fields, "numOfMsg", counts));
     return receive(fields, space, static_cast<std::uint32_t>(count));
 }
 
@@ -256,7 +267,7 @@ Decoded<Call> batch_delete_message(const Fields& fields, broker::Namespace space
     broker::DeleteMessages command{place.queue, {}};
     const auto texts = CMQ_TRY(fields.list("receiptHandle"));
     if (texts.empty()) return refuse(Row::missing, "receiptHandle");
-    if (texts.size() > static_cast<std::size_t>(broker::batch.most))
+    if (std::ssize(texts) > CMQ_TRY(batch_range_of(fields)).most)
         return refuse(broker::Reason::batch_size, "receiptHandle");
     std::ranges::transform(texts, std::back_inserter(command.handles), handle_of);
     return deletion(fields, place.space, std::move(command));

@@ -32,6 +32,11 @@ Result<Call> putting(std::string_view action, auth::Parameters parameters,
 }  // namespace
 
 auth::Parameters of_queue(std::string_view queue) { return {{"queueName", std::string(queue)}}; }
+auth::Parameters of_batch(std::string_view queue, std::size_t count) {
+    auto parameters = of_queue(queue);
+    if (count > broker::batch.most) add_choice(parameters, "anyRange", true);
+    return parameters;
+}
 auth::Parameters page_from(std::size_t offset, std::int64_t limit) {
     return {{"offset", std::to_string(offset)}, {"limit", std::to_string(limit)}};
 }
@@ -46,14 +51,14 @@ void add_list(auth::Parameters& parameters, const std::string& name,
 
 Result<Call> sending(std::string_view queue, std::span<const std::string> bodies,
                      const SendOptions& options) {
-    auto parameters = of_queue(queue);
+    auto parameters = of_batch(queue, bodies.size());
     if (options.at) {
         constexpr std::int64_t earliest = 1'000'000'000'000;  // the API takes less for seconds
         parameters.emplace_back("deliverTime",
                                 std::to_string(std::max(milliseconds_of(*options.at), earliest)));
     } else if (options.delay.count() != 0) {
         parameters.emplace_back("delaySeconds", std::to_string(options.delay.count()));
-        if (!broker::cmq_delay.holds(options.delay.count()))
+        if (!broker::cmq_delay.holds(options.delay.count()) && bodies.size() <= broker::batch.most)
             add_choice(parameters, "anyRange", true);
     }
     if (options.in_transaction) parameters.emplace_back("transaction", "1");
@@ -76,7 +81,7 @@ Result<Call> publishing(std::string_view topic, std::span<const std::string> bod
 }
 
 Call receiving(std::string_view queue, std::uint32_t count) {
-    auto parameters = of_queue(queue);
+    auto parameters = of_batch(queue, count);
     parameters.emplace_back("numOfMsg", std::to_string(count));
     parameters.emplace_back("pollingWaitSeconds", "0");
     return {"BatchReceiveMessage", std::move(parameters), true};
@@ -90,7 +95,7 @@ Call hiding(std::string_view queue, std::string_view handle, std::chrono::second
 }
 
 Call deleting(std::string_view queue, std::span<const std::string> handles) {
-    auto parameters = of_queue(queue);
+    auto parameters = of_batch(queue, handles.size());
     add_list(parameters, "receiptHandle", handles);
     return {"BatchDeleteMessage", std::move(parameters)};
 }

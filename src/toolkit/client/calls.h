@@ -50,20 +50,22 @@ struct SendOptions {
     friend bool operator==(const SendOptions&, const SendOptions&) = default;
 };
 
-/// 1 to 16 bodies of any bytes. errors  invalid: one is empty.
+/// 1 to 16 bodies of any bytes, or up to 128 in format 20. errors  invalid: one is empty.
 Result<Call> sending(std::string_view queue, std::span<const std::string> bodies,
                      const SendOptions& options);
-/// As sending. errors  invalid: also if there is a delay.
+/// As sending, but up to 16 bodies. errors  invalid: also if there is a delay.
 Result<Call> publishing(std::string_view topic, std::span<const std::string> bodies,
                         const SendOptions& options);
 /// Receives up to `count` messages without waiting for any.
 Call receiving(std::string_view queue, std::uint32_t count);
 /// Hides a received message for `hide_for` from now; 0 makes it visible at once.
 Call hiding(std::string_view queue, std::string_view handle, std::chrono::seconds hide_for);
-/// 1 to 16 handles.
+/// 1 to 16 handles, or up to 128 in format 20.
 Call deleting(std::string_view queue, std::span<const std::string> handles);
 
 auth::Parameters of_queue(std::string_view queue);
+/// The same for a request about `count` messages, which may be more than the CMQ API allows.
+auth::Parameters of_batch(std::string_view queue, std::size_t count);
 auth::Parameters of_topic(std::string_view topic);
 /// Adds `texts` as name.0, name.1 ...
 void add_list(auth::Parameters& parameters, const std::string& name,

@@ -83,12 +83,16 @@ Result<Client> Client::open(Options options) {
     return Client(CMQ_TRY(Session::open(std::move(options))));
 }
 
-Result<std::string> Client::create_queue(std::string_view queue,
-                                         const broker::AttributeChanges& with) {
+Call creating_queue(std::string_view queue, const broker::AttributeChanges& with) {
     auto parameters = with_attributes(queue, with);
     if (!broker::is_plain_name(queue)) parameters.emplace_back("anyName", "true");
-    const auto answer = CMQ_TRY(session_->call("CreateQueue", parameters));
-    return decode_queue_id(answer);
+    return {"CreateQueue", std::move(parameters)};
+}
+
+Result<std::string> Client::create_queue(std::string_view queue,
+                                         const broker::AttributeChanges& with) {
+    const auto call = creating_queue(queue, with);
+    return decode_queue_id(CMQ_TRY(session_->call(call.action, call.parameters)));
 }
 
 Status Client::set_queue(std::string_view queue, const broker::AttributeChanges& changes,
@@ -160,7 +164,9 @@ Result<QueueDetails> Client::queue(std::string_view queue) {
     add_choice(parameters, "anyRange", true);
     const auto answer =
         CMQ_TRY(session_->call("GetQueueAttributes", parameters, Repeat::elsewhere));
-    return decode_queue_details(answer);
+    auto details = CMQ_TRY(decode_queue_details(answer));
+    details.format = CMQ_TRY(format());
+    return details;
 }
 
 Result<QueueList> Client::list_queues(std::string_view search, std::uint64_t offset,
@@ -194,7 +200,7 @@ Result<std::vector<std::string>> Client::send(std::string_view queue,
 
 Result<std::vector<Message>> Client::receive(std::string_view queue,
                                              const ReceiveOptions& options) {
-    auto parameters = of_queue(queue);
+    auto parameters = of_batch(queue, options.count);
     parameters.emplace_back("numOfMsg", std::to_string(options.count));
     const auto lost_before = session_->lost_answers();
     auto answer = session_->receive("BatchReceiveMessage", parameters, options.wait);

@@ -37,7 +37,7 @@ namespace cmq::client {
 class Session;
 
 struct ReceiveOptions {
-    std::uint32_t count = 1;  // 1 to 16
+    std::uint32_t count = 1;  // 1 to 16, or to 128 in format 20
     /// How long the broker may hold the request, up to 30 s; nothing: the queue's setting. The
     /// protocol has whole seconds; for a fraction the client closes the connection. With several
     /// endpoints it is at most 5 s, so that a node that has gone silent is noticed.
@@ -139,8 +139,9 @@ public:
     ///         another attempt got nothing. Messages in the lost answer stay hidden until their
     ///         visibility timeout ends.
     Result<std::vector<Message>> receive(std::string_view queue, const ReceiveOptions& options);
-    /// 1 to 16 handles. Returns those that were not deleted, and why. `report` needs a single one.
-    /// on_assumed  is called if a handle counts as deleted without the broker's word: an answer was
+    /// As `deleting`. Returns the handles that were not deleted, and why. `report` needs a single
+    /// one. on_assumed  is called if a handle counts as deleted without the broker's word: an
+    /// answer was
     ///             lost, and the next attempt found the handle invalid.
     Result<std::vector<NotDeleted>> delete_messages(std::string_view queue,
                                                     std::span<const std::string> handles,

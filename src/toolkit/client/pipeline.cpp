@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <deque>
+#include <future>
+#include <vector>
 
 #include "base/clock.h"
 #include "client/connection.h"
@@ -24,6 +26,7 @@ struct NetworkPipeline final : Pipeline {
     Result<net::HttpClient> connect(const Endpoint& to);
     milliseconds time_for_answer() const;
     void try_offer(Endpoint offer);
+    void send_gathered();
 
     Endpoint endpoint;
     Options options;
@@ -34,6 +37,8 @@ struct NetworkPipeline final : Pipeline {
         std::uint64_t nonce;
     };
     std::deque<Asked> asked{};
+    std::vector<net::HttpClient::Request> gathered{};  // The last of `asked` have no exchange yet.
+    std::size_t gathered_bytes = 0;
     net::Loops loops{1};
     std::optional<net::HttpClient> http{};
 };
@@ -49,11 +54,12 @@ Result<std::unique_ptr<Pipeline>> Pipeline::open(Endpoint endpoint, Options opti
 }
 
 Result<net::HttpClient> NetworkPipeline::connect(const Endpoint& to) {
-    return open_http_client(loops, to, options.signer,
-                            {.ca_file = options.ca_file,
-                             .trust = trust,
-                             .answer_bytes = answer_bytes_max,
-                             .unreachable = net::HttpClient::Unreachable::fail_fast});
+    net::HttpClient::Options its{.ca_file = options.ca_file,
+                                 .trust = trust,
+                                 .answer_bytes = answer_bytes_max,
+                                 .unreachable = net::HttpClient::Unreachable::fail_fast};
+    if (to.speaks == net::Speaks::packets) its.window = calls_max;
+    return open_http_client(loops, to, options.signer, std::move(its));
 }
 
 milliseconds NetworkPipeline::time_for_answer() const {
@@ -78,18 +84,45 @@ void NetworkPipeline::try_offer(Endpoint offer) {
     http = *std::move(tcp);
 }
 
+/// Behind many unanswered calls, further ones are gathered, so that they share writes and commits.
+/// They go out at the latest when `next` needs one of their answers.
 void NetworkPipeline::ask(const Call& call) {
     if (auto offer = std::exchange(options.offer, {})) try_offer(*std::move(offer));
     const auto nonce = random_number();
     auto request =
         request_to(endpoint, form_for(endpoint, call.action, call.parameters, options.signer,
                                       {clock.wall() + options.clock_behind, nonce}));
-    request.timeout = time_for_answer();
-    asked.push_back({Exchange::begin(*http, std::move(request)), nonce});
+    constexpr std::size_t gathers_from = 128, gathered_bytes_max = 128 << 10;
+    if (endpoint.speaks != net::Speaks::packets ||
+        (gathered.empty() && asked.size() < gathers_from)) {
+        request.timeout = time_for_answer();
+        return asked.push_back({Exchange::begin(*http, std::move(request)), nonce});
+    }
+    asked.push_back({nullptr, nonce});
+    gathered_bytes += request.body.size();
+    gathered.push_back(std::move(request));
+    if (gathered.size() >= calls_max / 2 || gathered_bytes >= gathered_bytes_max) send_gathered();
+}
+
+/// Requests that one task of the loop sends go out in one write.
+void NetworkPipeline::send_gathered() {
+    const auto sent = std::make_shared<std::promise<void>>();
+    const auto done = sent->get_future();
+    http->post([this, sent, timeout = time_for_answer()] {
+        auto at = asked.size() - gathered.size();
+        for (auto& request : std::exchange(gathered, {})) {
+            request.timeout = timeout;
+            asked[at++].exchange = Exchange::begin(*http, std::move(request));
+        }
+        sent->set_value();
+    });
+    done.wait();
+    gathered_bytes = 0;
 }
 
 Result<std::string> NetworkPipeline::next(const std::function<bool()>& gives_up) {
     constexpr milliseconds slice{50};
+    if (!asked.front().exchange) send_gathered();
     const auto [exchange, nonce] = std::move(asked.front());
     asked.pop_front();
     while (!exchange->wait_until(Exchange::Time::clock::now() + slice, Exchange::is_answered))

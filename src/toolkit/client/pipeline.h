@@ -27,6 +27,9 @@ namespace cmq::client {
 /// Used by one thread.
 class Pipeline {
 public:
+    /// So many calls go out over TCP before the first is answered; over HTTP, 64 do.
+    static constexpr std::size_t calls_max = 1'024;
+
     /// What pipelines have learned about an endpoint, for the client that opens them.
     struct Findings {
         std::atomic<bool> offer_fails = false;

@@ -64,6 +64,27 @@ TEST_SUITE("unit/broker") {
         CHECK(taken[2].id.value == taken[1].id.value + 1);
     }
 
+    TEST_CASE("a send, a receive and a delete have up to 128 messages, but 16 before format 20") {
+        for (const auto format : {format_19, format_20}) {
+            const std::uint32_t most = format == format_19 ? 16 : 128;
+            Broker broker;
+            REQUIRE(broker.apply(RaiseFormat{format, {}}));
+            broker.create();
+            REQUIRE(broker.send());  // The batch then begins in the middle of a block.
+            CHECK(refused(broker.send_many(most + 1)) == Reason::batch_size);
+            CHECK(broker.send_many(most));
+            CHECK(refused(broker.receive(most + 1)) == Reason::out_of_range);
+            std::vector<std::uint64_t> handles;
+            for (const auto& one : broker.take(most)) handles.push_back(one.handle.value);
+            CHECK(handles.size() == most);
+            CHECK(refused(broker.remove(std::vector<std::uint64_t>(most + 1, 1))) ==
+                  Reason::batch_size);
+            CHECK(failed(broker.remove(handles)).empty());
+            CHECK(broker.view().ready == 1);
+            CHECK(broker.view().in_flight == 0);
+        }
+    }
+
     TEST_CASE("a send out of its limits names the parameter, and stores nothing") {
         Broker broker;
         broker.create({.max_message_bytes = 1024});

@@ -152,6 +152,7 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<CreateNamespace>([](auto& c) { c.home = first_shard; }) == 15);
         CHECK(version_with<SetNamespace>([](auto& c) { c.quotas.suspended = false; }) == 16);
         CHECK(version_with<Send>([](auto& c) { c.follows.push_back("id"); }) == 16);
+        CHECK(version_with<Send>([](auto& c) { c.follows_group = ""; }) == 20);
         CHECK(version_with<Send>([](auto& c) { c.ticket = "t"; }) == 16);
         CHECK(version_with<Send>([](auto& c) { c.first_job = 1; }) == 17);
         CHECK(version_with<Send>([](auto& c) { c.redeliveries = 1; }) == 17);

@@ -96,6 +96,13 @@ public:
         return std::ranges::count_if(
             tasks_, [](const Task& task) { return std::holds_alternative<Work>(task.work); });
     }
+    template <class Work>
+    const Work& oldest() const {
+        const auto found = std::ranges::find_if(
+            tasks_, [](const Task& task) { return std::holds_alternative<Work>(task.work); });
+        REQUIRE(found != tasks_.end());
+        return std::get<Work>(found->work);
+    }
     /// Answers the oldest task of this kind with Answer{task, results...}.
     template <class Answer, class Work, class... Results>
     std::string answer(Results... results) {
@@ -245,6 +252,44 @@ TEST_SUITE("unit/flow") {
             std::size_t batches = 0;
             for (; batches < 200 && it.pending<Receive>() > 0; ++batches) it.deliver(16);
             CHECK(batches == row.batches);
+        }
+    }
+
+    SCENARIO("in format 20 a wide window has long batches, and the other limits count messages") {
+        struct Row {
+            broker::FormatVersion format;
+            int visibility_timeout, max_receives;
+            std::size_t bytes, longest, messages;
+        };
+        using broker::format_19, broker::format_20;
+        for (const auto& row :
+             {Row{format_20, 600, 0, 1, 128, 8'192}, Row{format_19, 600, 0, 1, 16, 2'048},
+              Row{format_20, 2, 0, 1, 16, 256}, Row{format_20, 600, 5, 1, 16, 128},
+              Row{format_20, 600, 0, 16'000, 16, 512}}) {
+            auto queue = plain_queue();
+            queue.format = row.format;
+            queue.attributes.visibility_timeout = row.visibility_timeout;
+            queue.attributes.max_receives = row.max_receives;
+            Script it({.end = End::never()}, queue);
+            it.checks_invariants = false;  // They would take minutes here.
+            it.pass();
+            for (Key first = 1; first < 160; first += 16) {  // Deletes leave room for a long batch.
+                std::vector<Key> keys(16);
+                std::iota(keys.begin(), keys.end(), first);
+                it.deliver(16, row.bytes);
+                it.print(16, keys);
+                it.deleted();
+            }
+            std::size_t longest = 0, messages = 0;
+            while (messages < 10'000 && it.pending<Receive>() > 0) {
+                const std::size_t count = it.oldest<Receive>().count;
+                it.deliver(count, row.bytes);
+                longest = std::max(longest, count);
+                messages += count;
+            }
+            CHECK(longest == row.longest);
+            CHECK(messages <= row.messages);
+            CHECK(messages > row.messages - longest);
         }
     }
 

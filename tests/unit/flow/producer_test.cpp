@@ -30,8 +30,10 @@ struct ProducerRun {
         cmd::Outbox::Target target{"q", "send to", call};
         target.awaits_room = awaits_room;
         target.checks_follows = chains;
+        target.batch_max = batch_max;
         cmd::Outbox outbox(client, target, pace, errors, [&](auto batch, auto) {
             for (const auto& message : batch) confirmed.push_back(message.body);
+            batch_sizes.push_back(batch.size());
             on_stored();
         });
         Status added;
@@ -55,6 +57,8 @@ struct ProducerRun {
     std::function<void()> on_stored = [] {};
     client::Options connection;
     bool chains = false;
+    std::int64_t batch_max = broker::batch.most;
+    std::vector<std::size_t> batch_sizes;
     Bodies confirmed, in_doubt;
     std::ostringstream errors;
 };
@@ -135,15 +139,14 @@ Bodies bodies_in_random_groups(VirtualTime& time) {
 }
 
 /// Sends changing groups through failovers, a rate limit, a full queue and oversized messages.
-void send_groups_at_random(std::uint64_t seed, bool chains) {
+void send_groups_at_random(std::uint64_t seed, bool chains, std::optional<Pace> given = {}) {
     INFO("SEED=", seed);
     ProducerRun it(seed);
     it.chains = chains;
     auto& time = it.time;
-    const auto pace = time.one_in(2) ? Pace::by_group : Pace::ahead;
+    const auto pace = given.value_or(time.one_in(2) ? Pace::by_group : Pace::ahead);
     it.options_of = [pace](const std::string& body) {
-        return pace == Pace::by_group && body[0] == 'a' ? client::SendOptions{}
-                                                        : in_its_group(body);
+        return pace != Pace::ahead && body[0] == 'a' ? client::SendOptions{} : in_its_group(body);
     };
     auto bodies = bodies_in_random_groups(time);
     auto valid = bodies;
@@ -171,6 +174,10 @@ void send_groups_at_random(std::uint64_t seed, bool chains) {
     const auto& stored = it.broker.stored;
     CHECK(includes(valid, stored));  // none twice
     CHECK(begins_each_group(stored, valid));
+    if (pace == Pace::chained) {
+        CHECK(std::ranges::mismatch(stored, valid).in1 == stored.end());
+        CHECK(it.errors.str().find("warning") == std::string::npos);
+    }
     CHECK(includes(stored, it.confirmed));
     const auto number = [](const std::string& body) { return std::stoi(body.substr(1)); };
     CHECK(std::ranges::is_sorted(it.confirmed, {}, number));
@@ -324,6 +331,41 @@ TEST_SUITE("unit/flow") {
         simulation::for_seeds(300, [](std::uint64_t seed) { send_groups_at_random(seed, true); });
     }
 
+    SCENARIO("a chain keeps the order of all groups through refusals and failovers") {
+        simulation::for_seeds(
+            200, [](std::uint64_t seed) { send_groups_at_random(seed, true, Pace::chained); });
+    }
+
+    SCENARIO("a chain of mixed groups takes few round trips") {
+        ChainRun it;
+        it.options_of = in_own_group;
+        CHECK(it.send(it.bodies, Pace::chained).has_value());
+        CHECK(it.broker.stored == it.bodies);
+        CHECK(it.broker.round_trips == 4);
+    }
+
+    SCENARIO("batches grow long once a stream flows, and keep their order through a failover") {
+        ChainRun it;
+        it.batch_max = broker::long_batch.most;
+        it.bodies = numbered_bodies(4'000, 1);
+        std::size_t longest = 128;
+        WHEN("nothing happens") {}
+        WHEN("the leader fails") {
+            it.on_stored = [&it, is_due = true]() mutable {
+                if (it.confirmed.size() > 2'500 && std::exchange(is_due, false))
+                    it.broker.fail_over(1s);
+            };
+        }
+        WHEN("a rate limit refuses some") {
+            it.broker.throttles_send = [sends = 0]() mutable { return ++sends % 50 == 0; };
+            longest = 16;
+        }
+        CHECK(it.send_all().has_value());
+        CHECK(it.broker.stored == it.bodies);
+        CHECK(it.batch_sizes.front() == 16);
+        CHECK(std::ranges::max(it.batch_sizes) == longest);
+    }
+
     SCENARIO("one group is pipelined only if the broker can keep its order") {
         ChainRun it;
         std::size_t round_trips = 138;  // one for each batch
@@ -391,7 +433,7 @@ TEST_SUITE("unit/flow") {
             CHECK(it.send(numbered_bodies(1'000), pace).has_value());
             CHECK(it.broker.stored == numbered_bodies(1'000));
             CHECK(it.confirmed == it.broker.stored);
-            CHECK(it.broker.round_trips == 18);
+            CHECK(it.broker.round_trips == 3);
             CHECK(it.errors.str().empty());
         }
     }
@@ -431,7 +473,15 @@ TEST_SUITE("unit/flow") {
         for (const auto& body : numbered_bodies(100))
             REQUIRE(ends.source.send("q", {&body, 1}, in_own_group(body)).has_value());
         ends.from = *ends.source.queue("q");
-        it.target.throttles_send = [sends = 0]() mutable { return ++sends % 7 == 0; };
+        WHEN("a rate limit refuses some") {
+            it.target.throttles_send = [sends = 0]() mutable { return ++sends % 7 == 0; };
+        }
+        WHEN("the leader fails") {
+            it.target.throttles_send = [&it, sends = 0]() mutable {
+                if (++sends == 40) it.target.fail_over(1s);
+                return false;
+            };
+        }
         CHECK(cmd::Copying(ends, it.environment, it.errors).run({}).count == 100);
         CHECK(it.target.stored == it.source.stored);
     }

@@ -368,6 +368,8 @@ std::string SimulatedBroker::send(const auth::Parameters& parameters) {
     command.properties.group = group;
     const auto follows = values_of(parameters, "follows");
     command.follows = {follows.begin(), follows.end()};
+    const auto other_group = values_of(parameters, "followsGroup");
+    if (!other_group.empty()) command.follows_group = other_group.front();
     const auto outcome = state_.apply(command);
     if (!outcome) {
         if (outcome.error().field == broker::follows_field) return std::string(out_of_turn);

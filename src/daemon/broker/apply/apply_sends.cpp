@@ -138,8 +138,9 @@ std::optional<Refusal> check(const Core& core, const Queue& queue, const Sending
                              std::int64_t counted_bytes = 0) {
     const auto beside = check(sending.properties, limits_of(core, queue, sending));
     if (!beside) return beside.error();
-    if (!batch.holds(static_cast<std::int64_t>(bodies.size())))
-        return Refusal{Reason::batch_size, "msgBody"};
+    // A publish makes a copy for each subscription, so a long one would hold up other commands.
+    const auto counts = std::is_same_v<Sending, Send> ? core.batch_range() : batch;
+    if (!counts.holds(std::ssize(bodies))) return Refusal{Reason::batch_size, "msgBody"};
     if (sending.dedup_id.size() > static_cast<std::size_t>(dedup_id_bytes_max))
         return Refusal{Reason::out_of_range, "dedupId"};
     if (sending.dedup_by == DedupBy::content && !queue.attributes.dedup_by_content)
@@ -279,7 +280,7 @@ Sent store_bodies(Core& core, Queue& queue, const Context& context, const Send& 
     auto first = number(core, context, send.bodies);
     first = behind(first, static_cast<std::uint32_t>(skipped));
     Arrival arrival{count, first, 0, group_of(send.properties)};
-    std::array<std::uint32_t, static_cast<std::size_t>(batch.most)> sizes{};
+    std::array<std::uint32_t, static_cast<std::size_t>(long_batch.most)> sizes{};
     if (core.format >= tenant_format) {
         for (std::uint32_t at = 0; at < count; ++at)
             sizes.at(at) = stored_size(send.bodies[skipped + at], send.properties);
@@ -345,15 +346,15 @@ bool has_content(const Core& core, const Sending& sending, std::uint64_t digest)
 }
 
 /// The name under which a dedupId is remembered.
-std::string dedup_key(const Queue& queue, const Properties& properties, std::string_view id) {
+std::string dedup_key(const Queue& queue, std::string_view group, std::string_view id) {
     if (!queue.attributes.dedup_by_group) return std::string(id);
-    return std::string(properties.group).append(1, '\0').append(id);
+    return std::string(group).append(1, '\0').append(id);
 }
 
 bool has_predecessors(const Queue& queue, const Send& send, Stamp now) {
+    const auto group = send.follows_group.value_or(send.properties.group);
     return std::ranges::all_of(send.follows, [&](std::string_view id) {
-        return queue.dedup.sends &&
-               queue.dedup.sends->find(dedup_key(queue, send.properties, id), now);
+        return queue.dedup.sends && queue.dedup.sends->find(dedup_key(queue, group, id), now);
     });
 }
 
@@ -363,7 +364,7 @@ std::optional<Outcome> sent_before(const Core& core, const Queue& queue, const S
                                    Stamp now) {
     if (sending.dedup_id.empty() || !queue.dedup.sends) return std::nullopt;
     const auto earlier =
-        queue.dedup.sends->find(dedup_key(queue, sending.properties, sending.dedup_id), now);
+        queue.dedup.sends->find(dedup_key(queue, sending.properties.group, sending.dedup_id), now);
     if (!earlier) return std::nullopt;
     if (sending.dedup_by == DedupBy::id_and_content && earlier->content &&
         !has_content(core, sending, *earlier->content))
@@ -390,7 +391,7 @@ void remember(Core& core, Queue& queue, const Context& context, const Sending& s
     } else if (core.format >= FormatVersion{2}) {
         earlier.content = content_of(sending);
     }
-    core.remember(queue, dedup_key(queue, sending.properties, sending.dedup_id), earlier,
+    core.remember(queue, dedup_key(queue, sending.properties.group, sending.dedup_id), earlier,
                   context.now);
 }
 
@@ -972,7 +973,8 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
     if (auto refusal = check(publish.properties, topic->routes.type()))
         return tl::unexpected(std::move(*refusal));
     if (auto answer = sent_before(core, queue, publish, context.now)) {
-        if (publish.has_envelope)  // SNS gives a duplicate a MessageId of its own.
+        // SNS gives a duplicate a MessageId of its own.
+        if (publish.has_envelope && core.format >= format_20)
             core.track(queue, {}, Happening::published, "a duplicate", details_of(publish));
         return count_duplicate(queue, publish, *std::move(answer));
     }
@@ -983,7 +985,7 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
     if (planned || planned.error().reason == Reason::nothing_matches)
         note_rejections(core, *topic, publish.properties, messages,
                         planned ? std::span<const Copy>(*planned) : std::span<const Copy>());
-    if (!planned && planned.error().reason != Reason::out_of_range)
+    if (!planned && planned.error().reason != Reason::out_of_range && core.format >= format_20)
         track_publish(core, queue, *topic, publish, messages.size(), {}, {});
     if (!planned) return count_unrouted(queue, messages.size(), planned.error());
     const auto& copies = *planned;

@@ -59,6 +59,7 @@ private:
 /// The queues of a namespace in the order of a list, and those that the last search found.
 struct Listing {
     std::vector<Queue*> all, matches;
+    std::vector<Queue*> by_name{};  // `all` in the order of names; empty until that is needed
     std::string search;
     Rights rights{};  // of the key that searched
 };
@@ -162,13 +163,17 @@ struct Core {
     /// Keeps what a request with a dedupId was answered, for dedup_seconds.
     void remember(Queue& queue, std::string_view id, const Dedup::Earlier& earlier, Stamp now);
     void set_attributes(Queue& queue, const Attributes& attributes);
+    /// Returns how many messages a send, receive or delete may have. Each API has its own limit.
+    Range batch_range() const { return format >= format_20 ? long_batch : batch; }
     /// Returns whether `queue` keeps a track of a request for `count` messages. Unless its
-    /// attribute is on, the full batches of a stream are left out, which tracing would slow down
-    /// (M8).
+    /// attribute is on, requests for `batch.most` or more are left out: they belong to streams,
+    /// which tracing would slow down (M8).
     bool traces(const Queue& queue, std::size_t count = 1) const {
-        return queue.attributes.trace ||
-               (traces_all && !queue.ended && count < static_cast<std::size_t>(batch.most) &&
-                queue.role != QueueRole::outbox && queue.role != QueueRole::ticket);
+        if (queue.attributes.trace) return true;
+        // Events are numbered within their entry, so an old entry must give the same ones again.
+        return traces_all && format >= format_20 && !queue.ended &&
+               count < static_cast<std::size_t>(batch.most) && queue.role != QueueRole::outbox &&
+               queue.role != QueueRole::ticket;
     }
     /// Adds an event to the track, if `queue` keeps one. `detail` are texts and numbers, joined to
     /// one text.

@@ -1,7 +1,6 @@
 // broker/queue/lease.h: gives messages to consumers, and takes them back.
 #pragma once
 
-#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -9,24 +8,13 @@
 #include <optional>
 
 #include "api/limits.h"
+#include "base/small_vector.h"
 #include "broker/queue/messages.h"
 
 namespace cmq::broker {
 
 /// The messages of one receive.
-class Leased {
-public:
-    void push_back(Held* held) { all_.at(size_++) = held; }
-    std::size_t size() const { return size_; }
-    bool empty() const { return size_ == 0; }
-    Held* front() const { return all_.front(); }
-    auto begin() const { return all_.begin(); }
-    auto end() const { return all_.begin() + size_; }
-
-private:
-    std::array<Held*, batch.most> all_{};
-    std::size_t size_ = 0;
-};
+using Leased = SmallVector<Held*, batch.most>;
 
 /// A lease follows the API that received the message. Since version 13, under the rules of SQS:
 ///

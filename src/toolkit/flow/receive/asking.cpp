@@ -9,7 +9,10 @@ namespace cmq::cmd::receiving {
 namespace {
 
 constexpr Duration longest_poll = std::chrono::seconds{broker::polling_wait.most};
-constexpr std::size_t narrow_window = 8, wide_window = 128;  // batches
+constexpr std::size_t narrow_window = 8, wide_window = 128, long_window = 512;  // batches
+/// From this window on, receives are long. It is reached only by messages so small that a long
+/// batch of them fills half an answer at most.
+constexpr std::size_t long_receives_from = 64;
 constexpr std::size_t window_bytes_max = std::size_t{16} << 20U;
 /// After a delete has received nothing, so many batches are deleted without a receive. An empty
 /// receive counts against the rate limit, which allows only a tenth more receives than sends.
@@ -18,11 +21,11 @@ constexpr std::uint32_t plain_deletes_after_miss = 16;
 /// Returns how many messages the next receive of a slot asks for, and counts them as under way.
 std::uint32_t claim(State& state, std::uint32_t slot) {
     const auto& its = state.slots[slot];
-    std::uint64_t room = state.rules.batch;
+    std::uint64_t room = std::max(state.rules.batch, receive_size(state));
     if (state.rules.may_share_run)
         room = its.asks_for_one && its.waiting.empty() ? 1 : room - its.waiting.size();
-    const auto count =
-        static_cast<std::uint32_t>(std::min<std::uint64_t>({wanted(state), room, batch_max}));
+    const auto count = static_cast<std::uint32_t>(
+        std::min<std::uint64_t>({wanted(state), room, receive_size(state)}));
     state.prefetch.asked += count;
     state.slots[slot].asked += count;
     return count;
@@ -76,7 +79,7 @@ std::size_t widest_window(const State& state) {
         return narrow_window;
     const auto seconds =
         static_cast<std::size_t>(std::max<std::int64_t>(its.visibility_timeout, 1));
-    return std::min(wide_window, narrow_window * seconds);
+    return std::min(has_long_batches(state) ? long_window : wide_window, narrow_window * seconds);
 }
 
 /// A receive has got nothing. The slot may have to find out why, or whether that is the end.
@@ -106,10 +109,10 @@ bool awaits_permit(const State& state, const client::QueueDetails& queue) {
     return state.now.steady < state.ending.active_at + interval + 2 * short_poll;
 }
 
-/// Widens the prefetch window by one batch if a receive returned a full batch and output keeps up.
-/// The window leaves room for the bodies to double.
-void resize_window(State& state, std::size_t count, std::size_t bytes) {
-    const bool is_short = count < batch_max;
+/// Widens the prefetch window by the `count` messages of a receive, if that has got all it `asked`
+/// for and output keeps up. The window leaves room for the messages to double in size.
+void resize_window(State& state, std::uint32_t asked, std::size_t count, std::size_t bytes) {
+    const bool is_short = count < std::max(asked, batch_max);
     // The broker may have left out a message that did not fit into the answer.
     if (is_short && bytes + broker::max_message_bytes.most > broker::answer_bytes_max)
         state.prefetch.has_gap = true;
@@ -118,22 +121,26 @@ void resize_window(State& state, std::size_t count, std::size_t bytes) {
         return;
     }
     if (wanted(state) > std::uint64_t{3} * batch_max + count) want_attributes(state);
-    const auto most =
-        std::clamp<std::size_t>(window_bytes_max / (2 * bytes), 1, widest_window(state));
-    state.prefetch.window = static_cast<std::uint32_t>(
-        std::min<std::size_t>(state.prefetch.window + (state.prefetch.keeps_up ? 1 : 0), most));
+    const auto fitting = window_bytes_max * count / (2 * bytes * batch_max);
+    const auto most = std::clamp<std::size_t>(fitting, 1, widest_window(state));
+    const auto growth = state.prefetch.keeps_up ? count / batch_max : 0;
+    state.prefetch.window =
+        static_cast<std::uint32_t>(std::min(state.prefetch.window + growth, most));
 }
 
 /// Takes the messages of an answer. A receive cannot limit their bytes, so a prefetched batch goes
 /// back if it does not fit, and so do the batches behind it.
-void accept(State& state, std::uint32_t slot, std::vector<client::Message>&& messages, Now leased,
-            Batch kind) {
+void accept(State& state, std::uint32_t slot, std::uint32_t asked,
+            std::vector<client::Message>&& messages, Now leased, Batch kind) {
     std::size_t bytes = 1;
-    for (const auto& message : messages) bytes += message.body.size();
+    for (const auto& message : messages) {
+        bytes += message.body.size();
+        for (const auto& [name, value] : message.attributes) bytes += name.size() + value.size();
+    }
     if (kind == Batch::ahead && state.table.body_bytes() + bytes > window_bytes_max)
         note_gap(state);
     if (kind == Batch::ahead && state.prefetch.has_gap) kind = Batch::surplus;
-    resize_window(state, messages.size(), bytes);
+    resize_window(state, asked, messages.size(), bytes);
     arrive(state, slot, std::move(messages), leased, kind);
 }
 
@@ -146,11 +153,16 @@ Duration rest_of_wait(const State& state) {
                                              : left_until(state, state.ending.active_at + wait);
 }
 
+std::uint32_t receive_size(const State& state) {
+    const bool is_long = state.prefetch.window >= long_receives_from && has_long_batches(state);
+    return is_long ? long_batch_max : std::min(state.rules.batch, batch_max);
+}
+
 void ask(State& state, std::uint32_t slot) {
     auto& its = state.slots[slot];
     const auto has_room = [&] {
         if (state.is_serial && (state.prefetch.asked > 0 || is_busy(state))) return false;
-        return state.prefetch.window > 1 ? load(state, its) + state.rules.batch <=
+        return state.prefetch.window > 1 ? load(state, its) + receive_size(state) <=
                                                state.prefetch.window * state.rules.batch
                                          : load(state, its) + its.tasks == 0;
     };
@@ -214,8 +226,9 @@ void on(State& state, std::uint32_t slot, Lane lane, Received&& answer) {
     if (messages || is_empty) end_outage(state);
     state.slots[slot].is_idle = is_empty && !is_ahead && !is_needless;
     if (messages && is_ahead)
-        return accept(state, slot, *std::move(messages), answer.task.asked, Batch::ahead);
-    if (messages) return accept(state, slot, *std::move(messages), state.now, Batch::awaited);
+        return accept(state, slot, count, *std::move(messages), answer.task.asked, Batch::ahead);
+    if (messages)
+        return accept(state, slot, count, *std::move(messages), state.now, Batch::awaited);
     state.prefetch.window = 1;
     // The next receive meets an error again.
     if (is_ahead || is_needless || !is_running(state)) return;
@@ -230,7 +243,7 @@ void note_next(State& state, std::uint32_t slot, Deleted& answer) {
     give_up_claim(state, slot, count);
     state.slots[slot].may_get_more = answer.next && answer.next->size() == count;
     if (answer.next && !answer.next->empty())
-        return accept(state, slot, *std::move(answer.next), state.now, Batch::awaited);
+        return accept(state, slot, count, *std::move(answer.next), state.now, Batch::awaited);
     state.slots[slot].plain_deletes = plain_deletes_after_miss;
     if (answer.next || !is_drain(state) || !state.queue) return;
     const std::chrono::seconds lease{state.queue->attributes.visibility_timeout};

@@ -47,7 +47,7 @@ struct Extend {
     Now asked{};
 };
 struct Delete {
-    std::vector<Key> keys{};  // 1 to 16 messages to delete
+    std::vector<Key> keys{};  // the messages to delete; they fit into one request
     std::vector<std::string> handles{};
     std::optional<client::RunReport> report{};
     std::uint32_t next = 0;  // how many new messages to receive in the same request

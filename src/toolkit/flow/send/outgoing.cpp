@@ -1,9 +1,9 @@
 #include "flow/send/outgoing.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <cstdlib>
-#include <map>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <utility>
@@ -105,10 +105,10 @@ Status take_attributes(OutgoingMessage& message, const nlohmann::json& value) {
 /// Null is accepted: `cmq receive` prints it for everything that a message lacks.
 Status take_key(OutgoingMessage& message, const std::string& key, const nlohmann::json& value) {
     auto& options = message.options;
-    const std::map<std::string, std::string*> texts{{"body", &message.body},
-                                                    {"dedup_id", &options.dedup_id},
-                                                    {"group", &options.group},
-                                                    {"routing_key", &options.routing_key}};
+    using Text = std::pair<std::string_view, std::string*>;
+    const std::array texts{Text{"body", &message.body}, Text{"dedup_id", &options.dedup_id},
+                           Text{"group", &options.group},
+                           Text{"routing_key", &options.routing_key}};
     if (key == "phase") message.was_exported = true;
     if (key == "receives") message.was_received = value.is_number() && value != 0;
     if (key == "dead_letter_from") message.was_dead_letter = value.is_string();
@@ -126,7 +126,7 @@ Status take_key(OutgoingMessage& message, const std::string& key, const nlohmann
         message.body = CMQ_TRY(decoded_body(key, text));
         return {};
     }
-    const auto text = texts.find(key);
+    const auto text = std::ranges::find(texts, key, &Text::first);
     if (text == texts.end())
         return fail(Code::invalid, in_quotes(shortened(key, line_width)) +
                                        " is not body, delay, dedup_id, group, priority, tags, "
@@ -228,16 +228,6 @@ std::string dedup_id_in(const client::Call& call) {
     return found == call.parameters.end() ? std::string() : found->second;
 }
 
-/// How many batches like this one may be without an answer. With many, the next are prepared while
-/// the broker commits. Large ones would take too much memory, and messages that come from another
-/// queue are in doubt if the command is killed.
-std::size_t window_for(const std::vector<OutgoingMessage>& batch) {
-    constexpr std::size_t few = 16, many = 64, small_bytes = 64 << 10;
-    std::size_t bytes = 0;
-    for (const auto& message : batch) bytes += message.body.size();
-    return bytes <= small_bytes && batch.front().origin.empty() ? many : few;
-}
-
 /// Whether the error is about one message, so that others may succeed.
 bool is_about_one(const Error& error) { return client::next_after(error) == client::Next::skip; }
 
@@ -289,9 +279,8 @@ Status Outbox::add(OutgoingMessage message) {
         note_failure(message, checked.error());
         return {};
     }
-    const auto batch_max = static_cast<std::size_t>(target_.takes_batches ? broker::batch.most : 1);
     constexpr auto bytes_max = static_cast<std::size_t>(broker::batch_bytes_max);
-    const bool is_full = waiting_.size() == batch_max ||
+    const bool is_full = waiting_.size() >= batch_size() ||
                          waiting_bytes_ + message.body.size() > bytes_max ||
                          (!waiting_.empty() && !same(waiting_.front(), message));
     if (is_full) CMQ_TRY(send_batch(std::exchange(waiting_, {})));
@@ -315,23 +304,50 @@ Status Outbox::settle_all() {
     return first;
 }
 
-/// Returns whether the batch of `message` may follow another, and be followed. Its deduplication id
-/// must be random: the broker could remember any other id from an earlier command.
+/// Returns the latest batch under way that has `order`; null: there is none.
+const Outbox::Batch* Outbox::last_of(std::string_view order) const {
+    const auto last = std::find_if(under_way_.rbegin(), under_way_.rend(),
+                                   [order](const Batch& batch) { return batch.order == order; });
+    return last == under_way_.rend() ? nullptr : &*last;
+}
+
+/// Returns how many messages a batch may have. Long batches are for a stream that flows: under a
+/// low rate limit, one would use up the allowance of minutes, and a refused one goes again one by
+/// one.
+std::size_t Outbox::batch_size() const {
+    constexpr std::size_t flows_from = 1'024;
+    const auto range = stored_in_a_row_ >= flows_from ? broker::long_batch : broker::batch;
+    return static_cast<std::size_t>(std::min(target_.batch_max, range.most));
+}
+
+/// Returns whether no more may be without an answer. With many, the next batches are prepared while
+/// the broker commits, and short ones share commits. Large ones would take too much memory, and
+/// messages that come from another queue are in doubt if the command is killed.
+bool Outbox::is_window_full() const {
+    constexpr std::size_t few = 16, many = 64, bytes_max = 4 << 20;
+    if (under_way_.size() < few) return false;
+    const auto batches = under_way_.back().messages.front().origin.empty() ? many : few;
+    return messages_under_way_ >= batches * batch_size() || bytes_under_way_ >= bytes_max ||
+           under_way_.size() >= client::Pipeline::calls_max;
+}
+
+/// Returns whether the batch of `message` may follow another, and be followed. The broker must not
+/// remember its deduplication id from an earlier command, unless that had the same chain (D4d).
 bool Outbox::may_chain(const OutgoingMessage& message) const {
     return target_.checks_follows && pace_ != Pace::single && is_ordered(message.options) &&
-           message.options.dedup_id.empty() && message.origin.empty();
+           message.options.dedup_id.empty() && (message.origin.empty() || pace_ == Pace::chained);
 }
 
 /// Returns whether a batch under way must be stored first. If that were refused for the moment, a
 /// later one of its group would overtake it, and one with its deduplication id would replace it.
 bool Outbox::must_wait(const OutgoingMessage& message) const {
     const auto& options = message.options;
-    return is_ordered(options) && std::ranges::any_of(under_way_, [&](const Batch& batch) {
-               const auto& earlier = batch.messages.front();
-               if (may_chain(earlier) && may_chain(message)) return false;
-               return earlier.options.group == options.group ||
-                      (!options.dedup_id.empty() && earlier.options.dedup_id == options.dedup_id);
-           });
+    if (!is_ordered(options)) return false;
+    const auto* last = last_of(order_of(options));
+    if (last && !(may_chain(last->messages.front()) && may_chain(message))) return true;
+    return !options.dedup_id.empty() && std::ranges::any_of(under_way_, [&](const Batch& batch) {
+        return batch.messages.front().options.dedup_id == options.dedup_id;
+    });
 }
 
 /// The first batch goes out alone: a wrong name or a missing queue is an error before more is read.
@@ -341,25 +357,24 @@ Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
     if (messages.empty()) return {};
     const auto& options = messages.front().options;
     while (must_wait(messages.front())) CMQ_TRY(settle_oldest());
-    const bool stays_in_group =
-        is_ordered(options) && last_group_.value_or(options.group) == options.group;
+    std::string order(order_of(options));
+    const bool stays_in_group = is_ordered(options) && last_group_.value_or(order) == order;
     const bool is_alone = pace_ == Pace::single || (stays_in_group && !may_chain(messages.front()));
-    if (is_ordered(options)) last_group_ = options.group;
+    if (is_ordered(options)) last_group_ = order;
     auto call = call_of(messages);
     // Ids are printed in the order of the messages, also when this batch is refused here.
     if (is_cut_off_ || is_alone || !call) CMQ_TRY(settle_all());
     if (!call) return settle({std::move(messages), {}}, tl::unexpected(std::move(call).error()));
     reached_ = messages.back().number;
     reached_line_ = messages.back().line;
-    Batch batch{std::move(messages), *std::move(call)};
+    Batch batch{std::move(messages), *std::move(call), std::move(order)};
     if (!pipeline_ || is_alone) {
         CMQ_TRY(settle(batch, client_.put(batch.call)));
         if (!pipeline_ && !is_alone) pipeline_ = CMQ_TRY(client_.pipeline());
         return {};
     }
-    const auto window = window_for(batch.messages);
     ask(std::move(batch));
-    while (under_way_.size() >= window) CMQ_TRY(settle_oldest());
+    while (is_window_full()) CMQ_TRY(settle_oldest());
     return {};
 }
 
@@ -367,15 +382,21 @@ Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
 /// attempt comes after the outcome of that batch, whose id the broker may have forgotten by then.
 void Outbox::ask(Batch batch) {
     const auto& first = batch.messages.front();
-    const auto previous =
-        std::find_if(under_way_.rbegin(), under_way_.rend(), [&first](const Batch& earlier) {
-            return earlier.messages.front().options.group == first.options.group;
-        });
-    batch.follows = may_chain(first) && previous != under_way_.rend();
+    const auto* previous = may_chain(first) ? last_of(batch.order) : nullptr;
+    auto& parameters = batch.call.parameters;
+    const auto own = parameters.size();
+    batch.follows = previous != nullptr;
     batch.asked_at = SystemClock().wall();
-    if (batch.follows) batch.call.parameters.emplace_back("follows", dedup_id_in(previous->call));
+    if (previous) {
+        parameters.emplace_back("follows", dedup_id_in(previous->call));
+        const auto& group = previous->messages.front().options.group;
+        if (group != first.options.group) parameters.emplace_back("followsGroup", group);
+    }
     pipeline_->ask(batch.call);
-    if (batch.follows) batch.call.parameters.pop_back();
+    parameters.resize(own);
+    for (const auto& parameter : parameters) batch.bytes += parameter.second.size();
+    bytes_under_way_ += batch.bytes;
+    messages_under_way_ += batch.messages.size();
     under_way_.push_back(std::move(batch));
 }
 
@@ -399,11 +420,14 @@ Result<client::Call> Outbox::call_of(const std::vector<OutgoingMessage>& message
 Status Outbox::settle_oldest() {
     auto batch = std::move(under_way_.front());
     under_way_.pop_front();
+    bytes_under_way_ -= batch.bytes;
+    messages_under_way_ -= batch.messages.size();
     const auto answer = pipeline_->next(target_.gives_up);
     is_hopeless_ = is_hopeless_ || (target_.gives_up && target_.gives_up());
     auto stored = answer ? client::decode_stored(*answer)
                          : Result<client::Stored>(tl::unexpected(answer.error()));
     const bool is_stored = stored.has_value();
+    stored_in_a_row_ = is_stored ? stored_in_a_row_ + batch.messages.size() : 0;
     const bool may_be_stored = is_stored || stored.error().code == Code::unknown_outcome;
     if (may_be_stored && batch.overtakes != 0 && last_group_ &&
         !std::exchange(has_warned_of_order_, true))
@@ -429,10 +453,9 @@ Status Outbox::settle_oldest() {
     const auto sent_before = sent_;
     auto settled = settle(batch, std::move(stored));
     if (is_stored || sent_ == sent_before) return settled;
-    const auto& first = batch.messages.front();
     for (auto& later : under_way_)
-        if (!later.follows || later.messages.front().options.group != first.options.group)
-            later.overtakes = first.number;
+        if (!later.follows || later.order != batch.order)
+            later.overtakes = batch.messages.front().number;
     return settled;
 }
 

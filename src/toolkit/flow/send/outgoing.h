@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "api/limits.h"
 #include "base/clock.h"
 #include "cli/arguments.h"
 #include "client/client.h"
@@ -78,7 +79,7 @@ public:
         Error::Subject kind = Error::Subject::queue;
         /// Pauses at a full queue, and returns whether to try again; see await_retry.
         std::function<bool(const Error&, Steady since)> awaits_room{};
-        bool takes_batches = true;
+        std::int64_t batch_max = broker::batch.most;  // messages in one request; see batch_size
         /// A message without a deduplication id gets none: the target derives one from its content.
         bool deduplicates = false;
         /// It refuses a send unless it has stored the one that the parameter `follows` names.
@@ -88,6 +89,7 @@ public:
                                       std::span<const std::string> ids)>;
     enum class Pace {
         single,    // a batch goes out when the one before is stored: messages keep their order
+        chained,   // as `by_group`, but all messages form one group. Needs format 20
         by_group,  // as `ahead`, but messages without a group form a group, as in a FIFO queue
         ahead      // several are under way; a retry may be stored after those of other groups
     };
@@ -119,6 +121,8 @@ private:
     struct Batch {
         std::vector<OutgoingMessage> messages;
         client::Call call;
+        std::string order{};          // see order_of
+        std::size_t bytes = 0;        // of its parameters
         Stamp asked_at{};             // in the pipeline
         std::uint64_t overtakes = 0;  // an earlier message that was sent again meanwhile; 0: none
         bool follows = false;         // It went out before the previous of its group was answered.
@@ -128,6 +132,13 @@ private:
     bool is_ordered(const client::SendOptions& options) const {
         return pace_ != Pace::ahead || !options.group.empty();
     }
+    /// Returns the group within which a message with `options` keeps its order.
+    std::string_view order_of(const client::SendOptions& options) const {
+        return pace_ == Pace::chained ? std::string_view() : options.group;
+    }
+    const Batch* last_of(std::string_view order) const;
+    std::size_t batch_size() const;
+    bool is_window_full() const;
     bool may_chain(const OutgoingMessage& message) const;
     bool must_wait(const OutgoingMessage& message) const;
     void ask(Batch batch);
@@ -149,7 +160,9 @@ private:
     std::size_t waiting_bytes_ = 0;
     std::unique_ptr<client::Pipeline> pipeline_;  // from the second batch on
     std::deque<Batch> under_way_;                 // sent there, not answered yet
-    std::optional<std::string> last_group_;       // of the last batch that keeps an order
+    std::size_t messages_under_way_ = 0, bytes_under_way_ = 0;
+    std::size_t stored_in_a_row_ = 0;  // messages that the pipeline has stored since its last error
+    std::optional<std::string> last_group_;  // of the last batch that keeps an order
     bool has_warned_of_order_ = false;
     bool is_cut_off_ = false;   // its connection was lost, or a chain of batches has broken
     bool is_hopeless_ = false;  // failed batches are not sent again any more

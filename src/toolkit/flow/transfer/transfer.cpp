@@ -171,6 +171,12 @@ private:
     Status ended_;
 };
 
+/// Unlike a drain, a copy that is repeated has its batches in the same order, so it may chain them.
+Outbox::Pace pace_of_copy(const Ends& ends) {
+    const bool may_chain = ends.to.attributes.fifo && ends.to.format >= broker::format_20;
+    return may_chain ? Outbox::Pace::chained : ends.pace();
+}
+
 /// Later messages must not overtake it: a node that is away may still have its body.
 Result<bool> stop_at_damage(const client::PeekedMessage& message, Place& place) {
     place.sequence = message.sequence;
@@ -266,6 +272,7 @@ Outbox::Target Ends::as_target(std::string attempt, const StopSignal& interrupt)
                             CMQ_TRY(check_sizes(to, context_option, bodies, options));
                             return client::sending(to.name, bodies, options);
                         }};
+    made.checks_follows = true;
     made.gives_up = [&interrupt] { return interrupt.is_urgent(); };
     made.awaits_room = [this](const Error& full, Steady since) {
         return await_retry(there, full, since);
@@ -336,8 +343,8 @@ bool Place::skips(std::uint64_t number) const {
 Copying::Copying(Ends& ends, const Environment& environment, std::ostream& err)
     : ends_(ends),
       environment_(environment),
-      outbox_(ends.target, ends.as_target("copy messages to", environment.interrupt), ends.pace(),
-              err, [this](auto messages, auto) {
+      outbox_(ends.target, ends.as_target("copy messages to", environment.interrupt),
+              pace_of_copy(ends), err, [this](auto messages, auto) {
                   for (const auto& message : messages) note_stored(message);
               }) {
     if (ends.from.attributes.fifo && ends.to.attributes.fifo && ends.from.delayed > 0)

@@ -12,23 +12,24 @@ from judge import Outcome, judge
 from waiting import TIMEOUT, attempts, wait_until
 
 ALL = list(range(1, 8001))
+MANY = list(range(1, 24001))  # A stream that flows has 8,192 under way.
 
 
 class Stream:
     """A sender that cannot get far ahead of the ids that the test has read."""
 
-    def __init__(self, site, queue, options="", scheme="https", refused=()):
+    def __init__(self, site, queue, options="", scheme="https", refused=(), numbers=ALL):
         self.site, self.queue, self.ids = site, queue, []
         site.cmq(f"queue create {queue} --fifo --max-message-size 1KiB")
         source, self.log = site.home / f"{queue}.in", site.home / f"{queue}.err"
-        source.write_text("".join(f"{number}{' ' * 2000 * (number in refused)}\n" for number in ALL))
+        source.write_text("".join(f"{number}{' ' * 2000 * (number in refused)}\n" for number in numbers))
         with open(source) as lines, open(self.log, "w") as log:
             self.process = site.start(
                 *f"send {queue} --lines --group g --timeout {TIMEOUT}s {options}".split(),
                 variables={"CMQ_ENDPOINT": site.endpoints(scheme), "CMQ_CA_FILE": site.ca_file},
                 stdin=lines, stdout=subprocess.PIPE, stderr=log, pipesize=4096)
 
-    def read(self, count=len(ALL)):
+    def read(self, count=len(MANY)):
         while len(self.ids) < count and (line := self.process.stdout.readline()):
             self.ids.append(int(line))
 
@@ -93,11 +94,11 @@ def test_queue_gets_room(site):
 
 
 def test_queue_is_purged(site):
-    stream = Stream(site, "purged")
+    stream = Stream(site, "purged", numbers=MANY)
     stream.read(2000)
     site.cmq("queue purge purged --yes")
     stored = stream.finish()
-    assert stored[0] > 2000 and stored == ALL[stored[0] - 1:] and stream.status == 0, stream.errors
+    assert stored[0] > 2000 and stored == MANY[stored[0] - 1:] and stream.status == 0, stream.errors
 
 
 def leader_of(site):
@@ -112,10 +113,58 @@ def test_leaders_are_killed():
     """The first leader is the sender's own node."""
     with LedCluster() as site:
         site.open()
-        stream = Stream(site, "failing", "--retry-for forever")
-        for count in 1500, 4500:
+        stream = Stream(site, "failing", "--retry-for forever", numbers=MANY)
+        for count in 3000, 13000:
             leader = leader_of(site)
             stream.read(count)
             leader.kill()
             leader.start().ready()
-        assert stream.finish() == ALL and stream.status == 0, stream.errors
+        assert stream.finish() == MANY and stream.status == 0, stream.errors
+
+
+def mixed_groups(numbers):
+    """Neighbours have different groups, and every seventh message has none."""
+    return "".join(json.dumps({"body": str(number), "group": "x" * (number % 7) or None}) + "\n" for number in numbers)
+
+
+def bodies_in(site, queue):
+    return [int(json.loads(line)["body"]) for line in site.cmq(f"export {queue}").splitlines()]
+
+
+def start_import(site, queue, stdin):
+    return site.start(*f"import {queue} --retry-for forever --timeout {TIMEOUT}s".split(), stdin=stdin, text=True,
+                      variables={"CMQ_ENDPOINT": site.endpoints("https"), "CMQ_CA_FILE": site.ca_file},
+                      stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+
+@pytest.mark.parametrize("by_group", ["off", "on"])
+def test_mixed_groups_share_commits(site, by_group):
+    numbers, source = ALL[:1500], site.home / "mixed.ndjson"
+    source.write_text(mixed_groups(numbers))
+    for queue in "imported", "copied":
+        site.cmq(f"queue create {queue}-{by_group} --fifo --dedup-by-group {by_group}")
+    before = commits(site)
+    with open(source) as lines:
+        process = start_import(site, f"imported-{by_group}", lines)
+    assert process.communicate(timeout=TIMEOUT) == ("imported 1500 messages\n", "")
+    site.cmq(f"queue copy imported-{by_group} copied-{by_group}")
+    assert bodies_in(site, f"imported-{by_group}") == bodies_in(site, f"copied-{by_group}") == numbers
+    assert commits(site) - before < len(numbers)  # A commit for each message would make twice as many.
+
+
+def test_an_import_keeps_its_order_while_leaders_are_killed():
+    """Each write returns when the command has read most of it, so requests are under way at the kill."""
+    with LedCluster() as site:
+        site.open()
+        site.cmq("queue create mixed --fifo")
+        process = start_import(site, "mixed", subprocess.PIPE)
+        fcntl.fcntl(process.stdin, fcntl.F_SETPIPE_SZ, 4096)
+        for first in 0, 3000:
+            leader = leader_of(site)
+            process.stdin.write(mixed_groups(ALL[first:first + 3000]))
+            process.stdin.flush()
+            leader.kill()
+            leader.start().ready()
+        printed, errors = process.communicate(mixed_groups(ALL[6000:6100]), TIMEOUT)
+        assert printed == "imported 6100 messages\n" and "warning" not in errors, errors
+        assert bodies_in(site, "mixed") == ALL[:6100]
