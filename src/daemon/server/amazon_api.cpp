@@ -1,7 +1,9 @@
 #include "server/amazon_api.h"
 
 #include <atomic>
+#include <memory>
 #include <utility>
+#include <vector>
 
 #include "amazon/browsers.h"
 #include "base/log.h"
@@ -159,21 +161,9 @@ void AmazonApi::Visit::take(std::size_t place, broker::Answer&& answer,
                             std::optional<engine::GiveBack> leases) {
     answers_[place] = std::move(answer);
     if (leases) leases_ = std::move(leases);  // a receive is alone in its turn
-    if (--unanswered_ == 0) api_.resume_soon(shared_from_this());
-}
-
-void AmazonApi::resume_soon(std::shared_ptr<Visit> visit) {
-    {
-        const std::lock_guard lock(mutex_);
-        answered_.push_back(std::move(visit));
-        if (answered_.size() > 1) return;
-    }
-    loops_.post([this] {
-        std::unique_lock lock(mutex_);
-        auto all = std::exchange(answered_, {});
-        lock.unlock();
-        for (auto& one : all) std::exchange(one, {})->resume();
-    });
+    if (--unanswered_ > 0) return;
+    const auto go_on = [self = shared_from_this()] { self->resume(); };
+    if (!answer_ || !answer_->post(go_on)) api_.loops_.post(go_on);
 }
 
 void AmazonApi::Visit::note_refusal(const amazon::Conversation& refused) {

@@ -2,10 +2,7 @@
 // amazon::Conversation for each request.
 #pragma once
 
-#include <memory>
-#include <mutex>
 #include <optional>
-#include <vector>
 
 #include "amazon/conversation.h"
 #include "cluster/route/keyring.h"
@@ -36,15 +33,10 @@ private:
     class Visit;
     class Part;
 
-    /// Has a loop begin the request's next turn. The requests that one commit answers share a task.
-    void resume_soon(std::shared_ptr<Visit> visit);
-
     const amazon::Options options_;
     const cluster::Keyring& keyring_;
     Service& service_;
     net::Loops& loops_;
-    std::mutex mutex_;  // guards answered_
-    std::vector<std::shared_ptr<Visit>> answered_;
 };
 
 }  // namespace cmq::server

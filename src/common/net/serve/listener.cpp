@@ -279,6 +279,7 @@ void Share::end_sessions(const SessionFilter& picks) {
 }
 
 void Completion::run() {
+    if (task) return std::exchange(*this, {}).task();
     connection->complete(*pending, pending->is_gone ? Response{} : make(), std::move(written));
     *this = {};  // frees the request and a written response before the next response is made
 }

@@ -126,12 +126,13 @@ struct Guest {
     int descriptor = -1;    // of its socket, once that is admitted
 };
 
-/// An answer on its way to the loop of its connection; see Responder::send_made.
+/// An answer on its way to the loop of its connection; see Responder::send_made and post.
 struct Completion {
     std::shared_ptr<Connection> connection;
     std::shared_ptr<Pending> pending;
     Callback<Response()> make;
     Callback<void(bool)> written;
+    Callback<void()> task{};  // if set, it runs in place of an answer
 
     void run();  // on that loop
 };

@@ -42,6 +42,13 @@ void Responder::send_made(Callback<Response()>&& make, Callback<void(bool)>&& wr
     share->post(std::move(completion));
 }
 
+bool Responder::post(Callback<void()>&& task) const {
+    auto connection = pending_->connection.lock();
+    const auto share = connection ? connection->share() : nullptr;
+    if (share) share->post({std::move(connection), {}, {}, {}, std::move(task)});
+    return share != nullptr;
+}
+
 void Responder::pause_connection() const { pending_->pauses = true; }
 
 bool Responder::is_own_user() const {

@@ -34,6 +34,9 @@ public:
     void send(Response response, Callback<void(bool)>&& written = {}) const;
     /// As send; `make` runs on the connection's loop, so that the caller need not do the work.
     void send_made(Callback<Response()>&& make, Callback<void(bool)>&& written = {}) const;
+    /// Runs `task` later on the connection's loop, together with the answers that arrive at the
+    /// same time. Returns false, and drops `task`, if the connection is gone.
+    bool post(Callback<void()>&& task) const;
     /// `gone` runs once if the client closes the connection, or only its own side, before the
     /// answer is sent: on the connection's loop, or at once on this thread if the connection is
     /// gone.
