@@ -42,17 +42,20 @@ Checked<std::vector<const FlatJson::Value*>> members_in(const FlatJson::Value* a
                                 Json(each).type_name() + 's');
 }
 
-Step ask_for_more_names(broker::Namespace space, std::string_view prefix, std::uint64_t offset,
-                        std::set<std::string> found,
-                        std::function<Next(std::vector<std::string>)> then) {
-    const broker::CountQueues page{prefix, offset, broker::queue_counts_max};
+/// Answers ListNames from all names, for a leader in format 19.
+Step ask_for_all_names(broker::Namespace space, broker::ListNames wanted, std::uint64_t offset,
+                       std::set<std::string> found,
+                       std::function<Next(std::vector<std::string>)> then) {
+    const broker::CountQueues page{wanted.prefix, offset, broker::queue_counts_max};
     return ask<broker::QueuesCounted>(
         broker::Query{space, page}, [=](const auto& counted) mutable -> Next {
             for (const auto& queue : counted.queues)
-                if (queue.name.starts_with(prefix)) found.insert(queue.name);
+                if (queue.name.starts_with(wanted.prefix) && queue.name >= wanted.from)
+                    found.insert(queue.name);
+            while (found.size() > wanted.limit) found.erase(std::prev(found.end()));
             const auto next = offset + counted.queues.size();
             if (next < counted.total)
-                return ask_for_more_names(space, prefix, next, std::move(found), then);
+                return ask_for_all_names(space, wanted, next, std::move(found), then);
             return then({found.begin(), found.end()});
         });
 }
@@ -222,18 +225,30 @@ Step after_removing(std::vector<Call> calls, Step step) {
     return {.calls = std::move(calls), .then = then};
 }
 
-Step ask_for_names(broker::Namespace space, std::string_view prefix,
+Step ask_for_names(broker::Namespace space, broker::ListNames page,
                    std::function<Next(std::vector<std::string>)> then) {
-    return ask_for_more_names(space, prefix.substr(0, broker::name_bytes_max + 1), 0, {},
-                              std::move(then));
+    page.prefix = page.prefix.substr(0, broker::name_bytes_max + 1);
+    return attempt(broker::Query{space, page}, [=](const broker::Outcome& outcome) -> Next {
+        if (is_refused(outcome, broker::Reason::format_too_old))
+            return ask_for_all_names(space, page, 0, {}, then);
+        if (!outcome) return refuse(outcome.error());
+        std::vector<std::string> names;
+        for (const auto& [id, name] : std::get<broker::QueueList>(*outcome).queues)
+            names.push_back(name);
+        return then(std::move(names));
+    });
+}
+
+Checked<std::string> first_name_of(std::string_view token) {
+    const auto first = base64url_decode(token);
+    if (first && (token.empty() || broker::is_topic_name(*first))) return *first;
+    return refuse(errors::invalid, "NextToken is not one that was given out.");
 }
 
 Checked<std::string> cut_page(std::vector<std::string>& names, std::string_view token,
                               std::size_t size) {
-    const auto first = base64url_decode(token);
-    if (!first || (!token.empty() && !broker::is_topic_name(*first)))
-        return refuse(errors::invalid, "NextToken is not one that was given out.");
-    names.erase(names.begin(), std::ranges::lower_bound(names, *first));
+    const auto first = CMQ_TRY(first_name_of(token));
+    names.erase(names.begin(), std::ranges::lower_bound(names, first));
     if (names.size() <= size) return std::string();
     auto next = base64url_encode(names[size]);
     names.resize(size);

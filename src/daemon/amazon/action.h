@@ -149,10 +149,12 @@ inline bool is_refused(const broker::Outcome& outcome, broker::Reason reason) {
     return !outcome && outcome.error().reason == reason;
 }
 
-/// Goes on with the sorted names of all queues or topics in `space` that begin with `prefix`.
-Step ask_for_names(broker::Namespace space, std::string_view prefix,
+/// Goes on with a page of the sorted names of the queues or topics in `space`.
+Step ask_for_names(broker::Namespace space, broker::ListNames page,
                    std::function<Next(std::vector<std::string>)> then);
 
+/// Returns the name at which the page of `token` begins. errors  invalid.
+Checked<std::string> first_name_of(std::string_view token);
 /// Takes from sorted `names` what comes before the page of `token`, and all but `size` of the rest.
 /// Returns the token for the next page; empty: this is the last. errors  invalid: the token.
 Checked<std::string> cut_page(std::vector<std::string>& names, std::string_view token,

@@ -17,7 +17,7 @@ struct QueueSubscribing {
     broker::Subscribe command;
     broker::SetSubscription given;
     CompareSubscription compare;
-    std::uint64_t offset = 0;
+    std::optional<std::uint64_t> offset{};  // of the next page
     std::optional<broker::SubscriptionView> to_take_over{};
 };
 
@@ -64,30 +64,38 @@ bool can_be_taken_over(const broker::SubscriptionView& view) {
     return view.tags.empty() && view.bindings.empty() && view.lifetime == 0;
 }
 
+/// Goes on with the subscriptions that the request may mean. A leader in format 19 gives all, in
+/// pages.
 Step look_for_queue_subscription(Talk& talk, const std::shared_ptr<QueueSubscribing>& request) {
-    broker::Describe page;
-    page.kind = broker::Kind::subscription;
-    page.topic = request->command.topic;
-    page.offset = request->offset;
-    page.limit = broker::subscription_page_max;
-    return ask<broker::Described>(
-        broker::Query{talk.space, page}, [&talk, request](const broker::Described& found) -> Next {
-            const auto& command = request->command;
-            for (const auto& one : found.subscriptions) {
-                const bool delivers_there =
-                    one.protocol == broker::Protocol::queue && one.address == command.to.address;
-                if (one.name == command.name || (delivers_there && one.attributes.sns_rules))
-                    return request->compare(one);
-                if (delivers_there && can_be_taken_over(one) && !request->to_take_over)
-                    request->to_take_over = one;
-            }
-            request->offset += found.subscriptions.size();
-            if (!found.subscriptions.empty() && request->offset < found.total)
-                return look_for_queue_subscription(talk, request);
-            if (const auto& present = request->to_take_over)
-                return take_over_subscription(talk, *request, *present);
-            return add_queue_subscription(talk, request);
-        });
+    const auto& command = request->command;
+    broker::Question question =
+        broker::FindSubscriptions{command.topic, command.name, command.to.address};
+    if (const auto offset = request->offset)
+        question = broker::Describe{broker::Kind::subscription,   command.topic, {}, {}, *offset,
+                                    broker::subscription_page_max};
+    const auto look = [&talk, request, &command](const broker::Outcome& outcome) -> Next {
+        if (is_refused(outcome, broker::Reason::format_too_old) && !request->offset) {
+            request->offset = 0;
+            return look_for_queue_subscription(talk, request);
+        }
+        if (!outcome) return refuse(outcome.error());
+        const auto& found = std::get<broker::Described>(*outcome);
+        for (const auto& one : found.subscriptions) {
+            const bool delivers_there =
+                one.protocol == broker::Protocol::queue && one.address == command.to.address;
+            if (one.name == command.name || (delivers_there && one.attributes.sns_rules))
+                return request->compare(one);
+            if (delivers_there && can_be_taken_over(one) && !request->to_take_over)
+                request->to_take_over = one;
+        }
+        request->offset = request->offset.value_or(0) + found.subscriptions.size();
+        if (!found.subscriptions.empty() && request->offset < found.total)
+            return look_for_queue_subscription(talk, request);
+        if (const auto& present = request->to_take_over)
+            return take_over_subscription(talk, *request, *present);
+        return add_queue_subscription(talk, request);
+    };
+    return attempt(broker::Query{talk.space, question}, look);
 }
 
 Step end_by_queue(Talk& talk, broker::SubscriptionName named, std::uint64_t offset) {

@@ -324,7 +324,11 @@ Next list_urls(const Talk& talk, std::vector<std::string> names, const char* lis
 
 Next list_queues(Talk& talk) {
     const auto prefix = CMQ_TRY(talk.input().text("QueueNamePrefix")).value_or("");
-    return ask_for_names(talk.space, prefix, [&talk](std::vector<std::string> names) {
+    const auto size = CMQ_TRY(talk.input().number("MaxResults", 1, page_max)).value_or(page_max);
+    const auto token = CMQ_TRY(talk.input().text("NextToken")).value_or("");
+    const auto first = talk.keep(CMQ_TRY(first_name_of(token)));
+    const broker::ListNames page{prefix, first, static_cast<std::uint64_t>(size) + 1};
+    return ask_for_names(talk.space, page, [&talk](std::vector<std::string> names) {
         auto step = list_urls(talk, std::move(names), "QueueUrls");
         if (step && step->result->at("QueueUrls").empty()) step->result->erase("QueueUrls");
         return step;

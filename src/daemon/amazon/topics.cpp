@@ -185,8 +185,10 @@ Next delete_topic(Talk& talk) {
 
 Next list_topics(Talk& talk) {
     const auto token = CMQ_TRY(talk.input().text("NextToken")).value_or("");
+    const auto first = talk.keep(CMQ_TRY(first_name_of(token)));
     return ask_for_names(
-        topics_of(talk), "", [&talk, token](std::vector<std::string> names) -> Next {
+        topics_of(talk), {"", first, list_size + 1},
+        [&talk, token](std::vector<std::string> names) -> Next {
             const auto next = CMQ_TRY(cut_page(names, token, list_size));
             Json result{{"Topics", Json::array()}};
             for (const auto& name : names)
@@ -505,17 +507,37 @@ Next set_subscription_attributes(Talk& talk) {
 struct Listing {
     std::deque<std::string> topics;
     std::uint64_t after = 0;
+    std::uint64_t position = 0;  // of that subscription in its topic, when it was listed
     Json found = Json::array();
+    std::optional<std::string> rest{};  // the name from which more topics must be fetched
 };
+
+Step list_on(Talk& talk, std::shared_ptr<Listing> listing, std::uint64_t offset = 0);
+
+Step list_more_topics(Talk& talk, const std::shared_ptr<Listing>& listing) {
+    const auto first = talk.keep(*std::exchange(listing->rest, {}));
+    const auto go_on = [&talk, listing, first](std::vector<std::string> names) -> Next {
+        if (names.empty() || names.front() != first) listing->after = listing->position = 0;
+        if (names.size() > list_size) {
+            listing->rest = names.back();
+            names.pop_back();
+        }
+        listing->topics.assign(names.begin(), names.end());
+        return list_on(talk, listing, listing->position);
+    };
+    return ask_for_names(topics_of(talk), {"", first, list_size + 1}, go_on);
+}
 
 /// Reads the first topic from `offset`. Reads overlap by one subscription, which shows whether an
 /// unsubscribe has shifted the others meanwhile.
-Step list_on(Talk& talk, std::shared_ptr<Listing> listing, std::uint64_t offset = 0) {
-    auto& [topics, after, found] = *listing;
+Step list_on(Talk& talk, std::shared_ptr<Listing> listing, std::uint64_t offset) {
+    auto& [topics, after, position, found, rest] = *listing;
+    if (topics.empty() && rest) return list_more_topics(talk, listing);
     if (topics.empty()) return finish({{"Subscriptions", found}});
     if (found.size() == list_size)
         return finish({{"Subscriptions", found},
-                       {"NextToken", topics.front() + ':' + std::to_string(after)}});
+                       {"NextToken", topics.front() + ':' + std::to_string(after) + ':' +
+                                         std::to_string(position)}});
     const broker::Describe page{
         broker::Kind::subscription, topics.front(), {}, {}, offset, list_size};
     return attempt(
@@ -532,6 +554,7 @@ Step list_on(Talk& talk, std::shared_ptr<Listing> listing, std::uint64_t offset 
                 if (one.queue.id.value <= listing->after) continue;
                 if (listing->found.size() == list_size) return list_on(talk, listing);
                 listing->after = one.queue.id.value;
+                listing->position = offset + static_cast<std::uint64_t>(&one - all.data());
                 const auto& state = one.attributes.confirmation;
                 if (state == broker::confirmation::unsubscribed) continue;
                 listing->found.push_back(subscription_of(talk, listing->topics.front(), one));
@@ -541,34 +564,36 @@ Step list_on(Talk& talk, std::shared_ptr<Listing> listing, std::uint64_t offset 
             if (offset + all.size() < list.total)
                 return list_on(talk, listing, offset + all.size() - 1);
             listing->topics.pop_front();
-            listing->after = 0;
+            listing->after = listing->position = 0;
             return list_on(talk, listing);
         });
 }
 
-/// `topics` are sorted. A token is "topic:id", so it outlasts an unsubscribe.
-Next list_subscriptions_of(Talk& talk, const std::vector<std::string>& topics) {
+/// Lists those of `topic`, or of all topics if that is empty. A token is "topic:id:position". The
+/// id outlasts an unsubscribe, and the position spares reading the earlier pages again.
+Next list_subscriptions_of(Talk& talk, std::string_view topic) {
     const auto token = CMQ_TRY(talk.input().text("NextToken")).value_or("");
-    const auto first = token.substr(0, token.find(':'));
-    const auto after =
-        token.empty() ? 0 : parse_digits(token.substr(std::min(first.size() + 1, token.size())));
-    if (!after) return refuse(errors::invalid, "NextToken is not one that was given out.");
+    const auto parts = split(token.empty() ? ":0:0" : token, ':');
+    const auto after = parts.size() == 3 ? parse_digits(parts[1]) : std::nullopt;
+    const auto position = after ? parse_digits(parts[2]) : std::nullopt;
+    if (!after || !position)
+        return refuse(errors::invalid, "NextToken is not one that was given out.");
+    const auto first = parts[0];
     const auto listing = std::make_shared<Listing>();
-    listing->topics.assign(std::ranges::lower_bound(topics, first), topics.end());
-    if (!listing->topics.empty() && listing->topics.front() == first) listing->after = *after;
-    return list_on(talk, listing);
+    if (topic.empty()) listing->rest = first;
+    if (!topic.empty() && topic >= first) listing->topics.emplace_back(topic);
+    if (!topic.empty() && topic != first) return list_on(talk, listing);
+    listing->after = *after;
+    listing->position = *position;
+    return list_on(talk, listing, *position);
 }
 
 Next list_subscriptions_by_topic(Talk& talk) {
     const auto topic = CMQ_TRY(topic_in(talk));
-    return list_subscriptions_of(talk, {std::string(topic)});
+    return list_subscriptions_of(talk, topic);
 }
 
-Next list_subscriptions(Talk& talk) {
-    return ask_for_names(topics_of(talk), "", [&talk](const auto& topics) {
-        return list_subscriptions_of(talk, topics);
-    });
-}
+Next list_subscriptions(Talk& talk) { return list_subscriptions_of(talk, {}); }
 
 // Publishing.
 

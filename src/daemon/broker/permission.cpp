@@ -31,6 +31,7 @@ Demand inspect_if_named(std::string_view name) {
 
 Demand demand_for(const ListQueues& list) { return inspect_if_named(list.dead_letters_to); }
 Demand demand_for(const CountQueues&) { return {any_key}; }
+Demand demand_for(const ListNames&) { return {any_key}; }
 Demand demand_for(const ListSchedules&) { return {any_key}; }
 Demand demand_for(const ListSchedulePage&) { return {any_key}; }
 Demand demand_for(const ListSubscriptions& list) { return inspect_if_named(list.topic); }
@@ -42,6 +43,7 @@ Demand demand_for(const SumTraffic&) { return {any_key}; }
 Demand demand_for(const DescribeFlow&) { return {any_key}; }
 Demand demand_for(const GetTopic& get) { return {Verb::inspect, get.topic}; }
 Demand demand_for(const GetSubscription& get) { return {Verb::inspect, get.topic}; }
+Demand demand_for(const FindSubscriptions& find) { return {Verb::inspect, find.topic}; }
 Demand demand_for(const MatchSubscriptions& match) { return {Verb::inspect, match.topic}; }
 Demand demand_for(const PeekRewind& look) { return {Verb::inspect, look.queue}; }
 Demand demand_for(const PeekRestore& look) { return {Verb::inspect, look.queue}; }

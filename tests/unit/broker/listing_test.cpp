@@ -7,7 +7,7 @@
 namespace cmq::broker::test {
 namespace {
 
-std::string names_listed(Broker& broker, const ListQueues& question) {
+std::string names_listed(Broker& broker, const Question& question) {
     const auto answer = broker.state->ask(Query{broker.space, question}, broker.now).value();
     std::string names;
     for (const auto& [id, name] : std::get<QueueList>(answer).queues) names += name + ' ';
@@ -20,16 +20,44 @@ TEST_SUITE("unit/broker") {
     TEST_CASE("listing: pages and searches follow every creation and deletion") {
         Broker broker;
         for (const auto* name : {"b1", "a1", "a2"}) REQUIRE(broker.apply(CreateQueue{name, {}}));
-        CHECK(names_listed(broker, {"", 1, 5}) == "a2 b1 ");
-        CHECK(names_listed(broker, {"1"}) == "a1 b1 ");
-        CHECK(names_listed(broker, {"A"}) == "a1 a2 ");
+        CHECK(names_listed(broker, ListQueues{"", 1, 5}) == "a2 b1 ");
+        CHECK(names_listed(broker, ListQueues{"1"}) == "a1 b1 ");
+        CHECK(names_listed(broker, ListQueues{"A"}) == "a1 a2 ");
         broker.now += 1s;
         REQUIRE(broker.apply(CreateQueue{"a0", {}}));
-        CHECK(names_listed(broker, {"A"}) == "a1 a2 a0 ");
+        CHECK(names_listed(broker, ListQueues{"A"}) == "a1 a2 a0 ");
         REQUIRE(broker.apply(DeleteQueue{"a1"}));
         broker.settle();
-        CHECK(names_listed(broker, {"A"}) == "a2 a0 ");
-        CHECK(names_listed(broker, {}) == "a2 b1 a0 ");
+        CHECK(names_listed(broker, ListQueues{"A"}) == "a2 a0 ");
+        CHECK(names_listed(broker, ListQueues{}) == "a2 b1 a0 ");
+    }
+
+    TEST_CASE("listing: a page of names has only those that were asked for, in byte order") {
+        Broker broker;
+        CHECK(names_listed(broker, ListNames{"", "", 9}).empty());
+        for (const auto* name : {"b1", "a1", "A3", "a2"})
+            REQUIRE(broker.apply(CreateQueue{name, {}}));
+        CHECK(names_listed(broker, ListNames{"", "", 9}) == "A3 a1 a2 b1 ");
+        CHECK(names_listed(broker, ListNames{"", "a1", 2}) == "a1 a2 ");
+        CHECK(names_listed(broker, ListNames{"a", "", 9}) == "a1 a2 ");
+        CHECK(names_listed(broker, ListNames{"a", "a11", 9}) == "a2 ");
+        REQUIRE(broker.apply(DeleteQueue{"a1"}));
+        REQUIRE(broker.apply(CreateQueue{"a0", {}}));
+        CHECK(names_listed(broker, ListNames{"a", "", 9}) == "a0 a2 ");
+    }
+
+    TEST_CASE("listing: only the subscriptions with a name or a target are described") {
+        News news;
+        for (const auto* name : {"first", "second"}) REQUIRE(news.apply(CreateQueue{name, {}}));
+        REQUIRE(news.subscribe("named"));
+        REQUIRE(news.subscribe("other", {}, "first"));
+        REQUIRE(news.subscribe("target", {}, "second"));
+        const auto answer =
+            news.state->ask({news.space, FindSubscriptions{"news", "named", "second"}}, news.now);
+        std::string names;
+        for (const auto& one : std::get<Described>(answer.value()).subscriptions)
+            names += one.name + ' ';
+        CHECK(names == "named target ");
     }
 
     TEST_CASE("listing: further pages use the order that the first one computed") {

@@ -214,6 +214,13 @@ struct TwoShards {
             for (const auto& view : page(*names, 2)) list.queues.emplace_back(view.id, view.name);
             return {broker::Reply{list}, {}};
         }
+        if (const auto* names = std::get_if<broker::ListNames>(&query.question)) {
+            broker::QueueList list;
+            for (const auto& view : all)
+                if (view.name >= names->from && list.queues.size() < names->limit)
+                    list.queues.emplace_back(view.id, view.name);
+            return {broker::Reply{list}, {}};
+        }
         broker::QueuesCounted counted{all.size(), {}};
         for (const auto& view : page(std::get<broker::CountQueues>(query.question), 2)) {
             auto& counts = counted.queues.emplace_back();
@@ -378,6 +385,10 @@ TEST_SUITE("unit/cluster") {
                 const auto counts =
                     shards.get<broker::QueuesCounted>(broker::CountQueues{{}, offset, limit});
                 CHECK(names_in(counts.queues) == page);
+                const std::string from(1, static_cast<char>('a' + offset));
+                const auto sorted =
+                    shards.get<broker::QueueList>(broker::ListNames{{}, from, limit});
+                CHECK(names_in(sorted.queues) == page);
                 shards.charged.clear();
                 const auto views = shards.get<broker::Described>(
                     broker::Describe{broker::Kind::queue, {}, {}, {}, offset, limit});

@@ -25,7 +25,8 @@ bool edits_directory(const Action& action) {
 bool is_merged_list(const Question& question) {
     return holds<ListQueues>(question) || holds<CountQueues>(question) ||
            holds<SumTraffic>(question) || holds<Describe>(question) ||
-           holds<ListSubscriptions>(question) || holds<DescribeFlow>(question);
+           holds<ListSubscriptions>(question) || holds<DescribeFlow>(question) ||
+           holds<ListNames>(question);
 }
 
 void sum_up_foreign(Core& core) {

@@ -55,25 +55,32 @@ Outcome on(Core& core, Namespace space, Stamp, const ListSchedulePage& question,
     return list;
 }
 
+/// Returns the queues of a namespace, or null if it has none. They are cached, so that reading all
+/// pages takes linear time.
+Listing* listing_of(Core& core, Namespace space) {
+    const auto entry = core.queues_of.find(space);
+    if (entry == core.queues_of.end()) return nullptr;
+    auto& cached = entry->second.listing;
+    if (cached) return &*cached;
+    auto& listing = cached.emplace();
+    for (auto& [id, queue] : core.queues)
+        if (queue.space == space && !queue.ended && !queue.is_foreign && !is_outbox(queue))
+            listing.all.push_back(&queue);
+    std::ranges::sort(listing.all, [](const Queue* a, const Queue* b) {
+        return std::tie(a->created, a->name) < std::tie(b->created, b->name);
+    });
+    return &listing;
+}
+
 /// Returns the queues that `rights` may inspect and whose names contain `search`, in the order in
-/// which clients see them. The result is cached, so that reading all pages takes linear time.
+/// which clients see them.
 const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_view search,
                                     const Rights& rights) {
     static const std::vector<Queue*> none;
     constexpr auto longest = topic_name_bytes_max + 1 + plain_name_bytes_max;
-    const auto entry = core.queues_of.find(space);
-    if (entry == core.queues_of.end() || std::ssize(search) > longest) return none;
-    auto& cached = entry->second.listing;
-    const bool is_new = !cached;
-    auto& listing = is_new ? cached.emplace() : *cached;
-    if (is_new) {
-        for (auto& [id, queue] : core.queues)
-            if (queue.space == space && !queue.ended && !queue.is_foreign && !is_outbox(queue))
-                listing.all.push_back(&queue);
-        std::ranges::sort(listing.all, [](const Queue* a, const Queue* b) {
-            return std::tie(a->created, a->name) < std::tie(b->created, b->name);
-        });
-    }
+    auto* const cached = listing_of(core, space);
+    if (!cached || std::ssize(search) > longest) return none;
+    auto& listing = *cached;
     if (search.empty() && rights.allows(Verb::inspect, "*")) return listing.all;
     if (search != listing.search || rights != listing.rights) {
         listing.search = search;
@@ -105,6 +112,25 @@ Outcome on(Core& core, Namespace space, Stamp, const ListQueues& question, const
     const auto most = std::min<std::uint64_t>(question.limit, queue_page_max);
     for (auto at = question.offset; at < found.size() && list.queues.size() < most; ++at) {
         list.queues.emplace_back(found[at]->id(), found[at]->name);
+    }
+    return list;
+}
+
+Outcome on(Core& core, Namespace space, Stamp, const ListNames& question, const Rights& rights) {
+    QueueList list;
+    auto* const listing = listing_of(core, space);
+    if (!listing) return list;
+    const auto name_of = [](const Queue* queue) -> std::string_view { return queue->name; };
+    auto& all = listing->by_name;
+    if (all.empty()) {
+        all = listing->all;
+        std::ranges::sort(all, {}, name_of);
+    }
+    auto at = std::ranges::lower_bound(all, std::max(question.prefix, question.from), {}, name_of);
+    for (; at != all.end() && list.queues.size() < question.limit; ++at) {
+        if (!(*at)->name.starts_with(question.prefix)) break;
+        if (permits(rights, Verb::inspect, (*at)->name))
+            list.queues.emplace_back((*at)->id(), (*at)->name);
     }
     return list;
 }
@@ -332,7 +358,11 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
     if (view.queue.drops) view.dropped += total_of(*view.queue.drops);
     // A queue is not tried while no message waits for it, so its last refusal may be out of date.
     const bool is_idle = view.queue.ready + view.queue.in_flight + view.queue.delayed == 0;
-    if (view.protocol == Protocol::pull || (view.protocol == Protocol::queue && is_idle))
+    // The same holds for an endpoint whose subscription was changed after its last failure.
+    const bool is_changed =
+        std::max(subscription.failed_at, waiting.last_failure) < waiting.modified;
+    if (view.protocol == Protocol::pull ||
+        (is_idle && (view.protocol == Protocol::queue || is_changed)))
         view.failure.clear();
     if (view.protocol == Protocol::queue && view.failure.empty() &&
         core.shards.serves(space_of(waiting.space, Kind::queue), view.address) &&
@@ -362,6 +392,20 @@ Outcome on(Core& core, Namespace space, Stamp now, const GetSubscription& questi
                                     std::string(question.topic) + '.' + std::string(question.name));
     if (!found) return tl::unexpected(found.error());
     return look_at(core, *core.topics.subscription((*found)->id()), now);
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const FindSubscriptions& question) {
+    const auto topic = look_up_topic(core, space, question.topic);
+    if (!topic) return tl::unexpected(topic.error());
+    const auto* named = core.find(space_of(space, Kind::subscription),
+                                  std::string(question.topic) + '.' + std::string(question.name));
+    Described found;
+    for (const auto& [id, one] : (*topic)->subscriptions)
+        if ((named && id == named->id()) ||
+            (one.protocol == Protocol::queue && one.address == question.target))
+            found.subscriptions.push_back(look_at(core, one, now));
+    found.total = found.subscriptions.size();
+    return found;
 }
 
 /// Leaves out the counts.

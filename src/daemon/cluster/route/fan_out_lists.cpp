@@ -73,6 +73,15 @@ void keep_page(std::vector<Item>& all, std::uint64_t offset, std::uint64_t limit
     if (all.size() > limit) all.resize(limit);
 }
 
+broker::QueueList merged_names(PartAnswers& answers, std::uint64_t limit) {
+    auto lists = lists_in(answers, &broker::QueueList::queues);
+    const auto order =
+        merge_order(lists, [](const auto& a, const auto& b) { return a.second < b.second; });
+    broker::QueueList all{0, in_merge_order(std::move(lists), order)};
+    keep_page(all.queues, 0, limit);
+    return all;
+}
+
 /// Returns the views that have one of `names`, in the order of these.
 template <class View, class NameOf>
 std::vector<View> in_order_of_names(const std::vector<std::vector<View>>& lists,
@@ -94,7 +103,7 @@ std::vector<View> in_order_of_names(const std::vector<std::vector<View>>& lists,
 
 bool is_list_of_shards(const Call& call) {
     return page_wanted_by(call) || question_in<broker::SumTraffic>(call) ||
-           question_in<broker::DescribeFlow>(call);
+           question_in<broker::DescribeFlow>(call) || question_in<broker::ListNames>(call);
 }
 
 broker::AuditPage merged_audit(PartAnswers& answers, std::uint64_t limit) {
@@ -154,6 +163,11 @@ void FanOut::list() {
     if (question_in<broker::SumTraffic>(*call_))
         return ask_all(parts_of_list(query().space, query().question),
                        [this](PartAnswers& answers) { finish(merged_traffic(answers)); });
+    if (const auto* names = question_in<broker::ListNames>(*call_))
+        return ask_all(parts_of_list(query().space, query().question),
+                       [this, limit = names->limit](PartAnswers& answers) {
+                           finish(merged_names(answers, limit));
+                       });
     if (question_in<broker::DescribeFlow>(*call_)) return list_flow();
     if (asked_.size() == 1) {
         auto whole = parts_of_list(query().space, query().question);

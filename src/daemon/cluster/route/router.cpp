@@ -187,6 +187,16 @@ bool comes_again(const Call& call, const broker::Refusal& refusal) {
            refusal.field == broker::follows_field;
 }
 
+/// Returns the format in which every node can read `call`. Clients check it for other questions.
+broker::FormatVersion version_of(const Call& call) {
+    if (const auto* command = std::get_if<broker::Command>(&call.what))
+        return broker::version_of(command->action);
+    const auto* query = std::get_if<broker::Query>(&call.what);
+    const bool is_new = query && (holds<broker::ListNames>(query->question) ||
+                                  holds<broker::FindSubscriptions>(query->question));
+    return is_new ? broker::format_20 : broker::FormatVersion{};
+}
+
 }  // namespace
 
 broker::Answer Router::refused(broker::Reason reason) {
@@ -493,8 +503,7 @@ void Router::forward(const Shared& errand, raft::NodeId leader) {
     if (stops_) return end(errand, refused(broker::Reason::stopping));
     const auto now = clock_.steady();
     const auto call = errand->call();
-    const auto* command = std::get_if<broker::Command>(&call->what);
-    if (command && broker::version_of(command->action) > format())  // the leader could not read it
+    if (version_of(*call) > format())  // the leader could not read it
         return end(errand, refused(broker::Reason::format_too_old));
     const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);
     auto request = encode(*call, waited);
