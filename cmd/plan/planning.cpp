@@ -19,6 +19,7 @@
 #include "cli/text.h"
 #include "cli/webhook.h"
 #include "client/answer.h"
+#include "client/attributes.h"
 #include "config/yaml.h"
 #include "flow/inspect/observing.h"
 #include "net/addresses.h"
@@ -379,6 +380,7 @@ private:
         if (const auto fits = check_format(context_.home, given); !fits)
             return note_loss(step, queue.place, tl::unexpected(fits.error()));
         step.adds.queues = 1;
+        step.call = client::creating_queue(queue.name, given);
         step.run = [&queue, given](client::Client& client) -> Status {
             const auto id = client.create_queue(queue.name, given);
             if (id) return {};
@@ -618,6 +620,9 @@ private:
         };
         then_.push_back({action, "topic", topic.name, std::move(all), run});
         then_.back().adds.topics = is_new ? 1 : 0;
+        if (is_new)
+            then_.back().call = client::creating_topic(topic.name, after.by_routing_key,
+                                                       with_topic_defaults(given));
         require(then_.back(), broker::Verb::manage, topic.name);
         if (!is_new) then_.back().omitted = topic_defaults(given, after.attributes).keys;
         if (action == Action::keep) then_.back().run = {};
@@ -688,6 +693,9 @@ private:
             step.note = note_on_backlog_limits(wish.topic, wish.name, given);
         }
         step.adds.subscriptions = 1;
+        // `subscribe` adapts the request to format 19, and makes up the secret of a function.
+        if (format_ >= broker::format_20 && !given.to.starts_with("function:"))
+            step.call = client::subscribing(wish.topic, wish.name, given);
         step.run = [&wish, given](client::Client& client) {
             return subscribe(client, wish.topic, wish.name, given);
         };

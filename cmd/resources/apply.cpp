@@ -7,6 +7,8 @@
 #include <chrono>
 #include <fstream>
 #include <map>
+#include <span>
+#include <utility>
 
 #include "base/text.h"
 #include "cli/consent.h"
@@ -14,6 +16,7 @@
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "client/answer.h"
 #include "cmd/admin/remaining_access.h"
 #include "cmd/commands.h"
 #include "cmd/plan/export.h"
@@ -113,22 +116,73 @@ bool is_skipped(const Step& step, const Status& status, Occasion occasion) {
            (step.kind == "queue" || step.kind == "subscription");
 }
 
+/// Returns the first of `steps`, with those after it that may be under way at the same time. The
+/// broker lists the objects of one commit by name, so names must ascend to keep the file's order.
+std::span<Step> next_batch(std::span<Step> steps) {
+    constexpr std::size_t batch_max = 256;
+    steps = steps.first(std::min(steps.size(), batch_max));
+    const auto last = std::ranges::adjacent_find(steps, [](const Step& one, const Step& next) {
+        return !one.call || !next.call || one.kind != next.kind || one.name >= next.name;
+    });
+    return last == steps.end() ? steps : std::span(steps.begin(), last + 1);
+}
+
+/// Sends the calls of `batch` at once, so that they share commits, and returns their outcomes.
+/// Sends nothing if they are too few to pay for the connection of a pipeline.
+Result<std::vector<Status>> send_together(client::Client& client, std::span<const Step> batch) {
+    constexpr std::size_t batch_min = 16;
+    std::vector<Status> outcomes;
+    if (batch.size() < batch_min) return outcomes;
+    const auto pipeline = CMQ_TRY(client.pipeline());
+    for (const auto& step : batch)
+        if (step.call) pipeline->ask(*step.call);
+    while (outcomes.size() < batch.size()) {
+        const auto answer = pipeline->next();
+        outcomes.push_back(answer ? client::decode_done(*answer) : tl::unexpected(answer.error()));
+    }
+    return outcomes;
+}
+
+void report(Context& context, const Step& step) {
+    context.out << done(step) << '\n';
+    if (!step.note.empty()) context.err << "cmq: warning: " << step.note << '\n';
+    if (step.undecided > 0)
+        context.err << "cmq: deleted " << counted(step.undecided, "undecided transaction")
+                    << " with " << step.name << '\n';
+}
+
+/// A call that was refused in the pipeline runs again alone, which retries or explains the refusal.
+/// After a failure, only the steps that the pipeline has carried out are still reported.
+Status run_batch(Context& context, client::Client& client, std::span<Step> batch, const Step& first,
+                 Occasion occasion) {
+    const auto outcomes = CMQ_TRY(send_together(client, batch));
+    Status status;
+    for (std::size_t at = 0; at < batch.size(); ++at) {
+        auto& step = batch[at];
+        const bool was_sent = at < outcomes.size();
+        if (step.run && !(was_sent && outcomes[at])) {
+            if (!status) continue;
+            const bool is_in_doubt = was_sent && outcomes[at].error().code == Code::unknown_outcome;
+            status = is_in_doubt ? explain(client, "create", step.name, outcomes[at])
+                                 : run_step(client, step, first);
+            if (is_skipped(step, status, occasion))
+                step = skipped_step("setting of " + step.kind, step.name,
+                                    std::exchange(status, {}).error().message);
+            if (!status) continue;
+        }
+        report(context, step);
+    }
+    return status;
+}
+
 /// Notes a conflict in each step that a seed skips.
 Status run_steps(Context& context, const client::Options& options, Plan& plan, Occasion occasion) {
     for (auto& part : plan) {
         auto client = CMQ_TRY(connect_to(options, part.space));
-        for (auto& step : part.steps) {
-            auto status = step.run ? run_step(client, step, part.steps.front()) : Status();
-            if (is_skipped(step, status, occasion)) {
-                step = skipped_step("setting of " + step.kind, step.name, status.error().message);
-            } else if (!status) {
-                return status;
-            }
-            context.out << done(step) << '\n';
-            if (!step.note.empty()) context.err << "cmq: warning: " << step.note << '\n';
-            if (step.undecided > 0)
-                context.err << "cmq: deleted " << counted(step.undecided, "undecided transaction")
-                            << " with " << step.name << '\n';
+        for (std::span rest(part.steps); !rest.empty();) {
+            const auto batch = next_batch(rest);
+            CMQ_TRY(run_batch(context, client, batch, part.steps.front(), occasion));
+            rest = rest.subspan(batch.size());
         }
     }
     return {};

@@ -3,6 +3,7 @@
 
 #include "api/attributes.h"
 #include "client/calls.h"
+#include "client/topics.h"
 
 namespace cmq::client {
 
@@ -27,5 +28,11 @@ inline void add_check(auth::Parameters& parameters, broker::LossCheck check) {
     if (check == broker::LossCheck::refuse) add_choice(parameters, "refuseLoss", true);
     if (check == broker::LossCheck::dry_run) add_choice(parameters, "dryRun", true);
 }
+
+// The calls behind Client::create_queue, Topics::create and Topics::subscribe, for a pipeline.
+Call creating_queue(std::string_view queue, const broker::AttributeChanges& with);
+Call creating_topic(std::string_view topic, bool by_routing_key,
+                    const broker::AttributeChanges& with);
+Call subscribing(std::string_view topic, std::string_view name, const SubscribeOptions& options);
 
 }  // namespace cmq::client

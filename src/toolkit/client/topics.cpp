@@ -71,14 +71,19 @@ std::string digest_for(const SubscriptionName& subscription, std::string_view se
     return secret.empty() ? "" : auth::sign(subscription.id, auth::Digest::sha256, secret);
 }
 
-Status Topics::create(std::string_view topic, bool by_routing_key,
-                      const broker::AttributeChanges& with) {
+Call creating_topic(std::string_view topic, bool by_routing_key,
+                    const broker::AttributeChanges& with) {
     auto parameters = of_topic(topic);
     parameters.emplace_back("filterType", by_routing_key ? "2" : "1");
     if (!broker::is_plain_name(topic)) parameters.emplace_back("anyName", "true");
     add_topic_attributes(parameters, with);
-    const auto answer = CMQ_TRY(session_.call("CreateTopic", parameters));
-    return decode_done(answer);
+    return {"CreateTopic", std::move(parameters)};
+}
+
+Status Topics::create(std::string_view topic, bool by_routing_key,
+                      const broker::AttributeChanges& with) {
+    const auto call = creating_topic(topic, by_routing_key, with);
+    return decode_done(CMQ_TRY(session_.call(call.action, call.parameters)));
 }
 
 Status Topics::set(std::string_view topic, const broker::AttributeChanges& changes) {
@@ -108,15 +113,18 @@ Result<std::vector<QueueName>> Topics::all(std::string_view search) {
     });
 }
 
-Status Topics::subscribe(std::string_view topic, std::string_view name,
-                         const SubscribeOptions& options) {
-    const auto sent = CMQ_TRY(for_format(session_, options));
-    auto parameters = of_subscription(topic, name, sent);
+Call subscribing(std::string_view topic, std::string_view name, const SubscribeOptions& options) {
+    auto parameters = of_subscription(topic, name, options);
     add_target(parameters, options.to);
     if (options.lifetime.count() != 0)
         parameters.emplace_back("lifetimeSeconds", std::to_string(options.lifetime.count()));
-    const auto answer = CMQ_TRY(session_.call("Subscribe", parameters));
-    return decode_done(answer);
+    return {"Subscribe", std::move(parameters)};
+}
+
+Status Topics::subscribe(std::string_view topic, std::string_view name,
+                         const SubscribeOptions& options) {
+    const auto call = subscribing(topic, name, CMQ_TRY(for_format(session_, options)));
+    return decode_done(CMQ_TRY(session_.call(call.action, call.parameters)));
 }
 
 Status Topics::set_subscription(std::string_view topic, std::string_view name,
