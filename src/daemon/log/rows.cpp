@@ -65,8 +65,10 @@ Result<Rows> Rows::make_body(store::Files& files, const std::filesystem::path& p
     constexpr auto settings =
         "PRAGMA journal_mode=OFF; PRAGMA synchronous=FULL; PRAGMA cache_size=-1024";
     CMQ_TRY(database.run(settings));
-    CMQ_TRY(database.run("PRAGMA auto_vacuum=INCREMENTAL"));
+    // In one transaction, or the pragma would write and sync the first page by itself.
+    CMQ_TRY(database.run("BEGIN; PRAGMA auto_vacuum=INCREMENTAL"));
     CMQ_TRY(database.run(create_table));
+    CMQ_TRY(database.run("COMMIT"));
     return Rows(std::move(database), path.string());
 }
 
