@@ -344,7 +344,8 @@ Decoded<std::string_view> search_of(const Fields& fields, const char* name, cons
 /// Searches as "tdmq" does: by a part of the name, or for the names in `list`.
 Decoded<Call> describe(const Fields& fields, broker::Namespace space, broker::Kind kind,
                        const char* name, const char* list) {
-    broker::Describe question{kind, {}, CMQ_TRY(search_of(fields, name, name)), {}, 0, 20};
+    const auto search = CMQ_TRY(search_of(fields, name, name));
+    broker::Describe question{kind, {}, search, {}, 0, 20};
     if (kind == broker::Kind::subscription) question.topic = CMQ_TRY(topic_name(fields));
     if (list) question.names = CMQ_TRY(fields.list(list));
     question.offset = static_cast<std::uint64_t>(CMQ_TRY(fields.number("offset")).value_or(0));

@@ -123,7 +123,8 @@ Call subscribing(std::string_view topic, std::string_view name, const SubscribeO
 
 Status Topics::subscribe(std::string_view topic, std::string_view name,
                          const SubscribeOptions& options) {
-    const auto call = subscribing(topic, name, CMQ_TRY(for_format(session_, options)));
+    const auto suited = CMQ_TRY(for_format(session_, options));
+    const auto call = subscribing(topic, name, suited);
     return decode_done(CMQ_TRY(session_.call(call.action, call.parameters)));
 }
 
