@@ -95,8 +95,8 @@ FAMILIES: dict[str, tuple[int, list[tuple[str, Action]]]] = {
     "orders": (3_000, [
         *ordered("delays", "", '"delay":"5s"'), *ordered("groups", "--fifo", '"group":"g&"'),
         *ordered("fair", "--fair", '"group":"g&"'), *ordered("priorities", "--priorities", '"priority":P&')]),
-    "failures": (1_000, [
-        ("", "cmq queue create dead; cmq queue create q --max-receives 1 --dead-letter dead"),
+    "failures": (300, [
+        ("", "cmq queue create dead; cmq queue create q --max-receives 1 --dead-letter dead --visibility-timeout 1h"),
         ("send --transaction", "each '&' | cmq send q --lines --transaction > ids"),
         ("transaction list", "cmq transaction list q --count 100"),
         ("transaction commit", "cmq transaction commit q $(cat ids)"),
@@ -171,7 +171,7 @@ def run_script(cmq: Command, script: str, n: int) -> Cost:
         shell.returncode = os.waitstatus_to_exitcode(status)
         errors.seek(0)
         if shell.returncode != 0:
-            raise RuntimeError(f"{script}: exit status {shell.returncode}: {errors.read()}")
+            raise RuntimeError(f"{script}: exit status {shell.returncode}: {errors.read()[-1000:]}")
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
 
 
