@@ -19,5 +19,6 @@ $python "$here/wire_bytes.py" "$cmq" $check
 "$here/wakeups.sh" "$cmq" $check
 $python "$here/compaction.py" "$cmq" $check
 $python "$here/cold_reads.py" "$cmq" $check
+$python "$here/many_objects.py" "$cmq" build/bench-cost $check
 $python "$here/commits.py" "$cmq" $check
 [ -z "$check" ] || $python "$here/unauthenticated.py" "$cmq"
