@@ -6,6 +6,8 @@
 budgets are lower bounds: `cmq send --lines` of one FIFO group must reach over 200, `cmq receive --drain` into a file
 over 250, and `cmq import` into a FIFO queue, with another group on each line, over 100. The counts depend on timing, so
 the budgets hold for the optimized build on an idle machine.
+
+The import makes a request for each line. So its broker has a `tcps_port`: over HTTPS only 64 requests are under way.
 """
 
 import argparse
@@ -48,7 +50,11 @@ def counts(binary):
             count = messages_per_commit(cmq, client, "send ordered --lines --group g", lines)
         yield "send of one group", count, 200
         yield "receive --drain", messages_per_commit(cmq, client, "receive plain --drain"), 250
+    with Command(binary) as cmq:
+        broker = ProductionBroker(cmq, variables={"CMQ_TCPS_PORT": 0})
+        client = client_for(broker)
         cmq("queue", "create", "mixed", "--fifo")
+        wait_until("the broker has written its spare log files", broker.has_spare_log_files)
         (cmq.home / "input").write_text("".join(f'{{"body":"{at}","group":"g{at % 50}"}}\n' for at in range(MESSAGES)))
         with open(cmq.home / "input") as lines:
             count = messages_per_commit(cmq, client, "import mixed", lines, lines=1)
