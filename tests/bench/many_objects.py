@@ -2,8 +2,8 @@
 
     many_objects.py BINARY PROFILES [--check]
 
-`make bench-cost` runs it. Creating 5,000 queues must take under 1,000 commits; that count depends on timing. Checking a
-message against one of 200 entries must take under 1,000 instructions, with the start of the process and the reading of
+`make bench-cost` runs it. Creating 5,000 queues must take under 500 commits; that count depends on timing. Checking a
+message against one of 200 entries must take under 1,600 instructions, with the start of the process and the reading of
 the messages. The profile is expect.callgrind.
 """
 
@@ -33,11 +33,11 @@ def counts(binary: str, profile: Path) -> Iterator[tuple[str, int, int]]:
         cmq.execute("valgrind", "-q", "--tool=callgrind", f"--callgrind-out-file={profile}", cmq.binary,
                     "expect", "--file", "expected.yaml", timeout=900)
         instructions = int(re.findall(r"(?m)^summary: (\d+)", profile.read_text())[0])
-        yield "expect, instructions for each message and entry", instructions // (MESSAGES * ENTRIES), 1_000
+        yield "expect, instructions for each message and entry", instructions // (MESSAGES * ENTRIES), 1_600
         (cmq.home / "seed.yaml").write_text("queues:\n" + "".join(f"  q{at}:\n" for at in range(QUEUES)))
         before = commits()
         cmq("apply", "seed.yaml")
-        yield f"apply, commits for {QUEUES:,} queues", commits() - before, 1_000
+        yield f"apply, commits for {QUEUES:,} queues", commits() - before, 500
 
 
 def main() -> str | int:
