@@ -565,9 +565,10 @@ struct Subscribe : Taking {
         show_subscription_defaults(arguments);
         describe_output(arguments);
         arguments.retries("forever");
-        arguments.heading("Printing or running a program (without NAME)",
-                          {"--output", "--null", "--base64", "--await-reader", "--no-await-reader",
-                           "--arg", "--replace", "--colsep", "--csv"});
+        arguments.heading("Printing (without NAME)", {"--output", "--null", "--base64",
+                                                      "--await-reader", "--no-await-reader"});
+        arguments.heading("Program input (without NAME)",
+                          {"--arg", "--replace", "--colsep", "--csv"});
         arguments.example("cmq subscribe news --tag sport",
                           "print messages tagged sport as they are published");
         arguments.example("cmq subscribe news audit --to queue:audit",

@@ -103,7 +103,7 @@ TEST_SUITE("cli") {
         const auto totals = test.failure("true");
         CHECK(has(totals, "no message arrived during the run"));
         check_rows(totals, {"subscription shop.paid 1 2 0 0 1 0 0" + filter});
-        CHECK_FALSE(has(totals, "shop.late"));
+        CHECK_FALSE_MESSAGE(has(totals, "shop.late"), totals);
         const auto watched = test.failure(publish + "x", {"--topic", "shop", "--count", "2"});
         CHECK_FALSE(std::regex_search(watched, std::regex("subscription shop\\.(?!paid|late)")));
     }

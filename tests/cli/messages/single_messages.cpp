@@ -76,7 +76,7 @@ TEST_SUITE("cli") {
         CHECK(shown() == expected);
         CHECK(bodies_in("edits.pulled") == "old\n");
         good(broker().cmq({"edit", "edits.pulled", id, "-"}, "\xff longer\r\n."));
-        CHECK(good({"receive", "edits.pulled"}).out == "\xff longer\r\n.\n");
+        CHECK(good({"receive", "edits.pulled"}).out == "\xff longer\r\n.");
         CHECK(has(good({"audit"}).out, "EditMessage"));
         CHECK(has(good({"trace", id, "-o", "json"}).out, "\"edit\""));
     }

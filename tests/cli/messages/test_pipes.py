@@ -283,7 +283,8 @@ def test_exact_prints_what_was_sent(file_broker, coding):
         assert (exact.stdout, exact.stderr) == (body, b"")
         for command in ["queue", "peek"], ["receive", "--drain"]:
             plain = run.cmq.run(*command, run.queue, *coding, stdin=b"")
-            assert plain.stdout == 2 * (body + b"\n") and plain.stderr.count(b"--exact") == is_binary
+            assert plain.stdout == 2 * (body + b"\n" * is_binary)
+            assert plain.stderr.count(b"-o raw") == is_binary
 
 
 @pytest.mark.parametrize("options", ["--exact --null", "--exact -o json", "--await-reader --no-await-reader",
