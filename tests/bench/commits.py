@@ -51,7 +51,7 @@ def counts(binary):
         yield "send of one group", count, 200
         yield "receive --drain", messages_per_commit(cmq, client, "receive plain --drain"), 250
     with Command(binary) as cmq:
-        broker = ProductionBroker(cmq, variables={"CMQ_TCPS_PORT": 0})
+        broker = ProductionBroker(cmq, tcps=True)
         client = client_for(broker)
         cmq("queue", "create", "mixed", "--fifo")
         wait_until("the broker has written its spare log files", broker.has_spare_log_files)

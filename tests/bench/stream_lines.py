@@ -2,8 +2,9 @@
 
     stream_lines.py BINARY PROFILES [--check]
 
-`make bench-cost` runs it. Each command moves 100,000 lines of 100 bytes between a file and a production broker. The
-count includes the start of the process and TLS. A send must stay below 13,000 instructions, and a drain below 33,000.
+`make bench-cost` runs it. Each command moves 50,000 lines of 100 bytes between a file and a production broker, over
+TCP with TLS. The count includes the start of the process. A send must stay below 13,000 instructions, and a drain below
+33,000. A drain prefetches less if it is slow, so its count needs an idle machine.
 The profiles are lines-send.callgrind and lines-receive.callgrind.
 """
 
@@ -15,15 +16,18 @@ from pathlib import Path
 
 from counts import Command, ProductionBroker, client_for
 
-MESSAGES = 100_000
+MESSAGES = 50_000
 STREAMS = (("send q --lines", 13_000), ("receive q --drain", 33_000))
 
 
 def counts(binary: str, profiles: Path) -> Iterator[tuple[str, int, int]]:
     """Yields the command, the count and the budget of each stream."""
     with Command(binary) as cmq:
-        client_for(ProductionBroker(cmq))
-        cmq("queue", "create", "q")
+        broker = ProductionBroker(cmq, tcps=True)
+        client_for(broker)
+        # Under valgrind, the trial of an offered port may time out, so the commands are pointed at it.
+        cmq.environment["CMQ_ENDPOINT"] = broker.url("tcps")
+        cmq("queue", "create", "q", "--visibility-timeout", "10m")
         (cmq.home / "input").write_text("".join(f"{number:0100}\n" for number in range(MESSAGES)))
         for words, budget in STREAMS:
             profile = profiles / f"lines-{words.split()[0]}.callgrind"
