@@ -185,7 +185,6 @@ Status write_all(Context& context, client::Client& client) {
         note_pause(context, 2, queue.name, its.attributes.pause);
         write(out, 2, queue.name, in_full(its));
     }
-    const bool is_development = CMQ_TRY(client.admin().is_development());
     out << (topics.empty() ? "topics: {}\n" : "topics:\n");
     for (const auto& topic : topics) {
         auto subscriptions = CMQ_TRY(client.topics().subscriptions(topic.name));
@@ -204,8 +203,9 @@ Status write_all(Context& context, client::Client& client) {
         for (const auto& one : subscriptions) {
             auto details = CMQ_TRY(client.topics().subscription(topic.name, one.name));
             // A webhook from SNS's Subscribe stores the content json, but gets envelopes.
-            if (!details.attributes.confirmation.empty() && details.content == "json")
-                details.content = "envelope";
+            const bool is_of_sns = !details.attributes.confirmation.empty();
+            if (is_of_sns && details.content == "json") details.content = "envelope";
+            const bool is_development = is_of_sns && CMQ_TRY(client.admin().is_development());
             note_omissions(context, topic.name + '.' + one.name, details, is_development);
             write(out, 6, one.name, in_full(details));
         }
