@@ -149,7 +149,8 @@ constexpr int not_confirmed = 6040;            // some, or all
 constexpr std::size_t error_bytes_max = 4096;  // errors are shorter
 
 bool is_true(const Json& object, std::string_view name) {
-    return truth(object, name).value_or(false);
+    const auto* value = member(object, name);
+    return value != nullptr && value->IsTrue();
 }
 
 /// Attributes that a broker of an older release does not have keep their defaults.
