@@ -324,8 +324,12 @@ void Shop::rewind() {
                                     : request_of(broker::RestoreMessages{kind_.queue, to}),
         [this, asked, back, to, by](const broker::Answer& answer) {
             if (!answer.outcome) return;
-            const check::RewindAcknowledged event{{asked, counter_.now()}, asked - back, by};
-            by == check::RewindBy::send ? checker_.add(event) : confirm_restore(to, event);
+            check::RewindAcknowledged event{{asked, counter_.now()}, asked - back, by};
+            if (by == check::RewindBy::send) return checker_.add(event);
+            // A deletion from before an upgrade counts as made at the time of the send.
+            first_restore_ = std::min(first_restore_, counter_.now());
+            if (event.from < first_restore_) event.by = check::RewindBy::send;
+            confirm_restore(to, event);
         },
         [] {});
 }

@@ -111,6 +111,7 @@ private:
     std::vector<check::Span> attempted_purges_;  // until their answer, or else the timeout
     std::optional<std::string> problem_;
     std::optional<Moment> empty_since_;
+    Moment first_restore_ = Moment::max();  // From then on, the broker surely dates its deletions.
     bool draining_ = false, asking_ = false;
     bool has_outbox_ = false;  // A published message may reach the queue after its acknowledgement.
 };

@@ -183,7 +183,12 @@ TEST_SUITE("cli") {
 
     TEST_CASE("a continuous backup keeps names and settings current, and its context works") {
         ProductionSite site;
-        const auto follower = site.spawn({"backup", "--follow", "copy"}, "follower.log");
+        // A backup ends with its key, so it does not use the one that is disabled below.
+        const auto key = site.json({"key", "create", "backups", "--role", "operator"});
+        std::ofstream(site.path("backups.key")) << key.at("secret_key").get<std::string>();
+        const auto follower = site.spawn({"backup", "--follow", "copy", "--secret-id",
+                                          key.at("secret_id"), "--secret-key-file", "backups.key"},
+                                         "follower.log");
         REQUIRE_MESSAGE(has(follower->read_line(), "current as of"), site.text("follower.log"));
         site.stop();
         good(site.cmq({"certificate", "reissue", "broker", "--name", "new.example.org"}));
