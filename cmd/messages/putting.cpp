@@ -273,13 +273,13 @@ void Putting::read_trace_context() {
     trace_state_ = broker::truncated_trace_state(state ? state : "");
 }
 
-Result<OutgoingMessage> Putting::completed(OutgoingMessage message) const {
+Status Putting::complete(OutgoingMessage& message) const {
     if (!trace_parent_.empty())
         broker::add_trace_context(message.options.attributes, trace_parent_, trace_state_);
-    if (!is_base64) return message;
+    if (!is_base64) return {};
     const auto bytes = message.body.size();
     message.body = base64_encode(message.body);
-    if (bytes > body_bytes_max || message.body.size() <= body_bytes_max) return message;
+    if (bytes > body_bytes_max || message.body.size() <= body_bytes_max) return {};
     return fail(Code::invalid, "Base64 makes " + std::to_string(message.body.size()) +
                                    " bytes of the body's " + std::to_string(bytes) +
                                    ", and a message has at most 1 MiB; to send the bytes as they "
@@ -298,7 +298,9 @@ void Putting::say_reading(const Context& context) const {
 
 Result<OutgoingMessage> Putting::read_single(const Context& context) const {
     auto text = CMQ_TRY(read_body(context));
-    return completed({std::move(text), common});
+    OutgoingMessage message{std::move(text), common};
+    CMQ_TRY(complete(message));
+    return message;
 }
 
 Result<std::string> Putting::read_body(const Context& context) const {
@@ -362,8 +364,7 @@ Status Putting::send_stream(Context& context, client::Client& client, Progress::
     if (!records.has_more_now()) CMQ_TRY(find(client));
     Progress progress(context.err, where, "sent");
     for (std::uint64_t number = 1;; ++number) {
-        Result<std::optional<std::string>> record = fail(Code::io, "interrupted");
-        if (!interrupt.happened()) record = records.next();
+        auto record = interrupt.happened() ? fail(Code::io, "interrupted") : records.next();
         if (!record) {
             CMQ_TRY(outbox.send_waiting());
             const bool is_too_long = record.error().code == Code::invalid;
@@ -377,11 +378,11 @@ Status Putting::send_stream(Context& context, client::Client& client, Progress::
                 return fail(Code::invalid, name_of_input(context.in) + ", line " +
                                                std::to_string(records.line()) + ": " +
                                                begun.error().message);
-        auto message = message_of(context, std::move(**record), position(number, records));
-        if (message)
-            CMQ_TRY(outbox.add(*std::move(message)));
+        auto message = position(number, records);
+        if (const auto filled = fill(context, std::move(**record), message))
+            CMQ_TRY(outbox.add(std::move(message)));
         else
-            outbox.note_failure(position(number, records), message.error());
+            outbox.note_failure(position(number, records), filled.error());
         if (!records.has_more_now()) CMQ_TRY(outbox.send_waiting());
         if (progress.is_due()) progress.show(outbox.sent(), records.share());
         if (results_)
@@ -402,15 +403,9 @@ OutgoingMessage Putting::position(std::uint64_t number, const RecordReader& reco
     return message;
 }
 
-Result<OutgoingMessage> Putting::parse_record(std::string record) const {
-    if (has_objects) return parse_ndjson(record, common);
-    CMQ_TRY(check_text(record));
-    return OutgoingMessage{std::move(record), common};
-}
-
-Result<OutgoingMessage> Putting::message_of(Context& context, std::string record,
-                                            OutgoingMessage message) {
-    auto parsed = CMQ_TRY(parse_record(std::move(record)));
+Status Putting::fill_from_object(Context& context, std::string_view record,
+                                 OutgoingMessage& message) {
+    auto parsed = CMQ_TRY(parse_ndjson(record, common));
     if (parsed.was_decoded && !std::exchange(has_warned_of_base64_, true))
         context.err << "cmq: warning: from line " << message.line
                     << " on, bodies with cmq.encoding=base64 are decoded, and lose that "
@@ -419,7 +414,15 @@ Result<OutgoingMessage> Putting::message_of(Context& context, std::string record
     adapt(context, parsed);
     message.body = std::move(parsed.body);
     message.options = std::move(parsed.options);
-    return completed(std::move(message));
+    return complete(message);
+}
+
+Status Putting::fill(Context& context, std::string record, OutgoingMessage& message) {
+    if (has_objects) return fill_from_object(context, record, message);
+    CMQ_TRY(check_text(record));
+    message.body = std::move(record);
+    message.options = common;
+    return complete(message);
 }
 
 void Putting::say_skipped(const Context& context, const RecordReader& records) const {

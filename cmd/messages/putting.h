@@ -32,7 +32,7 @@ struct Putting : Command {
     virtual Status find(client::Client& client) const = 0;
     /// Returns whether batches are sent one at a time, which keeps their order, or are pipelined.
     virtual Outbox::Pace pace(Context&, client::Client&) { return Outbox::Pace::ahead; }
-    /// Lets a subclass modify each message of a multi-message input before it is sent.
+    /// Lets a subclass modify each message of an NDJSON input before it is sent.
     virtual void adapt(Context&, OutgoingMessage&) {}
     /// Sends the input and prints the message ids. Called after the options have been checked.
     virtual Status deliver(Context& context, Form form);
@@ -66,9 +66,9 @@ protected:
     Status check_first_record(std::string_view record) const;
     /// Returns a blank message with the record's `number` and line number, for error reports.
     static OutgoingMessage position(std::uint64_t number, const RecordReader& records);
-    /// Returns `message` with its body and send options filled in from the input `record`.
-    Result<OutgoingMessage> message_of(Context& context, std::string record,
-                                       OutgoingMessage message);
+    /// Fills in the body and the send options of `message` from the input `record`. It works in
+    /// place, because a message is costly to move.
+    Status fill(Context& context, std::string record, OutgoingMessage& message);
     void say_skipped(const Context& context, const RecordReader& records) const;
 
 private:
@@ -84,8 +84,8 @@ private:
     Status check_arguments(const Context& context) const;
     /// Reads the W3C trace context from $TRACEPARENT and $TRACESTATE.
     void read_trace_context();
-    /// Returns `message` as it is sent: with the trace context and, with --base64, encoded.
-    Result<OutgoingMessage> completed(OutgoingMessage message) const;
+    /// Adds the trace context to `message` and, with --base64, encodes its body.
+    Status complete(OutgoingMessage& message) const;
     bool has_literal_body(const Context& context) const;
     Result<std::string> read_body(const Context& context) const;
     /// Refuses invalid UTF-8, which is usually a mistake, unless --exact or --base64 was given.
@@ -95,7 +95,7 @@ private:
     /// Returns the error that stopped the sending. Failed messages are also counted in `outbox`.
     Status send_stream(Context& context, client::Client& client, Progress::Where where,
                        RecordReader& records, Outbox& outbox, const Interrupt& interrupt);
-    Result<OutgoingMessage> parse_record(std::string record) const;
+    Status fill_from_object(Context& context, std::string_view record, OutgoingMessage& message);
 };
 
 }  // namespace cmq::cmd

@@ -286,12 +286,12 @@ private:
             auto record = CMQ_TRY(records.next());
             if (!record) break;
             if (number == 1) CMQ_TRY(check_first_record(*record));
-            auto job = message_of(context, std::move(*record), position(number, records));
-            if (!job)
+            auto job = position(number, records);
+            if (const auto filled = fill(context, std::move(*record), job); !filled)
                 return fail_in(has_nuls ? "job " + std::to_string(number)
                                         : "line " + std::to_string(records.line()),
-                               job.error());
-            CMQ_TRY(batch.add(*std::move(job)));
+                               filled.error());
+            CMQ_TRY(batch.add(std::move(job)));
             if (!records.has_more_now()) CMQ_TRY(batch.flush());
             if (!records.is_ended())
                 CMQ_TRY(

@@ -13,6 +13,7 @@ Result<Call> putting(std::string_view action, auth::Parameters parameters,
                      std::span<const std::string> bodies, const SendOptions& options) {
     if (std::ranges::any_of(bodies, &std::string::empty))
         return fail(Code::invalid, "a message body cannot be empty");
+    parameters.reserve(parameters.size() + bodies.size() + 4);  // A few options follow the bodies.
     protocol::add_content(
         parameters,
         bodies.size() == 1 ? protocol::BodyNames::single : protocol::BodyNames::numbered,
@@ -45,8 +46,10 @@ auth::Parameters of_topic(std::string_view topic) { return {{"topicName", std::s
 
 void add_list(auth::Parameters& parameters, const std::string& name,
               std::span<const std::string> texts) {
+    parameters.reserve(parameters.size() + texts.size());
+    const auto prefix = name + '.';
     for (std::size_t at = 0; at < texts.size(); ++at)
-        parameters.emplace_back(name + '.' + std::to_string(at), texts[at]);
+        parameters.emplace_back(prefix + std::to_string(at), texts[at]);
 }
 
 Result<Call> sending(std::string_view queue, std::span<const std::string> bodies,

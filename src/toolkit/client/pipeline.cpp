@@ -89,8 +89,11 @@ void NetworkPipeline::try_offer(Endpoint offer) {
 void NetworkPipeline::ask(const Call& call) {
     if (auto offer = std::exchange(options.offer, {})) try_offer(*std::move(offer));
     const auto nonce = random_number();
+    auth::Parameters parameters;
+    parameters.reserve(call.parameters.size() + 16);  // `form_for` adds its own.
+    parameters = call.parameters;
     auto request =
-        request_to(endpoint, form_for(endpoint, call.action, call.parameters, options.signer,
+        request_to(endpoint, form_for(endpoint, call.action, std::move(parameters), options.signer,
                                       {clock.wall() + options.clock_behind, nonce}));
     constexpr std::size_t gathers_from = 128, gathered_bytes_max = 128 << 10;
     if (endpoint.speaks != net::Speaks::packets ||

@@ -87,11 +87,13 @@ void delete_passed(State& state, const std::vector<Key>& keys) {
     const bool is_alone =
         state.prefetch.window == 1 && slot.tasks + slot.asked == 0 && keys.size() <= most;
     for (std::size_t first = 0; first < keys.size(); first += most) {
+        const auto some = std::span(keys).subspan(first, std::min(most, keys.size() - first));
         Delete task;
-        for (const auto key : std::span(keys).subspan(first, std::min(most, keys.size() - first))) {
+        task.keys.assign(some.begin(), some.end());
+        task.handles.reserve(some.size());
+        for (const auto key : some) {
             auto& held = state.table.at(key);
             set_phase(state, held, Phase::settling);
-            task.keys.push_back(key);
             task.handles.push_back(held.message->handle);
         }
         if (is_alone) task.next = claim_with_delete(state, 0, keys.size());

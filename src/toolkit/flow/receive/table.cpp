@@ -27,10 +27,16 @@ Key Table::add(Held held) {
     return key;
 }
 
+/// Messages usually leave in the order of their arrival, which needs no search.
 void Table::erase(Key key) {
-    const auto entry = held_.extract(key);
+    const auto entry = held_.extract(held_.begin()->first == key ? held_.begin() : held_.find(key));
     const auto& held = entry.mapped();
-    turns_.erase({held.turn, key});
+    const std::pair turn{held.turn, key};
+    if (!turns_.empty() && *turns_.begin() == turn) {
+        turns_.erase(turns_.begin());
+    } else {
+        turns_.erase(turn);
+    }
     body_bytes_ -= held.message->body.size();
     const auto [first, last] = by_id_.equal_range(hash_of(held.message->id));
     by_id_.erase(std::find_if(first, last, [key](const auto& one) { return one.second == key; }));
@@ -56,8 +62,9 @@ std::vector<Key> Table::deliveries_of(const client::Message& message) const {
 }
 
 void Table::set_turn(Key key, Steady turn) {
-    turns_.erase({std::exchange(at(key).turn, turn), key});
-    if (turn != Steady::max()) turns_.emplace(turn, key);
+    const auto before = std::exchange(at(key).turn, turn);
+    if (before != Steady::max()) turns_.erase({before, key});
+    if (turn != Steady::max()) turns_.emplace_hint(turns_.end(), turn, key);  // usually the latest
 }
 
 std::optional<Key> Table::take_due(Steady now) {

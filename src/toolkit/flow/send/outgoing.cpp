@@ -274,7 +274,7 @@ std::optional<std::chrono::seconds> delay_left(const client::PeekedMessage& mess
     return std::clamp(left, seconds{0}, seconds{broker::delay.most});
 }
 
-Status Outbox::add(OutgoingMessage message) {
+Status Outbox::add(OutgoingMessage&& message) {
     if (const auto checked = check(message.options); !checked) {
         note_failure(message, checked.error());
         return {};
@@ -283,7 +283,11 @@ Status Outbox::add(OutgoingMessage message) {
     const bool is_full = waiting_.size() >= batch_size() ||
                          waiting_bytes_ + message.body.size() > bytes_max ||
                          (!waiting_.empty() && !same(waiting_.front(), message));
-    if (is_full) CMQ_TRY(send_batch(std::exchange(waiting_, {})));
+    if (is_full) {
+        const auto count = waiting_.size();
+        CMQ_TRY(send_batch(std::exchange(waiting_, {})));
+        waiting_.reserve(count);  // The next batch is probably as long.
+    }
     waiting_bytes_ += message.body.size();
     waiting_.push_back(std::move(message));
     return {};
@@ -400,12 +404,16 @@ void Outbox::ask(Batch batch) {
     under_way_.push_back(std::move(batch));
 }
 
-Result<client::Call> Outbox::call_of(const std::vector<OutgoingMessage>& messages) const {
+/// Borrows the bodies of `messages` in place of copying them, and puts them back.
+Result<client::Call> Outbox::call_of(std::vector<OutgoingMessage>& messages) const {
     std::vector<std::string> bodies;
-    for (const auto& message : messages) bodies.push_back(message.body);
+    bodies.reserve(messages.size());
+    for (auto& message : messages) bodies.push_back(std::move(message.body));
     auto options = messages.front().options;
     if (options.dedup_id.empty() && !target_.deduplicates) options.dedup_id = dedup_id_of(messages);
-    auto call = CMQ_TRY(target_.call(bodies, options));
+    auto made = target_.call(bodies, options);
+    for (std::size_t at = 0; at < bodies.size(); ++at) messages[at].body = std::move(bodies[at]);
+    auto call = CMQ_TRY(std::move(made));
     call.may_repeat |= target_.deduplicates;
     const auto first = messages.front().number, last = messages.back().number;
     call.messages = first == 0 ? "the message" : "message " + std::to_string(first);
@@ -500,10 +508,12 @@ Status Outbox::settle(const Batch& batch, Result<client::Stored> stored) {
 
 Status Outbox::settle_one_by_one(const std::vector<OutgoingMessage>& messages) {
     for (auto at = messages.begin(); at != messages.end(); ++at) {
-        auto call = call_of({*at});
+        std::vector<OutgoingMessage> one{*at};
+        auto call = call_of(one);
         auto stored =
             call ? client_.put(*call) : Result<client::Stored>(tl::unexpected(call.error()));
-        const auto sent = settle({{*at}, call.value_or(client::Call{})}, std::move(stored));
+        const auto sent =
+            settle({std::move(one), call.value_or(client::Call{})}, std::move(stored));
         if (sent) continue;
         for (auto rest = at + 1; rest != messages.end(); ++rest) note_failure(*rest, sent.error());
         return sent;

@@ -102,7 +102,7 @@ public:
           stored_(std::move(stored)) {}
 
     /// errors  those that also prevent all later sends: unreachable, not_found, throttled, ...
-    Status add(OutgoingMessage message);
+    Status add(OutgoingMessage&& message);
     /// Sends all messages that were added, and waits for their outcome.
     Status send_waiting();
     void note_failure(const OutgoingMessage& message, Error error);
@@ -142,7 +142,7 @@ private:
     bool may_chain(const OutgoingMessage& message) const;
     bool must_wait(const OutgoingMessage& message) const;
     void ask(Batch batch);
-    Result<client::Call> call_of(const std::vector<OutgoingMessage>& messages) const;
+    Result<client::Call> call_of(std::vector<OutgoingMessage>& messages) const;
     Status settle_all();
     Status settle_oldest();
     Status settle(const Batch& batch, Result<client::Stored> stored);
