@@ -91,6 +91,9 @@
 //         a webhook's credentials stay with their server; a backup ends with its key
 //         a dead letter keeps its first receive, and its receives in earlier queues
 //         long_batch; Send::follows_group
+//         a duplicate is compared without its envelope
+//         a subscription that stops pushing loses its secret, and its messages in flight follow
+//         a development broker traces every queue; a publish that stores nothing is traced
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
