@@ -204,7 +204,7 @@ export const fullRunOnly = {
     const tab = await test.console(broker, await broker.createKey("--allow", "peek:orders"));
     await tab.showsRow("Queues", { Queue: "orders", "Consumers (last 5 min)": "1" });
     await tab.go("/queues/orders");
-    await tab.showsRow("Consumers", { Name: "packer", Address: /127\.0\.0\.1/, Holds: "1" });
+    await tab.showsRow("Consumers", { Name: "packer", Address: "local socket", Holds: "1" });
     await tab.showsRow("Messages", { Body: "1", State: "in flight", "Held by": "packer" });
     await tab.showsRow("Messages", { Body: "2", State: "blocked", Group: "ann" });
     await tab.button("1").click();

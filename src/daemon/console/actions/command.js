@@ -52,7 +52,8 @@ export function command(verb, operands, options = {}) {
   const all = { "--namespace": !outsideNamespaces.test(verb) && namespace, ...options };
   const flags = Object.entries(all).flatMap(([name, value]) => option(name, value));
   const quoted = operands.map(quote);
-  const looksLikeOption = operands.some((operand) => operand.startsWith("-"));
+  // A lone "-" stands for standard input, but only before "--".
+  const looksLikeOption = operands.some((operand) => operand !== "-" && operand.startsWith("-"));
   const words = looksLikeOption ? [...flags, "--", ...quoted] : [...quoted, ...flags];
   return ["cmq", verb, ...words].join(" ");
 }
