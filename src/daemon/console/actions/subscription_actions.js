@@ -97,8 +97,11 @@ export function editSubscription(context, subscription) {
     confirm: "Save",
     text: "A new target also gets the messages that wait. A new filter applies only to later ones.",
     fields: settings.fieldsOf(all, subscription),
-    command: (values) =>
-      command("subscription set", [name], settings.optionsOf(changes(values), values)),
+    command(values) {
+      const options = settings.optionsOf(changes(values), values);
+      const allTags = options["--tag"] === "" ? { "--tag": false, "--all-tags": true } : {};
+      return command("subscription set", [name], Object.assign(options, allTags));
+    },
     async run(values, task) {
       const changed = changes(values);
       if (changed.length === 0) return "Nothing was changed.";
