@@ -11,7 +11,7 @@
 #include "config/contexts.h"
 #include "config/files.h"
 #include "config/modes.h"
-#include "node/disk_limits.h"
+#include "node/config/disk_limits.h"
 #include "node/identity/setup.h"
 
 namespace cmq::cmd {

@@ -15,9 +15,9 @@
 #include "net/tls/certificates.h"
 #include "node/config/server.h"
 #include "node/identity/cluster_record.h"
+#include "node/identity/place.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
-#include "node/place.h"
 #include "recovery/server_file.h"
 
 namespace cmq::cmd {

@@ -7,7 +7,7 @@
 #include "cli/print.h"
 #include "cmd/commands.h"
 #include "net/addresses.h"
-#include "node/place.h"
+#include "node/identity/place.h"
 
 namespace cmq::cmd {
 namespace {

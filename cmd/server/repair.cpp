@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
-#include "node/offline.h"
+#include "node/repair/offline.h"
 #include "recovery/backup.h"
 
 namespace cmq::cmd {

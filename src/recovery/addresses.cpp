@@ -4,7 +4,7 @@
 
 #include "net/addresses.h"
 #include "net/tls/certificates.h"
-#include "node/place.h"
+#include "node/identity/place.h"
 
 namespace cmq::cmd {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "node/offline.h"
+#include "node/repair/offline.h"
 
 namespace cmq::cmd {
 

@@ -13,7 +13,7 @@
 #include "node/identity/backup_secrets.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
-#include "node/offline.h"
+#include "node/repair/offline.h"
 #include "recovery/backup.h"
 #include "recovery/backup_follow.h"
 #include "recovery/choices.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "client/admin.h"
-#include "node/offline.h"
+#include "node/repair/offline.h"
 #include "recovery/backup.h"
 
 namespace cmq::cmd {

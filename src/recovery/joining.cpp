@@ -15,11 +15,11 @@
 #include "net/serve/server.h"
 #include "net/tls/tls.h"
 #include "node/config/server.h"
+#include "node/config/shared_settings.h"
 #include "node/identity/joined.h"
+#include "node/identity/place.h"
 #include "node/identity/setup.h"
-#include "node/offline.h"
-#include "node/place.h"
-#include "node/shared_settings.h"
+#include "node/repair/offline.h"
 #include "recovery/own_address.h"
 
 namespace cmq::cmd {

@@ -5,8 +5,8 @@
 #include "api/cluster.h"
 #include "base/log.h"
 #include "net/addresses.h"
+#include "node/identity/place.h"
 #include "node/identity/setup.h"
-#include "node/place.h"
 #include "recovery/addresses.h"
 
 namespace cmq::cmd {

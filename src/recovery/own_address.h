@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "node/options.h"
+#include "node/config/options.h"
 #include "store/files.h"
 
 namespace cmq::cmd {

@@ -6,7 +6,7 @@
 #include "node/identity/backup_secrets.h"
 #include "node/identity/restored_access.h"
 #include "node/identity/setup.h"
-#include "node/offline.h"
+#include "node/repair/offline.h"
 #include "recovery/backup.h"
 #include "recovery/backup_files.h"
 #include "recovery/choices.h"

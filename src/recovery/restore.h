@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cli/progress.h"
-#include "node/offline.h"
+#include "node/repair/offline.h"
 #include "recovery/joining.h"
 
 namespace cmq::cmd {

@@ -12,7 +12,7 @@ struct Cluster::Node {
     VirtualClock clock;
     std::chrono::milliseconds clock_error{0};
     Machine::Settings settings;
-    std::optional<cluster::Admission> admission;  // as node/neighbours.h has it, and its file
+    std::optional<cluster::Admission> admission;  // as node/peers/neighbours.h has it, and its file
     std::uint64_t questions = 0;                  // to the members, since it was made
     std::unique_ptr<Machine> machine;
     std::mt19937_64 seeds;

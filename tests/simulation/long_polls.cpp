@@ -9,7 +9,7 @@ using Reason = broker::Reason;
 constexpr auto glance = 5ms;
 /// Beyond its time, or the moment from which somebody leads.
 constexpr auto late_most = 300ms;
-/// After another one leads, a leader that gives no answer is given up (node/neighbours.cpp).
+/// After another one leads, a leader that gives no answer is given up (node/peers/neighbours.cpp).
 constexpr auto silent_patience = 300ms;
 
 bool is(const broker::Answer& answer, Reason reason) {

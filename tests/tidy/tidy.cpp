@@ -329,8 +329,8 @@ TEST_SUITE("tidy") {
                      "!src/common/api/tenant_requests.h",
                      // These read or write stored data of any format.
                      "!src/daemon/engine/core/fork.cpp", "!src/daemon/engine/repair/sole_voter.cpp",
-                     "!src/daemon/node/offline.cpp", "!src/daemon/node/shards/directory_file.cpp",
-                     "!src/recovery/backup_shards.cpp",
+                     "!src/daemon/node/repair/offline.cpp", "!src/recovery/backup_shards.cpp",
+                     "!src/daemon/node/shards/directory_file.cpp",
                      // A node that joins writes its journal note in the oldest format.
                      "!src/daemon/engine/core/journal_watch.cpp",
                      // Answers between nodes have the stored bytes of attributes.

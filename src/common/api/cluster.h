@@ -167,7 +167,7 @@ struct PeerLink {
     std::chrono::seconds age{0};  // how long it has been up, or down
 };
 
-/// What only the node itself knows (node/health_survey.h).
+/// What only the node itself knows (node/monitor/health_survey.h).
 struct NodeHealth {
     std::uint64_t disk_free_bytes = 0;
     std::uint64_t disk_reserve_bytes = 0;
@@ -178,7 +178,7 @@ struct NodeHealth {
     std::uint64_t pending_faults = 0;
     std::vector<RecentRefusal> refusals{};
     std::vector<std::string> seed_conflicts{};  // entries of --seed that its start skipped
-    /// See node/shared_settings.h. Empty if the node runs 0.3.0 or older.
+    /// See node/config/shared_settings.h. Empty if the node runs 0.3.0 or older.
     std::map<std::string, std::string> settings{};
     std::vector<RecentRefusal> refused_deletes{};  // only for DescribeFlow
     // Empty if the node runs 0.4.0 or older:

@@ -4,7 +4,8 @@
 //                                  ├─► facts ─► diagnose ─┼─► the web console
 //     all nodes ──────node health──┘                      └─► the metric cmq_findings
 //
-// node/examination.h gathers the facts. The client-side checks are in cmd/server/doctor.cpp.
+// node/monitor/examination.h gathers the facts. The client-side checks are in
+// cmd/server/doctor.cpp.
 #pragma once
 
 #include <array>

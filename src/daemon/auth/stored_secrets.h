@@ -2,7 +2,7 @@
 //
 // A subscription's secrets are encrypted before its command is proposed to Raft, and decrypted when
 // they are read to answer a query or to push a message. Secrets stored before format version 14
-// (`tenant_format`) are plain text until the leader has encrypted them (node/rotation.h).
+// (`tenant_format`) are plain text until the leader has encrypted them (node/secrets/rotation.h).
 #pragma once
 
 #include <deque>

@@ -5,7 +5,7 @@
 //     switched -> done      nodes no longer trust the old secrets
 //
 // The cluster secrets never enter the log, which refers to them by the id of their root key
-// (broker/sealed.h). node/rotation.h drives the steps.
+// (broker/sealed.h). node/secrets/rotation.h drives the steps.
 #pragma once
 
 #include <cstdint>

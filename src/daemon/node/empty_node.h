@@ -7,7 +7,7 @@
 #include <functional>
 
 #include "base/result.h"
-#include "node/options.h"
+#include "node/config/options.h"
 
 namespace cmq::node {
 

@@ -20,7 +20,7 @@
 
 #include "cluster/route/router.h"
 #include "node/keys/keys.h"
-#include "node/neighbours.h"
+#include "node/peers/neighbours.h"
 #include "node/shards/sharding.h"
 
 namespace cmq::node {

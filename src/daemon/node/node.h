@@ -11,7 +11,7 @@
 
 #include "base/result.h"
 #include "broker/shards.h"
-#include "node/options.h"
+#include "node/config/options.h"
 #include "raft/types.h"
 
 namespace cmq::node {

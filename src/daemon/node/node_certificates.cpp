@@ -3,8 +3,8 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/identity/setup.h"
-#include "node/listener_certificate.h"
 #include "node/node_parts.h"
+#include "node/secrets/listener_certificate.h"
 
 namespace cmq::node {
 

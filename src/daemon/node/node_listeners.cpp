@@ -6,9 +6,9 @@
 #include "net/addresses.h"
 #include "net/budget.h"
 #include "net/local_socket.h"
-#include "node/health_survey.h"
-#include "node/listener_certificate.h"
+#include "node/monitor/health_survey.h"
 #include "node/node_parts.h"
+#include "node/secrets/listener_certificate.h"
 #include "protocol/tcp.h"
 
 namespace cmq::node {

@@ -8,12 +8,12 @@
 #include "broker/shards/owners.h"
 #include "cluster/shards/restoration.h"
 #include "net/call/http_client.h"
-#include "node/health_survey.h"
+#include "node/config/shared_settings.h"
 #include "node/identity/cluster_record.h"
+#include "node/identity/place.h"
 #include "node/identity/setup.h"
+#include "node/monitor/health_survey.h"
 #include "node/node_parts.h"
-#include "node/place.h"
-#include "node/shared_settings.h"
 #include "wire/error_codes.h"
 
 namespace cmq::node {

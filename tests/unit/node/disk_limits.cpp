@@ -1,4 +1,4 @@
-#include "node/disk_limits.h"
+#include "node/config/disk_limits.h"
 
 #include <doctest/doctest.h>
 

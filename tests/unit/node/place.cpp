@@ -1,4 +1,4 @@
-#include "node/place.h"
+#include "node/identity/place.h"
 
 #include <doctest/doctest.h>
 

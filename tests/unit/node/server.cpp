@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "node/disk_limits.h"
+#include "node/config/disk_limits.h"
 #include "tests/support/temporary.h"
 
 using namespace cmq;

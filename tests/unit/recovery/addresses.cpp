@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "net/addresses.h"
-#include "node/place.h"
+#include "node/identity/place.h"
 
 namespace {
 

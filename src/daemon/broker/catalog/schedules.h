@@ -1,7 +1,7 @@
 // broker/catalog/schedules.h: recurring messages.
 //
-// The leader says when the next run is due, and reports each run (node/recurring.h). The state
-// remembers when a run was due, so a run that is reported twice takes effect once.
+// The leader says when the next run is due, and reports each run (node/delivery/recurring.h). The
+// state remembers when a run was due, so a run that is reported twice takes effect once.
 #pragma once
 
 #include <map>

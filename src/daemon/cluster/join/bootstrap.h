@@ -8,7 +8,8 @@
 //
 // A node never creates a cluster while a seed is unreachable, or once it has heard from a member.
 //
-// See node/seeds.h for the connections, join.h for joining, and DECISIONS.md (D13c) for the design.
+// See node/peers/seeds.h for the connections, join.h for joining, and DECISIONS.md (D13c) for the
+// design.
 #pragma once
 
 #include <chrono>

@@ -19,7 +19,7 @@ namespace {
 
 constexpr std::chrono::seconds patience{30};          // beyond what a receive may wait
 constexpr std::chrono::seconds crossing_patience{2};  // for an answer already on its way
-/// For calls to the previous leader of another shard, as in node/neighbours.cpp for this one.
+/// For calls to the previous leader of another shard, as in node/peers/neighbours.cpp for this one.
 constexpr std::chrono::milliseconds replaced_leader_patience{300};
 
 std::optional<broker::Reason> reason_of(const broker::Answer& answer) {

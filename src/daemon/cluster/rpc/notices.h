@@ -17,13 +17,13 @@ namespace cmq::cluster {
 inline constexpr char give_back_mark = 2;
 /// The first byte of a request to ask a producer how a transaction ended (server/check_backs.h).
 inline constexpr char check_back_mark = 3;
-/// The first byte of a request for a node's TCP address (node/tcp_routes.h).
+/// The first byte of a request for a node's TCP address (node/peers/tcp_routes.h).
 inline constexpr char tcp_address_mark = 4;
 /// The prefix of requests between nodes about access keys (node/key_calls.h). A new kind of request
 /// must also use a zero byte and a letter. First bytes 1 to 4 are in use, and a higher first byte
 /// is the format version of a forwarded client request.
 inline constexpr std::string_view keys_mark{"\0k", 2};
-inline constexpr std::string_view secrets_mark{"\0s", 2};  // secret rotation (node/rotation.h)
+inline constexpr std::string_view secrets_mark{"\0s", 2};  // node/secrets/rotation.h
 inline constexpr std::string_view health_mark{"\0h", 2};   // prefix of health check requests
 // The prefix of a zero byte and 'd' marks requests about shards (cluster/shards/surroundings.h).
 

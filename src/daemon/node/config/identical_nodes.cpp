@@ -7,7 +7,7 @@
 #include "cluster/join/bootstrap.h"
 #include "net/addresses.h"
 #include "net/tls/certificates.h"
-#include "node/place.h"
+#include "node/identity/place.h"
 
 namespace cmq::config {
 namespace {

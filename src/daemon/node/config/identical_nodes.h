@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "node/options.h"
+#include "node/config/options.h"
 
 namespace cmq::config {
 

@@ -12,7 +12,7 @@
 #include "auth/verify.h"
 #include "base/result.h"
 #include "config/values.h"
-#include "node/options.h"
+#include "node/config/options.h"
 
 namespace cmq::config {
 
