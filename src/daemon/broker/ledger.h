@@ -20,6 +20,7 @@
 namespace cmq::broker {
 
 /// How a message left its queue. Values are persisted. All but the first three mean it was dropped.
+/// A new reason for a drop needs a rule in diagnosis/, and a row in tests/cli/server/doctor.cpp.
 enum class Ending : std::uint8_t {
     deleted,  // acknowledged; also pushed successfully, cancelled or rolled back
     moved,

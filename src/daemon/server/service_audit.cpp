@@ -108,7 +108,7 @@ void ReportedReads::clear() {
 }
 
 /// The record goes to the shard that served the read, so it depends on no other. After a failure,
-/// the next read tries again.
+/// the next read tries again. A queue that changes its shard may get two records for one hour.
 void Service::record_read(const cluster::Call& call, const broker::Reply& reply) {
     const auto source = source_of_messages(call, reply);
     if (!source) return;

@@ -32,7 +32,8 @@ void mark_foreign(Core& core);
 /// At start-up, hides (in memory) stored queues and schedules that, say, moved to another shard.
 void mark_foreign_at_start(Core& core);
 /// Deletes the stale local copies of queues that moved to `shard`, so that they never come back
-/// into use. Call it right after `shard` leaves the cluster, before mark_foreign() can unhide them.
+/// into use: their outboxes would continue below the positions that the targets remember.
+/// Call it right after `shard` leaves the cluster, before mark_foreign() can unhide them.
 void forget_shard(Core& core, ShardId shard, Stamp now);
 /// Removes any data of deleted namespaces that a restore or repair has brought back to this shard.
 void trim_deleted_namespaces(Core& core, Stamp now);

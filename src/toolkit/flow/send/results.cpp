@@ -581,6 +581,7 @@ Status BatchSender::flush() {
     return {};
 }
 
+/// Carries out `--rerun`. That waits for the first new job, so that bad input costs no results.
 Status BatchSender::restart_once() {
     if (std::exchange(start_, Start::resume) == Start::resume) return {};
     return results_.ticket_.rerun();
