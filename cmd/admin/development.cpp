@@ -5,9 +5,9 @@
 #include "cli/print.h"
 #include "client/endpoint.h"
 #include "cmd/commands.h"
+#include "expect/stepping.h"
 #include "flow/inspect/emptiness.h"
 #include "flow/send/outgoing.h"
-#include "flow/testing/stepping.h"
 
 namespace cmq::cmd {
 namespace {

@@ -20,8 +20,8 @@
 #include "config/variables.h"
 #include "config/yaml.h"
 #include "expect/expectation.h"
+#include "expect/expecting.h"
 #include "flow/process/child.h"
-#include "flow/testing/expecting.h"
 #include "launch/ready_file.h"
 
 namespace cmq::cmd {

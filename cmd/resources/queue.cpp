@@ -19,11 +19,11 @@
 #include "cmd/commands.h"
 #include "cmd/resources/name_search.h"
 #include "cmd/resources/outbox_notice.h"
-#include "expect/condition.h"
 #include "flow/inspect/observing.h"
 #include "flow/inspect/queue_watch.h"
 #include "flow/inspect/selection.h"
 #include "flow/send/outgoing.h"
+#include "match/condition.h"
 
 namespace cmq::cmd {
 namespace {

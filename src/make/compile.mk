@@ -11,11 +11,11 @@ folders_of = $(wildcard $(foreach module,$(1),$(include_roots:%=%/$(module))))
 
 # The large units, the longest first. A source belongs to the first one that names its folder, or a folder above it.
 units            := commands node engine broker toolkit protocol base
-folders.commands := cmd $(call folders_of,config expect launch recovery schedule)
+folders.commands := cmd $(call folders_of,config match launch recovery schedule)
 folders.node     := $(call folders_of,node broker/repair $(addprefix cluster/,join shards) $(addprefix engine/,members repair split))
 folders.engine   := $(call folders_of,engine cluster server push)
 folders.broker   := $(call folders_of,broker auth)
-folders.toolkit  := $(call folders_of,cli flow client load check diagnosis)
+folders.toolkit  := $(call folders_of,cli flow expect client load check diagnosis)
 folders.protocol := $(call folders_of,protocol amazon wire api)
 folders.base     := src
 # These are compiled alone. Tests of upgrades replace the first, the static binary the second, and the test programs have
@@ -106,7 +106,7 @@ $(BUILD)/precompiled/%.h.gch: src/make/compile.mk
 	    -x c++-header -c $(basename $@) -o $@
 
 # g++ 12 sees uninitialised parts of moved-from std::variants and of empty std::optionals that are not there.
-$(foreach folder,$(folders.commands) src/toolkit/cli src/toolkit/flow,$(BUILD)/$(folder)/%.o): private CXXFLAGS += -Wno-maybe-uninitialized
+$(foreach folder,$(folders.commands) $(call folders_of,cli flow expect),$(BUILD)/$(folder)/%.o): private CXXFLAGS += -Wno-maybe-uninitialized
 # tl::expected 1.3 warns of each reply that a test's set-up does not read.
 $(BUILD)/tests/unit/%.o: private CXXFLAGS += $(if $(WERROR),,-Wno-unused-value -Wno-unused-result)
 # The unit tests of a module leave out those helpers that need other modules.

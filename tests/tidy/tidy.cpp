@@ -143,7 +143,7 @@ Strings modules_in_both_wings(const Sources& sources) {
         if (module == "launch" || module == "load" || module == "recovery" ||
             module.starts_with("unit."))
             continue;
-        for (const auto* client : {"client", "expect", "cli", "flow"})
+        for (const auto* client : {"client", "match", "cli", "flow", "expect"})
             if (modules.at(module).contains(client)) found.push_back(module + " sees both wings");
     }
     return found;
@@ -277,7 +277,9 @@ TEST_SUITE("tidy") {
         forbid(
             cpp_in({"src"},
                    {"!src/common/base/*", "!src/common/net/*", "!src/toolkit/client/*",
-                    "!src/load/*", "!src/toolkit/cli/*", "!src/toolkit/flow/*", "!src/launch/*"}),
+                    "!src/load/*", "!src/toolkit/cli/*", "!src/toolkit/flow/*", "!src/launch/*",
+                    "!src/toolkit/expect/consuming.cpp", "!src/toolkit/expect/expecting.*",
+                    "!src/toolkit/expect/stepping.cpp"}),
             R"(_clock::now\(|\brand\(|random_device|\btime\(nullptr)",
             samples("steady_clock::now()", "rand()", "std::random_device seed;", "time(nullptr)"));
         forbid(

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "expect/condition.h"
+#include "match/condition.h"
 
 namespace cmq::expect {
 

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
-#include "expect/condition.h"
+#include "match/condition.h"
 
 namespace cmq::cmd {
 namespace {

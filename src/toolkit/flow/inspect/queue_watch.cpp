@@ -6,7 +6,7 @@
 #include "api/attributes.h"
 #include "base/text.h"
 #include "cli/errors.h"
-#include "expect/condition.h"
+#include "match/condition.h"
 
 namespace cmq::cmd {
 

@@ -9,8 +9,8 @@
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/print.h"
-#include "expect/condition.h"
 #include "flow/inspect/observing.h"
+#include "match/condition.h"
 #include "wire/sqs_message.h"
 
 namespace cmq::cmd {

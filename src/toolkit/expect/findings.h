@@ -1,4 +1,4 @@
-// flow/testing/findings.h: writes the reports and warnings of `cmq expect`.
+// expect/findings.h: writes the reports and warnings of `cmq expect`.
 //
 // A failure text is a headline and indented lines; an empty text means that nothing has failed. A
 // hint for the user appears at most once per run, and only beside a failure that it can explain.
@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "flow/testing/record.h"
+#include "expect/record.h"
 
 namespace cmq::cmd::testing {
 

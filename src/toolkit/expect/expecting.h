@@ -1,4 +1,4 @@
-// flow/testing/expecting.h: checks expectations against a broker, for `cmq expect`.
+// expect/expecting.h: checks expectations against a broker, for `cmq expect`.
 //
 // An expectation is an assertion about a queue's messages. Each queue is watched from the start of
 // the test, and each message is checked against all assertions on its queue. Observations are kept
@@ -17,8 +17,8 @@
 
 #include "cli/interrupt.h"
 #include "expect/expectation.h"
+#include "expect/findings.h"
 #include "flow/inspect/queue_watch.h"
-#include "flow/testing/findings.h"
 
 namespace cmq::cmd {
 

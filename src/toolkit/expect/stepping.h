@@ -1,4 +1,4 @@
-// flow/testing/stepping.h: lets a test wait until a broker is idle, describe its pending work, and
+// expect/stepping.h: lets a test wait until a broker is idle, describe its pending work, and
 // find how far to advance its clock to reach the next timer, such as a retry or a delayed message.
 //
 // A consumer may receive a message just after the broker was seen idle. That race is harmless,

@@ -6,8 +6,8 @@
 #include <functional>
 #include <random>
 
-#include "flow/testing/findings.h"
-#include "flow/testing/step.h"
+#include "expect/findings.h"
+#include "expect/step.h"
 #include "tests/support/text.h"
 
 using namespace cmq;
@@ -228,7 +228,7 @@ bool expects_dead_letters(const Entries& entries, const std::vector<Event>& even
 
 }  // namespace
 
-TEST_SUITE("unit/flow") {
+TEST_SUITE("unit/expect") {
     SCENARIO("test engine: an arrival that fails an entry in turn fails or warns in strict mode") {
         int failed = 0, warned = 0;
         const bool is_whole = for_each_seed([&](RandomTest& test) {

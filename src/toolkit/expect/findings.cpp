@@ -1,4 +1,4 @@
-#include "flow/testing/findings.h"
+#include "expect/findings.h"
 
 #include <algorithm>
 
@@ -6,7 +6,7 @@
 #include "cli/print.h"
 #include "config/values.h"
 #include "expect/flow_table.h"
-#include "flow/testing/stepping.h"
+#include "expect/stepping.h"
 
 namespace cmq::cmd::testing {
 namespace {

@@ -1,4 +1,4 @@
-#include "flow/testing/expecting.h"
+#include "expect/expecting.h"
 
 #include <algorithm>
 #include <set>
@@ -7,10 +7,10 @@
 
 #include "base/text.h"
 #include "cli/errors.h"
+#include "expect/consuming.h"
+#include "expect/step.h"
+#include "expect/stepping.h"
 #include "flow/process/process_tree.h"
-#include "flow/testing/consuming.h"
-#include "flow/testing/step.h"
-#include "flow/testing/stepping.h"
 
 namespace cmq::cmd {
 namespace {

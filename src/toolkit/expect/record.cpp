@@ -1,10 +1,10 @@
-#include "flow/testing/record.h"
+#include "expect/record.h"
 
 #include <algorithm>
 
 #include "base/text.h"
+#include "expect/stepping.h"
 #include "flow/inspect/observing.h"
-#include "flow/testing/stepping.h"
 
 namespace cmq::cmd::testing {
 namespace {

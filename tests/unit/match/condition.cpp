@@ -1,5 +1,5 @@
 // Order, presence and attributes in conditions.
-#include "expect/condition.h"
+#include "match/condition.h"
 
 #include <doctest/doctest.h>
 
@@ -45,7 +45,7 @@ bool passes_none(const std::string& text, const std::string& body,
 
 }  // namespace
 
-TEST_SUITE("unit/expect") {
+TEST_SUITE("unit/match") {
     TEST_CASE("numbers are ordered by value, and texts byte by byte") {
         const NamedTexts rising{{"9", "10"},
                                 {"-2", "-1.5"},

@@ -1,4 +1,4 @@
-// flow/testing/step.h: decides whether `cmq expect` waits, advances the broker's clock, or ends.
+// expect/step.h: decides whether `cmq expect` waits, advances the broker's clock, or ends.
 //
 // The test waits while the broker is busy, and fails if it stays busy. Each expectation (assertion)
 // has two limits: `advance` for simulated time, and `within` for waiting in real time.
@@ -22,7 +22,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "flow/testing/record.h"
+#include "expect/record.h"
 
 namespace cmq::cmd::testing {
 

@@ -1,4 +1,4 @@
-#include "expect/number.h"
+#include "match/number.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,4 +1,4 @@
-// flow/testing/record.h: the data that one run of `cmq expect` collects about the broker and its
+// expect/record.h: the data that one run of `cmq expect` collects about the broker and its
 // messages. The test's next action (step.h) and its reports (findings.h) derive from this data.
 //
 // This code does no I/O and reads no clock. A message's arrival is dated in simulated time: how far

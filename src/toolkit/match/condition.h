@@ -1,4 +1,4 @@
-// expect/condition.h: what the body or an attribute of a message must say.
+// match/condition.h: what the body or an attribute of a message must say.
 //
 //     /type == "paid"      the value at that JSON pointer (RFC 6901) equals this JSON
 //     /total != 0          there is a value, and it differs
@@ -6,7 +6,7 @@
 //     /name ~ "^A b"       the same: after a pointer, a quoted pattern is a JSON string
 //     ~ ^order             the same for the whole body, JSON or not; quotes are part of the pattern
 //     == hello             the whole body is this text; != : it is not
-//     /total >= 100        also <, <=, >: two numbers (expect/number.h), or two texts byte by byte
+//     /total >= 100        also <, <=, >: two numbers (match/number.h), or two texts byte by byte
 //     > 100                the whole body is a number, and a larger one
 //     /coupon exists       there is a value, even null; `missing`: the body is JSON, and has none
 //     attributes.zone ...  as after a pointer; compared with a number, its text is read as one
@@ -29,7 +29,7 @@
 #include <utility>
 
 #include "base/result.h"
-#include "expect/number.h"
+#include "match/number.h"
 
 namespace re2 {
 class RE2;

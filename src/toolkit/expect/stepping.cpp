@@ -1,4 +1,4 @@
-#include "flow/testing/stepping.h"
+#include "expect/stepping.h"
 
 #include <algorithm>
 #include <cstddef>

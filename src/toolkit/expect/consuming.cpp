@@ -1,4 +1,4 @@
-#include "flow/testing/consuming.h"
+#include "expect/consuming.h"
 
 #include <algorithm>
 #include <span>

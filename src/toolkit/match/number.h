@@ -1,4 +1,4 @@
-// expect/number.h: compares numeric values in JSON. Two integers compare exactly, whatever their
+// match/number.h: compares numeric values in JSON. Two integers compare exactly, whatever their
 // size; if either number has a fraction or an exponent, both compare as doubles.
 #pragma once
 

@@ -1,4 +1,4 @@
-#include "expect/condition.h"
+#include "match/condition.h"
 
 #include <re2/re2.h>
 

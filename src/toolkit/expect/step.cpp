@@ -1,9 +1,9 @@
-#include "flow/testing/step.h"
+#include "expect/step.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "flow/testing/stepping.h"
+#include "expect/stepping.h"
 
 namespace cmq::cmd::testing {
 namespace {

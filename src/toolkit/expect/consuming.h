@@ -1,4 +1,4 @@
-// flow/testing/consuming.h: deletes chosen messages of a queue, for `cmq expect --consume`.
+// expect/consuming.h: deletes chosen messages of a queue, for `cmq expect --consume`.
 #pragma once
 
 #include <chrono>
