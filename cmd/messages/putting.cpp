@@ -19,6 +19,7 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/messages/misreading.h"
+#include "flow/send/ndjson.h"
 
 namespace cmq::cmd {
 namespace {

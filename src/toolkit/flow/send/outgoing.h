@@ -38,18 +38,6 @@ struct OutgoingMessage {
 /// Returns the region for the ARNs in envelopes and events, from the environment.
 std::string aws_region();
 
-// Limits of a line of NDJSON, beside record_bytes_max.
-inline constexpr std::size_t ndjson_depth_max = 8, ndjson_values_max = 1'000;
-
-/// {"body": "..." or "body_base64": "...", "delay": "5s" or seconds, "dedup_id": "...", "group":
-/// "...", "priority": 5, "tags": [...], "routing_key": "...", "attributes": {"name": "value"}}. The
-/// other keys that `cmq receive -o ndjson` prints are accepted and ignored, so its output can be
-/// sent again. The attribute cmq.encoding=base64 marks a body in Base64, and is not part of the
-/// message, unless the body is not Base64. What it lacks is as in `others`. Its tags add to
-/// those of `others`, and of the attributes it replaces only those that it names.
-/// errors  invalid: names the key.
-Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions others);
-
 /// Returns the refusal of `message` with its real cause, if that is a size that no queue or topic
 /// allows. The broker's advice to raise the limit would not help then.
 Error with_size_advice(Error refusal, const OutgoingMessage& message);
