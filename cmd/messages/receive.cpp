@@ -26,7 +26,6 @@ constexpr broker::Range programs_at_once{1, 256, 1};
 constexpr broker::Range failing_exit_statuses{1, 255, 1};
 constexpr broker::Range lambda_batch{1, 10, 10}, plain_batch{1, 1'000, 1};
 
-/// The region that the program's AWS clients will use.
 bool is_runnable(const std::string& name) { return check_program(name).has_value(); }
 
 /// Raises the soft limit, with a margin for connections to further nodes. Programs inherit it, and

@@ -56,7 +56,7 @@ inline constexpr std::chrono::seconds vote_patience{10};
 inline constexpr std::chrono::minutes unfinished_max{1};
 
 /// If the command of a backup is killed, the leader removes its node after it has been silent for
-/// this long. A backup without a leader gives up sooner (cmd/server/backup.cpp).
+/// this long. A backup without a leader gives up sooner (recovery/backup.cpp).
 inline constexpr std::chrono::seconds copier_patience{20};
 /// The same for `cmq backup --follow`, which can resume from the log only while it is a member.
 inline constexpr std::chrono::seconds following_patience = std::chrono::days{1};

@@ -1,4 +1,4 @@
-// node/shards/renewal.h: turns a node that was removed from its shard into an empty standby node.
+// node/shards/renewal.h: turns a node that was removed from its shard into a spare.
 //
 // The node gets a new id from the cluster's node registry, records it on disk, and restarts, which
 // erases its data. It needs a new id because it forgets its Raft votes. The old id stays in the
