@@ -56,6 +56,8 @@ NAMES = {"RabbitMQ": "RabbitMQ", "NATS": "NATS", "Valkey": "Valkey", "TCP": "cmq
 WITH_TLS = ("RabbitMQ-TLS", "HTTPS")
 BROKERS = [system for system in NAMES if system != "limit"]
 VALKEY_CAVEAT = "has no consensus and keeps its backlog in memory"
+BATCH_CAVEAT = ("Panels with batches are not like for like: cmq sends 16 messages in a request (SQS 10), "
+                "and the other brokers send one.")
 
 Figure = Callable[[Run], float | None]
 
@@ -299,10 +301,12 @@ class Report:
     def chart(self) -> str:
         given = self.conditions
         names = NAMES | {"NATS": "NATS, no sync"}
+        # The like-for-like loads come first.
+        loads = sorted(self.loads(MAJORITY, NO_REWIND, PACED, LONG), key=lambda load: "batches" in TITLES[load])
         panels = [peers_chart.Panel(TITLES[load], [
             peers_chart.Bar(names[system], series.median(rate) or 0, self.rate_and_ratio(system, load), system in OURS)
             for system in BROKERS if (series := self.of(system, load)).runs])
-            for load in self.loads(MAJORITY, NO_REWIND, PACED, LONG)]
+            for load in loads]
         has_valkey = any(run.system == "Valkey" for run in self.runs)
         valkey = f", Valkey {given['valkey']}" if has_valkey else ""
         return peers_chart.draw(
@@ -310,6 +314,7 @@ class Report:
             ["Messages per second, and the ratio to RabbitMQ. Each panel has its own scale.",
              f"Three nodes on {given['cores']} cores, messages of {given['bytes']} bytes unless stated. "
              f"{self.method()}.",
+             BATCH_CAVEAT,
              *([f"Valkey {VALKEY_CAVEAT}."] if has_valkey else [])],
             [panel for panel in panels if panel.bars])
 
