@@ -13,6 +13,7 @@
 
 #include "broker/apply/core.h"
 #include "broker/rows/row_map.h"
+#include "tests/support/frozen_bytes.h"
 #include "tests/support/random_fields.h"
 
 namespace cmq::broker::test {
@@ -91,6 +92,8 @@ STORED(OfStream, "catalog/streams.h", "", &StreamPosition::last, &StreamPosition
 STORED(OfOutboxPosition, "shards/outboxes.h", "", &OutboxPosition::space, &OutboxPosition::target,
        &OutboxPosition::last, &OutboxPosition::used, &OutboxPosition::has_ended);
 STORED(OfSchedule, "catalog/schedules.h", "is_foreign", &Schedule::view);
+STORED(OfAuditHead, "tenants/audit_log.h", "", &AuditLog::Head::limits, &AuditLog::Head::next);
+STORED(OfAuditEntry, "tenants/audit_log.h", "", &AuditLog::Entry::record);
 STORED(OfTenantRow, "tenants/row_table.h", "", &RowTable<KeyRow>::Item::value);
 STORED(OfTimeline, "timeline.h", "", &Timeline::ahead_, &Timeline::back_, &Timeline::jumps_,
        &Timeline::is_still_);
@@ -101,10 +104,10 @@ STORED(OfCore, "apply/core.h",
        "hold ended_leases traces_all",
        &Core::clock, &Core::applied, &Core::secret, &Core::next_queue, &Core::next_message);
 
-using AllLists =
-    std::tuple<OfQueue, OfRewinds, OfChunk, OfBlock, OfMembers, OfHeld, OfGroup, OfDedup,
-               OfStripePage, OfStripes, OfDirectoryHead, OfNode, OfToken, OfTopic, OfSubscription,
-               OfBacklog, OfStream, OfOutboxPosition, OfSchedule, OfTenantRow, OfTimeline, OfCore>;
+using AllLists = std::tuple<OfQueue, OfRewinds, OfChunk, OfBlock, OfMembers, OfHeld, OfGroup,
+                            OfDedup, OfStripePage, OfStripes, OfDirectoryHead, OfNode, OfToken,
+                            OfTopic, OfSubscription, OfBacklog, OfStream, OfOutboxPosition,
+                            OfSchedule, OfAuditHead, OfAuditEntry, OfTenantRow, OfTimeline, OfCore>;
 
 }  // namespace
 }  // namespace cmq::broker::test
@@ -162,6 +165,27 @@ void check_row(auto constrain, auto&... arguments) {
         REQUIRE_MESSAGE(loaded.decode(saved.encoded()), printed_stored<Tag>(saved));
         REQUIRE(printed_stored<Tag>(loaded) == printed_stored<Tag>(saved));
     }
+}
+
+/// `arguments` construct the record, and must outlive the result.
+template <class Tag>
+support::RoundTrip round_trip(auto&... arguments) {
+    return [&arguments...](const std::string& bytes) -> std::optional<support::Decoded> {
+        ClassOf<Tag> record{arguments...};
+        if (!record.decode(bytes)) return std::nullopt;
+        return support::Decoded{printed_stored<Tag>(record), record.encoded()};
+    };
+}
+
+std::optional<support::Decoded> round_trip_of_state(const std::string& bytes) {
+    RowMap rows;
+    rows.put({Table::state, Key{}, bytes});
+    Core core(300, rows, {});
+    if (!core.load()) return std::nullopt;
+    return support::Decoded{printed_stored<OfCore>(core) +
+                                printed_stored<OfTimeline>(core.store.time) +
+                                printed(core.store.unsalted_ids),
+                            *core.row().value};
 }
 
 template <class Value>
@@ -436,6 +460,22 @@ TEST_SUITE("unit/broker") {
             REQUIRE(printed_stored<OfTimeline>(loaded.store.time) ==
                     printed_stored<OfTimeline>(saved.store.time));
         }
+    }
+
+    TEST_CASE("rows keep their bytes, and damaged rows their meaning") {
+        Totals totals;
+        support::check_frozen("tests/unit/broker/row_bytes.txt",
+                              {{"audit_entry", round_trip<OfAuditEntry>(some_key)},
+                               {"audit_head", round_trip<OfAuditHead>()},
+                               {"directory_head", round_trip<OfDirectoryHead>()},
+                               {"node", round_trip<OfNode>(some_key)},
+                               {"outbox", round_trip<OfOutboxPosition>(some_key)},
+                               {"queue", round_trip<OfQueue>(some_key, totals)},
+                               {"schedule", round_trip<OfSchedule>(some_key)},
+                               {"state", round_trip_of_state},
+                               {"stream", round_trip<OfStream>(some_key)},
+                               {"subscription", round_trip<OfSubscription>(some_key)},
+                               {"token", round_trip<OfToken>(some_key)}});
     }
 
     TEST_CASE("every attribute of a queue is part of the digest") {

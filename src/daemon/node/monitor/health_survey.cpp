@@ -48,50 +48,6 @@ void write_refusals(Encoder& out, const std::vector<broker::RecentRefusal>& all)
     }
 }
 
-std::optional<broker::NodeHealth> health_in(std::string_view answer) {
-    Decoder in(answer);
-    broker::NodeHealth health;
-    health.disk_free_bytes = in.varint();
-    health.disk_reserve_bytes = in.varint();
-    health.is_disk_low = in.u8() != 0;
-    if (const auto expires = in.zigzag(); expires != 0)
-        health.certificate_expires = stamp_of(expires);
-    health.is_clock_stopped = in.u8() != 0;
-    health.lacks_files = in.u8() != 0;
-    health.pending_faults = in.varint();
-    // A node of 0.6.0 sends some of its refusals twice.
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) read_refusal(in);
-    for (auto left = in.varint(); left > 0 && in.ok(); --left)
-        health.seed_conflicts.emplace_back(in.text());
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
-        const std::string key(in.text());
-        health.settings[key] = in.text();
-    }
-    health.refusals = read_refusals(in);
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
-        auto& one = health.refused_deletes.emplace_back(read_refusal(in));
-        one.is_delete = true;
-        one.code = in.text();
-        one.detail = in.text();
-        one.total = in.varint();
-    }
-    for (auto left = in.varint(); left > 0 && in.ok(); --left)
-        health.certificate_names.emplace_back(in.text());
-    health.cluster_mismatch = in.text();
-    health.cluster_record = in.text();
-    health.missing_files = in.text();
-    health.files_checked_ago = std::chrono::milliseconds{in.zigzag()};
-    health.backup_state = in.text();
-    if (in.u8() != 0) health.backup_lag = std::chrono::milliseconds{in.zigzag()};
-    health.refused_keys = read_refusals(in);
-    health.wrong_signatures = read_refusals(in);
-    for (auto left = in.varint(); left > 0 && in.ok(); --left)
-        health.links.push_back({NodeId{in.varint()}, NodeId{in.varint()}, in.u8() != 0,
-                                std::chrono::seconds{in.zigzag()}});
-    health.failed_lookups = read_refusals(in);
-    return in.ok() ? std::optional(health) : std::nullopt;
-}
-
 /// Each question writes to its own node of the view, and the last one to end passes the view on.
 struct HealthSurvey {
     broker::ClusterView view;
@@ -161,6 +117,50 @@ std::string health_answer(const broker::NodeHealth& own) {
     }
     write_refusals(out, own.failed_lookups);
     return answer;
+}
+
+std::optional<broker::NodeHealth> health_in(std::string_view answer) {
+    Decoder in(answer);
+    broker::NodeHealth health;
+    health.disk_free_bytes = in.varint();
+    health.disk_reserve_bytes = in.varint();
+    health.is_disk_low = in.u8() != 0;
+    if (const auto expires = in.zigzag(); expires != 0)
+        health.certificate_expires = stamp_of(expires);
+    health.is_clock_stopped = in.u8() != 0;
+    health.lacks_files = in.u8() != 0;
+    health.pending_faults = in.varint();
+    // A node of 0.6.0 sends some of its refusals twice.
+    for (auto left = in.varint(); left > 0 && in.ok(); --left) read_refusal(in);
+    for (auto left = in.varint(); left > 0 && in.ok(); --left)
+        health.seed_conflicts.emplace_back(in.text());
+    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
+        const std::string key(in.text());
+        health.settings[key] = in.text();
+    }
+    health.refusals = read_refusals(in);
+    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
+        auto& one = health.refused_deletes.emplace_back(read_refusal(in));
+        one.is_delete = true;
+        one.code = in.text();
+        one.detail = in.text();
+        one.total = in.varint();
+    }
+    for (auto left = in.varint(); left > 0 && in.ok(); --left)
+        health.certificate_names.emplace_back(in.text());
+    health.cluster_mismatch = in.text();
+    health.cluster_record = in.text();
+    health.missing_files = in.text();
+    health.files_checked_ago = std::chrono::milliseconds{in.zigzag()};
+    health.backup_state = in.text();
+    if (in.u8() != 0) health.backup_lag = std::chrono::milliseconds{in.zigzag()};
+    health.refused_keys = read_refusals(in);
+    health.wrong_signatures = read_refusals(in);
+    for (auto left = in.varint(); left > 0 && in.ok(); --left)
+        health.links.push_back({NodeId{in.varint()}, NodeId{in.varint()}, in.u8() != 0,
+                                std::chrono::seconds{in.zigzag()}});
+    health.failed_lookups = read_refusals(in);
+    return in.ok() ? std::optional(health) : std::nullopt;
 }
 
 }  // namespace cmq::node

@@ -8,6 +8,7 @@
 // A node whose release does not know the request fails the call, and is shown without its health.
 #pragma once
 
+#include <optional>
 #include <string_view>
 
 #include "api/cluster.h"
@@ -23,5 +24,7 @@ void survey_health(broker::ClusterView view, const broker::NodeHealth& own, clus
 
 bool is_health_question(std::string_view request);
 std::string health_answer(const broker::NodeHealth& own);
+/// Decodes a health_answer. Returns nothing if it is malformed.
+std::optional<broker::NodeHealth> health_in(std::string_view answer);
 
 }  // namespace cmq::node
