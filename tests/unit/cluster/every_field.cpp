@@ -2,15 +2,26 @@
 //
 // If this fails after a field was added, a codec lacks the field. The functions named `constrain`
 // state the few rules that tie fields together.
+//
+// record_bytes.txt freezes the bytes of calls, answers and stored records. It has a line for each
+// sample: the kind, a digest of the decoded fields, and the bytes. The bytes of a line never change
+// within a version. The test prints the lines that a new kind needs.
 
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <fstream>
 #include <functional>
+#include <map>
 
+#include "base/hash.h"
+#include "base/text.h"
 #include "broker/codec.h"
+#include "broker/shards/shards_state.h"
 #include "broker/tenant_fields.h"
+#include "broker/tenants/registry.h"
 #include "cluster/route/call_codec.h"
+#include "cluster/shards/surroundings.h"
 #include "engine/core/bulk.h"
 #include "tests/support/random_fields.h"
 
@@ -190,6 +201,162 @@ std::string printed_without_owners(std::vector<broker::Body> bodies) {
     return printed(bodies);
 }
 
+/// The lines of record_bytes.txt that are not checked yet: the digests and bytes of each kind.
+class FrozenRecords {
+public:
+    FrozenRecords() {
+        std::ifstream file("tests/unit/cluster/record_bytes.txt");
+        for (std::string kind, digest, bytes; file >> kind >> digest >> bytes;)
+            lines_[kind][bytes] = digest;
+    }
+
+    /// Checks that each line of `kind` decodes to the same fields, and encodes to the same bytes.
+    template <class Record>
+    void check(const std::string& kind, const std::function<Record(RandomFields&)>& make,
+               const std::function<std::string(const Record&)>& encode,
+               const std::function<Result<Record>(const std::string&)>& decode) {
+        const auto line_for = [&](const std::string& bytes) {
+            const auto record = decode(bytes);
+            REQUIRE_MESSAGE(record, kind);
+            return kind + ' ' + digest_of(fields_of(*record)) + ' ' +
+                   base64_encode(encode(*record));
+        };
+        if (!lines_.contains(kind))
+            for (const auto& bytes : samples([&](auto& random) { return encode(make(random)); }))
+                FAIL_CHECK("not frozen: " << line_for(bytes));
+        for (const auto& [text, digest] : lines_[kind])
+            CHECK(line_for(base64_decode(text).value()) ==
+                  std::string(kind).append(" ").append(digest).append(" ").append(text));
+        lines_.erase(kind);
+    }
+
+    template <class Record>
+    void check_stored(const std::string& kind) {
+        const auto encode = [](const Record& record) {
+            std::string bytes;
+            Encoder out(bytes);
+            broker::FieldWriter{out}.put(record);
+            return bytes;
+        };
+        const auto decode = [](const std::string& bytes) -> Result<Record> {
+            Record record;
+            Decoder in(bytes);
+            broker::FieldReader{in}.get(record);
+            if (!in.done()) return fail(Code::corrupt, "not a record");
+            return record;
+        };
+        check<Record>(kind, random_value<Record>, encode, decode);
+    }
+
+    /// Checks each alternative of `Variant`, which `wrap` turns into a record.
+    template <class Record, class Variant, class Alternatives = Variant>
+    void check_each(const std::string& prefix, auto wrap, auto encode, auto decode) {
+        for (std::size_t kind = 0; kind < std::variant_size_v<Alternatives>; ++kind) {
+            const auto make = [&](RandomFields& random) -> Record {
+                Variant value;
+                random.choose(value, kind);
+                return wrap(std::move(value), random);
+            };
+            check<Record>(prefix + std::to_string(kind), make, encode, decode);
+        }
+    }
+
+    bool are_all_checked() const { return lines_.empty(); }
+
+    template <class T>
+    static T random_value(RandomFields& random) {
+        T value{};
+        random.fill(value);
+        return value;
+    }
+
+private:
+    /// Returns two short samples with all fields set, and one with few.
+    static std::vector<std::string> samples(const std::function<std::string(RandomFields&)>& make) {
+        std::vector<std::string> all;
+        for (std::uint64_t seed = 0; seed < seeds; seed += 4) {
+            RandomFields random(seed);
+            all.push_back(make(random));
+        }
+        std::ranges::stable_sort(all, {}, &std::string::size);
+        RandomFields sparse(2);
+        return {all[0], all[1], make(sparse)};
+    }
+
+    static std::string fields_of(const auto& record) { return printed(record); }
+    static std::string fields_of(const broker::Answer& answer) {
+        return printed(*answer.outcome) + printed_without_owners(answer.bodies);
+    }
+
+    /// Leaves out the unset fields that end a struct, so that a new last field changes no digest.
+    static std::string digest_of(std::string_view fields) {
+        std::string text;
+        for (const char next : fields) {
+            for (std::size_t size = 0; next == '}' && size != text.size();) {
+                size = text.size();
+                for (const std::string_view unset : {" 0 ", " none ", " [] ", " {} ", " {0 } "})
+                    if (text.ends_with(unset)) text.resize(text.size() - unset.size() + 1);
+            }
+            text += next;
+        }
+        return std::to_string(crc32c(text));
+    }
+
+    std::map<std::string, std::map<std::string, std::string>> lines_;
+};
+
+void check_frozen_calls(FrozenRecords& frozen) {
+    const auto call_for = [](auto what, RandomFields& random) {
+        auto call = FrozenRecords::random_value<cluster::WaitingCall>(random);
+        call.call.what = std::move(what);
+        constrain(call.call);
+        return call;
+    };
+    const auto query_for = [&](broker::Question question, RandomFields& random) {
+        auto query = FrozenRecords::random_value<broker::Query>(random);
+        query.question = std::move(question);
+        return call_for(std::move(query), random);
+    };
+    const auto encode = [](const auto& call) { return cluster::encode(call.call, call.waited); };
+    using cluster::decode_call, cluster::WaitingCall;
+    frozen.check_each<WaitingCall, decltype(cluster::Call::what)>("call", call_for, encode,
+                                                                  decode_call);
+    frozen.check_each<WaitingCall, engine::ClusterRequest>("request", call_for, encode,
+                                                           decode_call);
+    frozen.check_each<WaitingCall, broker::Question, broker::AnyQuestion>("query", query_for,
+                                                                          encode, decode_call);
+    frozen.check_each<broker::Answer, broker::Reply, broker::AnyReply>(
+        "answer",
+        [](const broker::Reply& reply, RandomFields& random) {
+            return broker::Answer{reply, bodies_for(reply, random)};
+        },
+        [](const auto& answer) { return cluster::encode(answer, cluster::AnswerVersion{19}); },
+        cluster::decode_answer);
+}
+
+void check_frozen_shard_calls(FrozenRecords& frozen) {
+    const auto same = [](auto value, RandomFields&) { return value; };
+    const auto encode = [](const auto& value) { return cluster::encode(value); };
+    using cluster::ShardAnswer, cluster::ShardCall;
+    frozen.check_each<ShardCall, ShardCall>("shard_call", same, encode, cluster::decode_shard_call);
+    frozen.check_each<ShardAnswer, ShardAnswer>("shard_answer", same, encode,
+                                                cluster::decode_shard_answer);
+}
+
+void check_frozen_rows(FrozenRecords& frozen) {
+    frozen.check_stored<broker::NamespaceRow>("namespace");
+    frozen.check_stored<broker::KeyRow>("key");
+    frozen.check_stored<broker::DeletedKey>("deleted_key");
+    frozen.check_stored<broker::KeyFile>("key_file");
+    frozen.check_stored<broker::AuditRecord>("audit_record");
+    frozen.check_stored<broker::AuditLimits>("audit_limits");
+    frozen.check_stored<broker::RotationState>("rotation");
+    frozen.check_stored<broker::ShardRow>("shard");
+    frozen.check_stored<broker::OwnerRow>("owner");
+    frozen.check_stored<broker::DirectoryChange>("directory_change");
+    frozen.check_stored<broker::JobResult>("job_result");
+}
+
 }  // namespace
 
 TEST_SUITE("unit/cluster") {
@@ -241,6 +408,14 @@ TEST_SUITE("unit/cluster") {
             REQUIRE((read && !read->outcome));
             REQUIRE(printed(read->outcome.error()) == printed(refusal));
         }
+    }
+
+    TEST_CASE("calls, answers and stored records keep their bytes") {
+        FrozenRecords frozen;
+        check_frozen_calls(frozen);
+        check_frozen_shard_calls(frozen);
+        check_frozen_rows(frozen);
+        CHECK(frozen.are_all_checked());
     }
 
     TEST_CASE("every field of what engines ask each other survives") {
