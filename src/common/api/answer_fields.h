@@ -607,8 +607,7 @@ void fields(auto& visit, Extends<TrafficHistory> auto& history) {
     visit(2, "seriesList", history.series);
 }
 
-// Namespaces and access keys. Nodes send each other quotas, usage and keys with the same field
-// order that they use on disk (broker/tenant_fields.h).
+// Namespaces and access keys. cluster/route/call_codec.cpp lists quotas, usage and keys.
 
 void fields(auto& visit, Extends<NamespaceView> auto& view) {
     visit(2, "namespaceName", view.name);

@@ -7,8 +7,7 @@
 // The binary format, on disk and between nodes, is versioned. Attributes from format versions up to
 // 11 have fixed positions. Newer ones are encoded as a varint count, then that many pairs of a
 // varint tag and a value, in ascending order of tags. `Values` omits defaults, and `Changes` omits
-// what is not set. A number is a zigzag varint, a boolean is a byte, and a text begins with its
-// length.
+// what is not set.
 #pragma once
 
 #include <algorithm>
@@ -25,7 +24,7 @@
 #include "api/format_version.h"
 #include "api/limits.h"
 #include "api/refusal.h"
-#include "base/bytes.h"
+#include "base/fields.h"
 
 namespace cmq::broker {
 
@@ -146,18 +145,6 @@ bool names_any(const Table& table, const typename Table::Changes& changes) {
     return is_named;
 }
 
-inline void encode_value(std::int64_t number, Encoder& out) { out.zigzag(number); }
-inline void encode_value(bool is_on, Encoder& out) { out.u8(is_on ? 1 : 0); }
-inline void encode_value(std::string_view text, Encoder& out) { out.text(text); }
-inline void decode_value(std::int64_t& number, Decoder& in) { number = in.zigzag(); }
-inline void decode_value(bool& is_on, Decoder& in) { is_on = in.u8() != 0; }
-inline void decode_value(std::string_view& text, Decoder& in) { text = in.text(); }
-inline void decode_value(std::string& text, Decoder& in) { text = in.text(); }
-template <class Value>
-void decode_value(std::optional<Value>& change, Decoder& in) {
-    decode_value(change.emplace(), in);
-}
-
 /// Calls `visit(description, value)` for each attribute that is set in `fields`: given, if `fields`
 /// is a change request; different from its default, if `fields` holds stored settings.
 template <class Table, class Fields>
@@ -186,9 +173,7 @@ void encode_tagged(const auto& table, const auto& fields, FormatVersion version,
     if (version <= last_fixed_format) return;
     std::map<unsigned, std::string> entries;
     for_each_set(table, fields, [&entries](const auto& row, const auto& value) {
-        if (!is_tagged(row)) return;
-        Encoder entry(entries[row.tag]);
-        encode_value(value, entry);
+        if (is_tagged(row)) entries[row.tag] = encode_fields(value);
     });
     out.varint(entries.size());
     for (const auto& [tag, bytes] : entries) out.varint(tag).raw(bytes);
@@ -207,13 +192,22 @@ void decode_tagged(const Table& table, Fields& fields, FormatVersion version, De
             if (row.tag != tag || !is_tagged(row) || row.since > version) return;
             is_known = true;
             if constexpr (std::is_same_v<Fields, typename Table::Changes>) {
-                decode_value(fields.*row.change, in);
+                FieldReader{in}.implied(fields.*row.change);
             } else {
-                decode_value(fields.*row.value, in);
+                FieldReader{in}(fields.*row.value);
             }
         });
-        if (!is_known || tag < least) in.raw(in.left() + 1);  // overrun `in` to mark it failed
+        if (!is_known || tag < least) in.fail();
         least = tag + 1;
+    }
+}
+
+/// Encodes or decodes the attributes that have tags, in a list of fields (base/fields.h).
+void tagged_fields(auto& visit, const auto& table, auto& fields, FormatVersion version) {
+    if constexpr (reads<decltype(visit)>) {
+        decode_tagged(table, fields, version, visit.in);
+    } else {
+        encode_tagged(table, fields, version, visit.out);
     }
 }
 

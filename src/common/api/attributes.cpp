@@ -31,9 +31,6 @@ constexpr std::size_t fixed_rows_in(const auto& table) {
 static_assert(fixed_rows_in(queue_table) == 16 && fixed_rows_in(subscription_table) == 3,
               "a new attribute needs a version after last_fixed_format");
 
-constexpr QueueTable stored_queue_table{oldest_format, by_tag<queue_numbers>, by_tag<queue_texts>,
-                                        by_tag<queue_booleans>};
-
 constexpr QueueTable cmq_queue_table{oldest_format, cmq_queue_numbers, queue_texts, queue_booleans};
 
 /// A dead-letter queue needs max_receives or max_age, and these need a dead-letter queue.
@@ -266,40 +263,6 @@ FormatVersion version_of(const AttributeChanges& changes) {
 
 FormatVersion version_of(const SubscriptionChanges& changes) {
     return version_in(subscription_table, changes);
-}
-
-void encode_fixed(const Attributes& attributes, FormatVersion first, FormatVersion last,
-                  Encoder& out) {
-    stored_queue_table.for_each([&](const auto& row) {
-        if (first <= row.since && row.since <= last) encode_value(attributes.*row.value, out);
-    });
-    if (first > sqs_format || last < sqs_format) return;
-    out.varint(attributes.labels ? attributes.labels->size() : 0);
-    if (!attributes.labels) return;
-    for (const auto& [name, value] : *attributes.labels) out.text(name).text(value);
-}
-
-void decode_fixed(Attributes& attributes, FormatVersion first, FormatVersion last, Decoder& in) {
-    stored_queue_table.for_each([&](const auto& row) {
-        if (first <= row.since && row.since <= last) decode_value(attributes.*row.value, in);
-    });
-    if (first > sqs_format || last < sqs_format) return;
-    Labels labels;
-    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
-        const auto name = in.text();
-        labels.emplace(name, in.text());
-    }
-    if (!labels.empty()) attributes.labels = std::make_shared<const Labels>(std::move(labels));
-}
-
-void encode_fixed(const SubscriptionAttributes& attributes, Encoder& out) {
-    for (const auto& row : by_tag<subscription_numbers>)
-        if (!is_tagged(row)) encode_value(attributes.*row.value, out);
-}
-
-void decode_fixed(SubscriptionAttributes& attributes, Decoder& in) {
-    for (const auto& row : by_tag<subscription_numbers>)
-        if (!is_tagged(row)) decode_value(attributes.*row.value, in);
 }
 
 }  // namespace cmq::broker

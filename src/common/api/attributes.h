@@ -296,12 +296,28 @@ std::optional<SubscriptionName> subscription_in(std::string_view queue);
 /// Returns the oldest version of a row that can express `attributes`.
 FormatVersion version_of(const Attributes& attributes);
 
-/// Writes the attributes with fixed positions that the versions `first` to `last` introduced:
-/// numbers, texts, booleans, then labels.
-void encode_fixed(const Attributes& attributes, FormatVersion first, FormatVersion last,
-                  Encoder& out);
-void decode_fixed(Attributes& attributes, FormatVersion first, FormatVersion last, Decoder& in);
-void encode_fixed(const SubscriptionAttributes& attributes, Encoder& out);
-void decode_fixed(SubscriptionAttributes& attributes, Decoder& in);
+/// Encodes or decodes the attributes with fixed positions that the versions `first` to `last`
+/// introduced: numbers, texts, booleans, then labels.
+void fixed_fields(auto&& visit, MaybeConst<Attributes> auto& attributes, FormatVersion first,
+                  FormatVersion last) {
+    constexpr QueueTable stored{oldest_format, by_tag<queue_numbers>, by_tag<queue_texts>,
+                                by_tag<queue_booleans>};
+    stored.for_each([&](const auto& row) {
+        if (first <= row.since && row.since <= last) visit(attributes.*row.value);
+    });
+    if (first > sqs_format || last < sqs_format) return;
+    Labels labels;
+    if constexpr (reads<decltype(visit)>) {
+        visit(labels);
+        if (!labels.empty()) attributes.labels = std::make_shared<const Labels>(std::move(labels));
+    } else {
+        visit(attributes.labels ? *attributes.labels : labels);
+    }
+}
+
+void fixed_fields(auto&& visit, MaybeConst<SubscriptionAttributes> auto& attributes) {
+    for (const auto& row : by_tag<subscription_numbers>)
+        if (!is_tagged(row)) visit(attributes.*row.value);
+}
 
 }  // namespace cmq::broker

@@ -50,6 +50,11 @@ Encoder& Encoder::raw(std::string_view bytes) {
     return *this;
 }
 
+void Decoder::fail() {
+    ok_ = false;
+    in_ = {};
+}
+
 std::uint64_t Decoder::fixed(std::size_t bytes) {
     const auto raw_bytes = raw(bytes);
     std::uint64_t value = 0;
@@ -82,8 +87,7 @@ std::uint64_t Decoder::varint() {
         in_.remove_prefix(at + 1);
         return value;
     }
-    ok_ = false;
-    in_ = {};
+    fail();
     return 0;
 }
 
@@ -96,8 +100,7 @@ std::string_view Decoder::text() { return raw(std::min<std::uint64_t>(varint(), 
 
 std::string_view Decoder::raw(std::size_t count) {
     if (count > in_.size()) {
-        ok_ = false;
-        in_ = {};
+        fail();
         return {};
     }
     const std::string_view bytes(in_.data(), count);

@@ -51,6 +51,9 @@ public:
     std::string_view text();
     std::string_view raw(std::size_t count);
 
+    /// Marks the input as malformed.
+    void fail();
+
     bool ok() const { return ok_; }
     bool done() const { return ok_ && in_.empty(); }  // everything was read, nothing failed
     std::size_t left() const { return in_.size(); }

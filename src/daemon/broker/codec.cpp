@@ -3,187 +3,12 @@
 #include <algorithm>
 #include <array>
 
-#include "base/bytes.h"
 #include "broker/command_fields.h"
 
 namespace cmq::broker {
 namespace {
 
-/// Writes the fields that a list names; broker/command_fields.h explains each form. The calls of a
-/// list are inlined, so that it costs no more than direct code.
-struct CommandEncoder {
-    Encoder& out;
-    FormatVersion version;  // of the command
-
-    [[gnu::always_inline]] void operator()(const auto&... fields) { (put(fields), ...); }
-    [[gnu::always_inline]] void since(FormatVersion first, const auto&... fields) {
-        if (version >= first) (put(fields), ...);
-    }
-
-    void fixed(std::uint32_t number) { out.u32(number); }
-    void fixed(std::uint64_t number) { out.u64(number); }
-    void saturated(std::uint32_t count) { out.varint(count); }
-    void choice(std::optional<bool> truth) { out.u8(truth ? (*truth ? 2 : 1) : 0); }
-    template <class Enum>
-    void choice(std::optional<Enum> value) {
-        put(value.value_or(Enum{}));
-    }
-    template <class T>
-    void padded(const std::optional<T>& value) {
-        (*this)(value.has_value(), value.value_or(T{}));
-    }
-    void flags(const auto&... optionals) {
-        unsigned byte = 0, bit = 1;
-        const auto add = [&]<class T>(const std::optional<T>& value) {
-            if (value) byte |= bit;
-            bit <<= 1;
-            if constexpr (std::is_same_v<T, bool>) {
-                if (value.value_or(false)) byte |= bit;
-                bit <<= 1;
-            }
-        };
-        (add(optionals), ...);
-        out.u8(static_cast<std::uint8_t>(byte));
-    }
-    void implied(const auto& value) {
-        if (value) put(*value);
-    }
-    void assume(bool, bool) {}
-    void members(const auto& value) { FieldWriter{out}.put(value); }
-    void tagged(const auto& table, const auto& changes) {
-        encode_tagged(table, changes, version, out);
-    }
-    void block(std::string_view bytes) { out.text(bytes); }
-    void properties(const Properties& value, std::string_view) {
-        std::string bytes;
-        Encoder inner(bytes);
-        if (!value.empty()) CommandEncoder{inner, version}(value);
-        if (value.priority != 0) inner.u8(value.priority);
-        out.text(bytes);
-    }
-
-private:
-    void put(std::string_view text) { out.text(text); }
-    void put(const std::vector<std::uint64_t>& handles) {
-        out.varint(handles.size());
-        for (const auto handle : handles) out.u64(handle);
-    }
-    template <class T>
-    void put(const std::vector<T>& list) {
-        out.varint(list.size());
-        for (const auto& each : list) put(each);
-    }
-    template <class T>
-    void put(const std::optional<T>& value) {
-        put(value.has_value());
-        implied(value);
-    }
-    void put(const auto& value) {
-        if constexpr (requires { command_fields(*this, value); }) {
-            command_fields(*this, value);
-        } else if constexpr (requires { value.second; }) {
-            (*this)(value.first, value.second);
-        } else {
-            members(value);
-        }
-    }
-};
-
-/// Reads what CommandEncoder wrote, into fields that have their defaults.
-struct CommandDecoder {
-    Decoder& in;
-    FormatVersion version;  // of the command
-    Status status{};        // of its properties; `in` tells about all other fields
-
-    [[gnu::always_inline]] void operator()(auto&... fields) { (get(fields), ...); }
-    [[gnu::always_inline]] void since(FormatVersion first, auto&... fields) {
-        if (version >= first) (get(fields), ...);
-    }
-
-    void fixed(std::uint32_t& number) { number = in.u32(); }
-    void fixed(std::uint64_t& number) { number = in.u64(); }
-    /// More than fits is far out of range anyhow, and stays so.
-    void saturated(std::uint32_t& count) {
-        count = static_cast<std::uint32_t>(std::min<std::uint64_t>(in.varint(), UINT32_MAX));
-    }
-    void choice(std::optional<bool>& truth) {
-        if (const auto byte = in.u8(); byte != 0) truth = byte > 1;
-    }
-    template <class Enum>
-    void choice(std::optional<Enum>& value) {
-        if (const auto byte = in.u8(); byte != 0) value = static_cast<Enum>(byte);
-    }
-    void padded(auto& value) {
-        const bool is_set = in.u8() != 0;
-        implied(value);
-        if (!is_set) value.reset();
-    }
-    void flags(auto&... optionals) {
-        unsigned byte = in.u8();
-        const auto take = [&byte]<class T>(std::optional<T>& value) {
-            if ((byte & 1U) != 0) value.emplace();
-            byte >>= 1;
-            if constexpr (std::is_same_v<T, bool>) {
-                if (value) value = (byte & 1U) != 0;
-                byte >>= 1;
-            }
-        };
-        (take(optionals), ...);
-    }
-    void implied(auto& value) { get(value.emplace()); }
-    void assume(bool& field, bool value) { field = value; }
-    void members(auto& value) { FieldReader{in}.get(value); }
-    void tagged(const auto& table, auto& changes) { decode_tagged(table, changes, version, in); }
-    void block(std::string_view& bytes) {
-        Properties unused;
-        properties(unused, bytes);
-    }
-    void properties(Properties& value, std::string_view& bytes) {
-        bytes = in.text();
-        if (!bytes.empty()) status = read_properties(bytes, value);
-    }
-
-    static Status read_properties(std::string_view block, Properties& properties) {
-        Decoder in(block);
-        CommandDecoder{in, {}}(properties);
-        if (in.left() > 0) properties.priority = in.u8();
-        if (!in.done()) return fail(Code::corrupt, "properties of a message: not what was written");
-        return {};
-    }
-
-private:
-    void get(std::string_view& text) { text = in.text(); }
-    /// This and the next reuse the memory of the list.
-    void get(std::vector<std::uint64_t>& handles) {
-        const auto count = in.varint();
-        handles.clear();
-        handles.reserve(std::min<std::uint64_t>(count, in.left() / 8));
-        for (std::uint64_t i = 0; i < count && in.ok(); ++i) handles.push_back(in.u64());
-    }
-    void get(std::vector<std::string_view>& texts) {
-        const auto count = in.varint();
-        texts.clear();
-        texts.reserve(std::min<std::uint64_t>(count, in.left()));
-        for (std::uint64_t i = 0; i < count && in.ok(); ++i) texts.push_back(in.text());
-    }
-    template <class T>
-    void get(std::vector<T>& list) {
-        for (auto left = in.varint(); left > 0 && in.ok(); --left) get(list.emplace_back());
-    }
-    template <class T>
-    void get(std::optional<T>& value) {
-        if (in.u8() != 0) implied(value);
-    }
-    void get(auto& value) {
-        if constexpr (requires { command_fields(*this, value); }) {
-            command_fields(*this, value);
-        } else if constexpr (requires { value.second; }) {
-            (*this)(value.first, value.second);
-        } else {
-            members(value);
-        }
-    }
-};
+using CommandDecoder = FieldReader<FormatVersion>;
 
 /// A kind of command, and the byte that names it in the log.
 struct TaggedKind {
@@ -281,12 +106,36 @@ template <class Kind>
 constexpr std::uint8_t tag_of =
     std::ranges::find(tagged_kinds, index_in<Kind, AnyAction>, &TaggedKind::index)->tag;
 
+/// Returns the encoded properties of a command, if it has any.
+std::string_view block_of(const Action& action) {
+    const auto block = [](const auto& command) -> std::string_view {
+        if constexpr (requires { command.block; }) return command.block;
+        return {};
+    };
+    return std::visit(block, action);
+}
+
 }  // namespace
+
+std::string encode_properties(const Properties& properties) {
+    std::string block;
+    FieldWriter out{Encoder(block)};
+    if (!properties.empty()) out(properties);
+    if (properties.priority != 0) out.fixed(properties.priority);
+    return block;
+}
+
+bool decode_properties(std::string_view block, Properties& properties) {
+    Decoder in(block);
+    FieldReader{in}(properties);
+    if (in.left() > 0) properties.priority = in.u8();
+    return in.done();
+}
 
 Result<Properties> decode_properties(std::string_view block) {
     Properties properties;
-    if (!block.empty()) CMQ_TRY(CommandDecoder::read_properties(block, properties));
-    return properties;
+    if (block.empty() || decode_properties(block, properties)) return properties;
+    return fail(Code::corrupt, "properties of a message: not what was written");
 }
 
 Traits traits_of(const Action& action) {
@@ -345,7 +194,7 @@ void encode(const Command& command, std::string& out) {
         auto tag = tag_of<Kind>;
         if constexpr (std::is_same_v<Kind, ClearQueue>)
             if (action.resets) tag = tag_reset_queue;
-        CommandEncoder{encoder.u8(tag), version}(action);
+        FieldWriter{encoder.u8(tag), version}(action);
     };
     std::visit(put, command.action);
 }
@@ -400,7 +249,7 @@ Status CommandReader::read_action(Decoder& in, FormatVersion version) {
         action = kind->read(visit);
         if (tag == tag_reset_queue) std::get<ClearQueue>(action).resets = true;
     }
-    return std::move(visit.status);
+    return {};
 }
 
 Status CommandReader::read_bare(std::string_view bytes) {
@@ -412,6 +261,7 @@ Status CommandReader::read_bare(std::string_view bytes) {
     command_.caller = {};
     CMQ_TRY(read_action(in, version));
     if (!in.done()) {
+        CMQ_TRY(decode_properties(block_of(command_.action)));
         return fail(Code::corrupt, in.ok() ? "command: bytes after its end" : "command: cut short");
     }
     if (version != version_of(command_.action))

@@ -1,31 +1,12 @@
 // broker/command_fields.h: the fields of commands, in the order in which the log keeps them.
 //
-// One list serves the encoder and the decoder (broker/codec.cpp):
-//
-//     visit(send.queue, send.delay);        // in every version
-//     visit.since(jobs_format, send.at);    // only if the command has this version or a later one
-//
-// To add a field, append `visit.since(N, field)` to its command's list, and make the command's
-// `traits()` return format version N if the field is set. tenant_fields.h lists the other commands.
-//
-// A field's C++ type decides its encoding, as in tenant_fields.h, except that each number in a
-// std::vector<std::uint64_t> takes eight bytes. Compatibility with existing logs also needs these:
-//
-//     fixed(number)            four or eight bytes instead of a varint
-//     saturated(count)         a varint; the decoder clamps one that does not fit
-//     choice(optional)         one byte, which is 0 if the bool or enum is not set
-//     padded(optional)         a flag, then the value, or a default-constructed value if not set
-//     flags(optionals...)      one byte: a presence bit per optional, plus a value bit per bool
-//     implied(optional)        the value without a flag, because the version says that it is set
-//     assume(field, value)     no bytes; the decoder sets the field
-//     members(command)         the fields that tenant_fields.h lists for the command
-//     tagged(table, changes)   newer attributes, as tag-value pairs (api/attribute_table.h)
-//     block(bytes)             encoded Properties, which the decoder checks
-//     properties(value, bytes) the same, encoded from `value`; the decoder sets both
+// base/fields.h explains the notation, and tenant_fields.h lists the other commands. To add a
+// field, append `visit.since(N, field)` to its command's list, and make the command's `traits()`
+// return format version N if the field is set.
 #pragma once
 
 #include "api/attributes.h"
-#include "broker/command.h"
+#include "broker/codec.h"
 #include "broker/tenant_fields.h"
 
 namespace cmq::broker {
@@ -57,70 +38,90 @@ void attribute_fields(auto& visit, MaybeConst<AttributeChanges> auto& v, bool ha
         flagged_numbers(visit, v.delay);
         visit.choice(v.dedup_by_content);
         visit.choice(v.dedup_by_group);
-        visit(v.sqs_ranges, v.labels);
+        visit(v.sqs_ranges);
+        visit.each(v.labels, [&visit](auto& label) {
+            visit(label.first);
+            visit.padded(label.second);
+        });
     }
     visit.since(jobs_format, v.any_range);
-    visit.tagged(queue_table, v);
-}
-
-void command_fields(auto& visit,
-                    MaybeConst<decltype(AttributeChanges::labels)::value_type> auto& label) {
-    visit(label.first);
-    visit.padded(label.second);
+    tagged_fields(visit, queue_table, v, visit.version);
 }
 
 /// Encodes or decodes only the subscription attributes that existed in format version 3.
-void command_fields(auto& visit, MaybeConst<SubscriptionChanges> auto& v) {
+void binary_fields(auto& visit, MaybeConst<SubscriptionChanges> auto& v) {
     flagged_numbers(visit, v.parallel, v.max_messages, v.max_bytes);
 }
 
 /// Encodes or decodes a message's properties, except the priority, which codec.cpp handles.
-void command_fields(auto& visit, MaybeConst<Properties> auto& v) {
+void binary_fields(auto& visit, MaybeConst<Properties> auto& v) {
     visit(v.routing_key, v.tags, v.group, v.attributes);
 }
 
-void command_fields(auto& visit, MaybeConst<Endpoint> auto& v) {
+std::string encode_properties(const Properties& properties);
+/// Returns false if `block` is malformed.
+bool decode_properties(std::string_view block, Properties& properties);
+
+/// Encodes or decodes a message's properties as a block of bytes, which the log keeps for receives.
+/// The decoder sets both `properties` and `block`.
+void property_fields(auto& visit, auto& properties, auto& block) {
+    if constexpr (reads<decltype(visit)>) {
+        visit(block);
+        visit.require(block.empty() || decode_properties(block, properties));
+    } else {
+        visit(encode_properties(properties));
+    }
+}
+
+/// Encodes or decodes properties that are a block of bytes already. The decoder checks them.
+void block_field(auto& visit, auto& block) {
+    visit(block);
+    if constexpr (reads<decltype(visit)>) visit.require(decode_properties(block).has_value());
+}
+
+void binary_fields(auto& visit, MaybeConst<Endpoint> auto& v) {
     visit(v.protocol, v.address, v.secret);
 }
-void command_fields(auto& visit, MaybeConst<Report> auto& v) { visit(v.run, v.errors, v.bodies); }
-void command_fields(auto& visit, MaybeConst<Selected> auto& v) { visit(v.sequence, v.id); }
+void binary_fields(auto& visit, MaybeConst<Report> auto& v) { visit(v.run, v.errors, v.bodies); }
+void binary_fields(auto& visit, MaybeConst<Selected> auto& v) { visit(v.sequence, v.id); }
 
-void command_fields(auto& visit, MaybeConst<CreateQueue> auto& v) {
+void binary_fields(auto& visit, MaybeConst<CreateQueue> auto& v) {
     visit(v.queue);
     attribute_fields(visit, v.attributes, visit.version >= topic_format);
 }
 
-void command_fields(auto& visit, MaybeConst<SetQueueAttributes> auto& v) {
+void binary_fields(auto& visit, MaybeConst<SetQueueAttributes> auto& v) {
     visit(v.queue);
     attribute_fields(visit, v.attributes, visit.version >= topic_format);
     visit.since(format_20, v.loss_check);
 }
 
-void command_fields(auto& visit, MaybeConst<DeleteQueue> auto& v) { visit(v.queue); }
-void command_fields(auto& visit, MaybeConst<RewindQueue> auto& v) { visit(v.queue, v.to); }
-void command_fields(auto& visit, MaybeConst<RestoreMessages> auto& v) { visit(v.queue, v.since); }
-void command_fields(auto&, MaybeConst<EndAddedHistory> auto&) {}
+void binary_fields(auto& visit, MaybeConst<DeleteQueue> auto& v) { visit(v.queue); }
+void binary_fields(auto& visit, MaybeConst<RewindQueue> auto& v) { visit(v.queue, v.to); }
+void binary_fields(auto& visit, MaybeConst<RestoreMessages> auto& v) { visit(v.queue, v.since); }
 
 /// Omits the flag ClearQueue::resets, which is encoded in the command's type byte instead.
-void command_fields(auto& visit, MaybeConst<ClearQueue> auto& v) { visit(v.queue); }
+void binary_fields(auto& visit, MaybeConst<ClearQueue> auto& v) { visit(v.queue); }
 
-void command_fields(auto& visit, MaybeConst<Send> auto& v) {
+void binary_fields(auto& visit, MaybeConst<Send> auto& v) {
     visit(v.queue, v.delay, v.dedup_id, v.bodies);
     if (visit.version < topic_format) return;
-    visit(v.stream.source, v.stream.positions);
-    visit.properties(v.properties, v.block);
+    visit(v.stream.source);
+    visit.fixed(v.stream.positions);
+    property_fields(visit, v.properties, v.block);
     if (visit.version >= sqs_format) {
         visit(v.dedup_by, v.skips_delay);
         visit.fixed(v.counted_bytes);
     }
     visit.since(jobs_format, v.at);
     visit.since(ledger_format, v.ticket, v.attempts, v.follows);
-    visit.since(successor_format, v.redeliveries, v.first_job, v.lines);
+    visit.since(successor_format, v.redeliveries, v.first_job);
+    if (visit.version >= successor_format) visit.fixed(v.lines);
     visit.since(outcome_format, v.halt_after);
     visit.since(format_20, v.follows_group);
 }
 
-void command_fields(auto& visit, MaybeConst<Receive> auto& v) {
+void binary_fields(auto& visit, MaybeConst<Receive> auto& v) {
     visit(v.queue);
     visit.saturated(v.count);
     visit.since(transaction_format, v.visibility_timeout);
@@ -132,8 +133,9 @@ void command_fields(auto& visit, MaybeConst<Receive> auto& v) {
     visit.since(format_19, v.just_failed);
 }
 
-void command_fields(auto& visit, MaybeConst<DeleteMessages> auto& v) {
-    visit(v.queue, v.handles);
+void binary_fields(auto& visit, MaybeConst<DeleteMessages> auto& v) {
+    visit(v.queue);
+    visit.fixed(v.handles);
     if (visit.version >= ledger_format) {
         visit(v.may_be_late);
         visit.implied(v.report);
@@ -142,7 +144,7 @@ void command_fields(auto& visit, MaybeConst<DeleteMessages> auto& v) {
     }
 }
 
-void command_fields(auto& visit, MaybeConst<ChangeVisibility> auto& v) {
+void binary_fields(auto& visit, MaybeConst<ChangeVisibility> auto& v) {
     visit(v.queue);
     visit.fixed(v.handle);
     visit(v.timeout);
@@ -152,19 +154,24 @@ void command_fields(auto& visit, MaybeConst<ChangeVisibility> auto& v) {
     visit.since(successor_format, v.needs_lease, v.report);
 }
 
-void command_fields(auto& visit, MaybeConst<Unreceive> auto& v) { visit(v.queue, v.handles); }
+void binary_fields(auto& visit, MaybeConst<Unreceive> auto& v) {
+    visit(v.queue);
+    visit.fixed(v.handles);
+}
 
-void command_fields(auto& visit, MaybeConst<CancelMessage> auto& v) {
+void binary_fields(auto& visit, MaybeConst<CancelMessage> auto& v) {
     visit(v.queue, v.id);
     visit.padded(v.delay);
     visit.since(format_20, v.may_be_running);
 }
 
-void command_fields(auto& visit, MaybeConst<EndTransactions> auto& v) {
-    visit(v.queue, v.committed, v.rolled_back);
+void binary_fields(auto& visit, MaybeConst<EndTransactions> auto& v) {
+    visit(v.queue);
+    visit.fixed(v.committed);
+    visit.fixed(v.rolled_back);
 }
 
-void command_fields(auto& visit, MaybeConst<MoveMessages> auto& v) {
+void binary_fields(auto& visit, MaybeConst<MoveMessages> auto& v) {
     visit(v.queue, v.to, v.from);
     visit.saturated(v.count);
     visit.since(ledger_format, v.concludes, v.targets);
@@ -172,40 +179,40 @@ void command_fields(auto& visit, MaybeConst<MoveMessages> auto& v) {
     visit.since(format_20, v.is_redrive);
 }
 
-void command_fields(auto& visit, MaybeConst<DeleteSelected> auto& v) {
+void binary_fields(auto& visit, MaybeConst<DeleteSelected> auto& v) {
     visit(v.queue, v.messages);
     visit.since(ledger_format, v.consumes);
 }
 
-void command_fields(auto& visit, MaybeConst<ReleaseSelected> auto& v) {
+void binary_fields(auto& visit, MaybeConst<ReleaseSelected> auto& v) {
     visit(v.queue, v.messages);
     visit.since(ledger_format, v.delay, v.only_delayed);
-    visit.since(successor_format, v.attempts);
+    if (visit.version >= successor_format) visit.fixed(v.attempts);
 }
 
-void command_fields(auto& visit, MaybeConst<RedriveSelected> auto& v) {
+void binary_fields(auto& visit, MaybeConst<RedriveSelected> auto& v) {
     visit(v.queue, v.messages);
     visit.since(ledger_format, v.targets);
 }
 
-void command_fields(auto& visit, MaybeConst<EditMessage> auto& v) {
+void binary_fields(auto& visit, MaybeConst<EditMessage> auto& v) {
     visit(v.queue, v.message, v.bodies, v.replaced.index);
     visit.fixed(v.replaced.slot);
-    visit.block(v.block);
+    block_field(visit, v.block);
 }
 
-void command_fields(auto& visit, MaybeConst<DeleteResults> auto& v) {
+void binary_fields(auto& visit, MaybeConst<DeleteResults> auto& v) {
     visit(v.queue, v.ticket, v.through, v.closes);
 }
 
-void command_fields(auto& visit, MaybeConst<ChangeTicket> auto& v) {
+void binary_fields(auto& visit, MaybeConst<ChangeTicket> auto& v) {
     visit(v.queue, v.ticket, v.operation, v.after);
     visit.since(outcome_format, v.halt_after);
 }
 
-void command_fields(auto& visit, MaybeConst<DeliverOutbox> auto& v) {
+void binary_fields(auto& visit, MaybeConst<DeliverOutbox> auto& v) {
     visit(v.queue, v.outbox, v.messages);
-    visit.block(v.block);
+    block_field(visit, v.block);
     visit(v.ends, v.after, v.source, v.intake, v.bodies);
     visit.since(ledger_format, v.is_probe);
     for (auto& message : v.messages) visit.since(ledger_format, message.origin_errors);
@@ -213,28 +220,28 @@ void command_fields(auto& visit, MaybeConst<DeliverOutbox> auto& v) {
         visit.since(format_20, message.origin_first_received, message.origin_earlier_receives);
 }
 
-void command_fields(auto& visit, MaybeConst<CreateTopic> auto& v) {
+void binary_fields(auto& visit, MaybeConst<CreateTopic> auto& v) {
     // True if the encoding has attributes added after format version 1. The decoder overwrites it.
     bool has_later = visit.version >= sqs_format || version_of(v.attributes) >= topic_format;
     visit(v.topic, v.filter, has_later);
     attribute_fields(visit, v.attributes, has_later);
 }
 
-void command_fields(auto& visit, MaybeConst<Publish> auto& v) {
+void binary_fields(auto& visit, MaybeConst<Publish> auto& v) {
     visit(v.topic, v.dedup_id);
-    visit.properties(v.properties, v.block);
+    property_fields(visit, v.properties, v.block);
     visit(v.bodies);
     visit.since(sqs_format, v.dedup_by, v.has_envelope);
 }
 
-void command_fields(auto& visit, MaybeConst<Subscribe> auto& v) {
+void binary_fields(auto& visit, MaybeConst<Subscribe> auto& v) {
     visit(v.topic, v.name, v.to, v.tags, v.bindings, v.lifetime, v.attributes, v.retry, v.content);
     visit.since(sqs_format, v.policy, v.policy_of_body);
-    visit.tagged(subscription_table, v.attributes);
+    tagged_fields(visit, subscription_table, v.attributes, visit.version);
     visit.since(format_19, v.may_lack_queue);
 }
 
-void command_fields(auto& visit, MaybeConst<SetSubscription> auto& v) {
+void binary_fields(auto& visit, MaybeConst<SetSubscription> auto& v) {
     visit(v.topic, v.name, v.tags, v.bindings, v.to, v.attributes);
     visit.choice(v.retry);
     visit.choice(v.content);
@@ -243,75 +250,60 @@ void command_fields(auto& visit, MaybeConst<SetSubscription> auto& v) {
         visit.padded(v.policy);
         visit.choice(v.policy_of_body);
     }
-    visit.tagged(subscription_table, v.attributes);
+    tagged_fields(visit, subscription_table, v.attributes, visit.version);
     visit.since(ledger_format, v.keep_old_secret);
     visit.since(format_20, v.loss_check);
 }
 
-void command_fields(auto& visit, MaybeConst<Unsubscribe> auto& v) { visit(v.topic, v.name); }
+void binary_fields(auto& visit, MaybeConst<Unsubscribe> auto& v) { visit(v.topic, v.name); }
 
-void command_fields(auto& visit, MaybeConst<Settle> auto& v) {
-    visit(v.queue, v.delivered, v.untried, v.failed, v.retry_after, v.failure, v.anew);
+void binary_fields(auto& visit, MaybeConst<Settle> auto& v) {
+    visit(v.queue);
+    visit.fixed(v.delivered);
+    visit.fixed(v.untried);
+    visit(v.failed, v.retry_after, v.failure, v.anew);
     visit.since(jobs_format, v.reason);
 }
 
-void command_fields(auto& visit, MaybeConst<AddSchedule> auto& v) {
+void binary_fields(auto& visit, MaybeConst<AddSchedule> auto& v) {
     visit(v.name, v.queue, v.body, v.every, v.cron, v.time_zone);
 }
 
-void command_fields(auto& visit, MaybeConst<RemoveSchedule> auto& v) { visit(v.name); }
+void binary_fields(auto& visit, MaybeConst<RemoveSchedule> auto& v) { visit(v.name); }
 
-void command_fields(auto& visit, MaybeConst<RunSchedule> auto& v) {
+void binary_fields(auto& visit, MaybeConst<RunSchedule> auto& v) {
     visit(v.id, v.due, v.next, v.bodies);
     if (visit.version >= content_format) visit.implied(v.failure);
 }
 
-void command_fields(auto&, MaybeConst<Tick> auto&) {}
-void command_fields(auto& visit, MaybeConst<SetTime> auto& v) { visit(v.now, v.wall, v.confirmed); }
+void binary_fields(auto& visit, MaybeConst<SetTime> auto& v) { visit(v.now, v.wall, v.confirmed); }
 
-void command_fields(auto& visit, MaybeConst<MoveClock> auto& v) {
+void binary_fields(auto& visit, MaybeConst<MoveClock> auto& v) {
     visit(v.by);
     visit.choice(v.still);
     visit.since(ledger_format, v.keeps_leases);
     if (visit.version >= successor_format) visit.implied(v.hold);
 }
 
-void command_fields(auto& visit, MaybeConst<FoundCluster> auto& v) { visit(v.secret); }
-void command_fields(auto& visit, MaybeConst<DropNode> auto& v) { visit(v.node); }
-void command_fields(auto& visit, MaybeConst<RaiseFormat> auto& v) { visit(v.to, v.heard); }
-void command_fields(auto& visit, MaybeConst<RepairQueryLimits> auto& v) { visit(v.limits); }
+void binary_fields(auto& visit, MaybeConst<FoundCluster> auto& v) { visit(v.secret); }
+void binary_fields(auto& visit, MaybeConst<DropNode> auto& v) { visit(v.node); }
+void binary_fields(auto& visit, MaybeConst<RaiseFormat> auto& v) { visit(v.to, v.heard); }
+void binary_fields(auto& visit, MaybeConst<RepairQueryLimits> auto& v) { visit(v.limits); }
 
-void command_fields(auto& visit, MaybeConst<AddNode> auto& v) {
+void binary_fields(auto& visit, MaybeConst<AddNode> auto& v) {
     visit(v.token, v.token_expires, v.peer_address, v.endpoint, v.zone, v.replaces, v.knows, v.key);
     visit.since(shard_format, v.copies);
 }
 
-void command_fields(auto& visit, MaybeConst<SetNode> auto& v) {
+void binary_fields(auto& visit, MaybeConst<SetNode> auto& v) {
     visit(v.node, v.peer_address, v.endpoint, v.zone);
     visit.since(timed_format, v.key);
     visit.since(tenant_format, v.name);
 }
 
-void command_fields(auto& visit, MaybeConst<SkipNumbers> auto& v) {
+void binary_fields(auto& visit, MaybeConst<SkipNumbers> auto& v) {
     visit(v.now);
     visit.since(ledger_format, v.audited_as);
-}
-
-// These commands have their original fields listed in tenant_fields.h, and their newer ones here.
-
-void command_fields(auto& visit, MaybeConst<CreateNamespace> auto& v) {
-    visit.members(v);
-    visit.since(shard_format, v.home);
-}
-
-void command_fields(auto& visit, MaybeConst<SetKey> auto& v) {
-    visit.members(v);
-    visit.since(ledger_format, v.force, v.name);
-}
-
-void command_fields(auto& visit, MaybeConst<DeleteKey> auto& v) {
-    visit.members(v);
-    visit.since(ledger_format, v.force);
 }
 
 }  // namespace cmq::broker

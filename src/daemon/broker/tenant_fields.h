@@ -1,344 +1,215 @@
-// broker/tenant_fields.h: the binary encoding of namespaces, keys, shards and related commands.
-//
-// Each `members` function lists a struct's fields in the order in which they are encoded: in the
-// log, in checkpoints, and between nodes. That order is part of the format.
+// broker/tenant_fields.h: the fields of namespaces, keys, shards and related commands, in the order
+// in which the log, checkpoints and the calls about shards keep them (base/fields.h).
 #pragma once
-
-#include <concepts>
-#include <map>
-#include <optional>
-#include <string>
-#include <tuple>
-#include <type_traits>
-#include <vector>
 
 #include "api/consumers.h"
 #include "api/results.h"
-#include "base/bytes.h"
+#include "base/fields.h"
 #include "broker/rotation.h"
 #include "broker/shards.h"
 #include "broker/tenant_commands.h"
 
 namespace cmq::broker {
 
-template <class T, class Of>
-concept MaybeConst = std::same_as<std::remove_const_t<T>, Of>;
-
-auto members(MaybeConst<Grant> auto& v) { return std::tie(v.verb, v.pattern); }
-auto members(MaybeConst<Rights> auto& v) { return std::tie(v.role, v.grants); }
-auto members(MaybeConst<Quotas> auto& v) {
-    return std::tie(v.queues, v.topics, v.keys, v.stored_bytes, v.messages_per_second,
-                    v.control_per_second);
+void binary_fields(auto& visit, MaybeConst<Grant> auto& v) { visit(v.verb, v.pattern); }
+void binary_fields(auto& visit, MaybeConst<Rights> auto& v) { visit(v.role, v.grants); }
+void binary_fields(auto& visit, MaybeConst<Quotas> auto& v) {
+    visit.marked(ledger_format, v.subscriptions, v.schedules, v.delayed, v.scope, v.suspended);
+    visit(v.queues, v.topics, v.keys, v.stored_bytes, v.messages_per_second, v.control_per_second);
 }
-auto members(MaybeConst<KeyDefinition> auto& v) {
-    return std::tie(v.id, v.space, v.sealed_secret, v.sealed_token, v.description, v.rights,
-                    v.enabled, v.allow_sha1, v.allow_unsigned_at, v.expires, v.parent,
-                    v.for_console);
-}
-auto ledger_members(MaybeConst<KeyDefinition> auto& v) { return std::tie(v.name); }
-auto successor_members(MaybeConst<KeyDefinition> auto& v) {
-    return std::tie(v.origin, v.successor);
+void binary_fields(auto& visit, MaybeConst<KeyDefinition> auto& v) {
+    visit.marked(successor_format, v.origin, v.successor);
+    visit.marked(ledger_format, v.name);
+    visit(v.id, v.space, v.sealed_secret, v.sealed_token, v.description, v.rights, v.enabled,
+          v.allow_sha1, v.allow_unsigned_at, v.expires, v.parent, v.for_console);
 }
 
-auto members(MaybeConst<CreateNamespace> auto& v) { return std::tie(v.name, v.quotas); }
-auto members(MaybeConst<SetNamespace> auto& v) { return std::tie(v.space, v.name, v.quotas); }
-auto members(MaybeConst<DeleteNamespace> auto& v) { return std::tie(v.space); }
-auto members(MaybeConst<CreateKey> auto& v) { return std::tie(v.space, v.key, v.lifetime); }
-auto members(MaybeConst<SetKey> auto& v) {
-    return std::tie(v.id, v.description, v.rights, v.enabled, v.expires);
+void binary_fields(auto& visit, MaybeConst<CreateNamespace> auto& v) {
+    visit(v.name, v.quotas);
+    visit.since(shard_format, v.home);
 }
-auto members(MaybeConst<RotateKey> auto& v) {
-    return std::tie(v.id, v.grace, v.new_id, v.sealed_secret);
+void binary_fields(auto& visit, MaybeConst<SetNamespace> auto& v) {
+    visit(v.space, v.name, v.quotas);
 }
-auto members(MaybeConst<DeleteKey> auto& v) { return std::tie(v.id); }
-auto successor_members(MaybeConst<RotateKey> auto& v) { return std::tie(v.digest); }
-auto successor_members(MaybeConst<DeleteKey> auto& v) { return std::tie(v.digest); }
-auto members(MaybeConst<DeclaredKey> auto& v) {
-    return std::tie(v.id, v.space, v.sealed_secret, v.sealed_token, v.fingerprint, v.enabled,
-                    v.allow_sha1, v.allow_unsigned_at);
+void binary_fields(auto& visit, MaybeConst<DeleteNamespace> auto& v) { visit(v.space); }
+void binary_fields(auto& visit, MaybeConst<CreateKey> auto& v) {
+    visit(v.space, v.key, v.lifetime);
 }
-auto members(MaybeConst<DeclareKeys> auto& v) { return std::tie(v.node, v.keys); }
-auto members(MaybeConst<ListNamespaces> auto& v) { return std::tie(v.space, v.offset, v.limit); }
-auto members(MaybeConst<ListKeys> auto& v) { return std::tie(v.space, v.id, v.offset, v.limit); }
+void binary_fields(auto& visit, MaybeConst<SetKey> auto& v) {
+    visit(v.id, v.description, v.rights, v.enabled, v.expires);
+    visit.since(ledger_format, v.force, v.name);
+}
+void binary_fields(auto& visit, MaybeConst<RotateKey> auto& v) {
+    visit.marked(successor_format, v.digest);
+    visit(v.id, v.grace, v.new_id, v.sealed_secret);
+}
+void binary_fields(auto& visit, MaybeConst<DeleteKey> auto& v) {
+    visit.marked(successor_format, v.digest);
+    visit(v.id);
+    visit.since(ledger_format, v.force);
+}
+void binary_fields(auto& visit, MaybeConst<DeclaredKey> auto& v) {
+    visit(v.id, v.space, v.sealed_secret, v.sealed_token, v.fingerprint, v.enabled, v.allow_sha1,
+          v.allow_unsigned_at);
+}
+void binary_fields(auto& visit, MaybeConst<DeclareKeys> auto& v) { visit(v.node, v.keys); }
+void binary_fields(auto& visit, MaybeConst<ListNamespaces> auto& v) {
+    visit(v.space, v.offset, v.limit);
+}
+void binary_fields(auto& visit, MaybeConst<ListKeys> auto& v) {
+    visit(v.space, v.id, v.offset, v.limit);
+}
 
-auto members(MaybeConst<Usage> auto& v) {
-    return std::tie(v.queues, v.topics, v.keys, v.stored_bytes);
+void binary_fields(auto& visit, MaybeConst<Usage> auto& v) {
+    visit.marked(ledger_format, v.subscriptions, v.schedules, v.delayed);
+    visit(v.queues, v.topics, v.keys, v.stored_bytes);
 }
-auto members(MaybeConst<NamespaceView> auto& v) {
-    return std::tie(v.number, v.name, v.created, v.quotas, v.usage, v.shards);
+void binary_fields(auto& visit, MaybeConst<NamespaceView> auto& v) {
+    visit(v.number, v.name, v.created, v.quotas, v.usage, v.shards);
 }
-auto members(MaybeConst<KeysDeclared> auto& v) { return std::tie(v.index, v.ignored); }
+void binary_fields(auto& visit, MaybeConst<KeysDeclared> auto& v) { visit(v.index, v.ignored); }
 
-auto members(MaybeConst<SetAuditRetention> auto& v) { return std::tie(v.retention, v.records_max); }
-auto members(MaybeConst<RecordCall> auto& v) { return std::tie(v.action, v.target, v.detail); }
-auto members(MaybeConst<ListAudit> auto& v) {
-    return std::tie(v.space, v.key, v.action, v.target, v.from, v.before, v.limit);
+void binary_fields(auto& visit, MaybeConst<SetAuditRetention> auto& v) {
+    visit(v.retention, v.records_max);
 }
-auto members(MaybeConst<AuditRecord> auto& v) {
-    return std::tie(v.number, v.at, v.space, v.namespace_name, v.key, v.client, v.action, v.target,
-                    v.detail);
+void binary_fields(auto& visit, MaybeConst<RecordCall> auto& v) {
+    visit(v.action, v.target, v.detail);
 }
-auto members(MaybeConst<AuditLimits> auto& v) { return std::tie(v.retention, v.records_max); }
+void binary_fields(auto& visit, MaybeConst<ListAudit> auto& v) {
+    visit(v.space, v.key, v.action, v.target, v.from, v.before, v.limit);
+}
+void binary_fields(auto& visit, MaybeConst<AuditRecord> auto& v) {
+    visit(v.number, v.at, v.space, v.namespace_name, v.key, v.client, v.action, v.target, v.detail);
+}
+void binary_fields(auto& visit, MaybeConst<AuditLimits> auto& v) {
+    visit(v.retention, v.records_max);
+}
 
-auto members(MaybeConst<RotationState> auto& v) { return std::tie(v.step, v.phase, v.from, v.to); }
-auto members(MaybeConst<AdvanceRotation> auto& v) { return std::tie(v.next, v.ready); }
-auto members(MaybeConst<StoredSecret> auto& v) {
-    return std::tie(v.kind, v.key, v.subscription, v.space, v.value);
+void binary_fields(auto& visit, MaybeConst<RotationState> auto& v) {
+    visit(v.step, v.phase, v.from, v.to);
 }
-auto members(MaybeConst<ResealedSecret> auto& v) { return std::tie(v.secret, v.replaces); }
-auto members(MaybeConst<Reseal> auto& v) { return std::tie(v.secrets); }
+void binary_fields(auto& visit, MaybeConst<AdvanceRotation> auto& v) { visit(v.next, v.ready); }
+void binary_fields(auto& visit, MaybeConst<StoredSecret> auto& v) {
+    visit(v.kind, v.key, v.subscription, v.space, v.value);
+}
+void binary_fields(auto& visit, MaybeConst<ResealedSecret> auto& v) { visit(v.secret, v.replaces); }
+void binary_fields(auto& visit, MaybeConst<Reseal> auto& v) { visit(v.secrets); }
 
 // The field lists from here on were added in format version 15, which introduced shards.
-auto members(MaybeConst<NodeEntry> auto& v) {
-    return std::tie(v.node, v.peer_address, v.endpoint, v.zone, v.key, v.name);
+void binary_fields(auto& visit, MaybeConst<NodeEntry> auto& v) {
+    visit(v.node, v.peer_address, v.endpoint, v.zone, v.key, v.name);
 }
-auto members(MaybeConst<NodeView> auto& v) {
-    return std::tie(v.id, v.address, v.endpoint, v.zone, v.role, v.state, v.lag, v.in_sync,
-                    v.catching, v.percent, v.knows, v.digest, v.name, v.shard, v.duty);
+void binary_fields(auto& visit, MaybeConst<NodeView> auto& v) {
+    visit(v.id, v.address, v.endpoint, v.zone, v.role, v.state, v.lag, v.in_sync, v.catching,
+          v.percent, v.knows, v.digest, v.name, v.shard, v.duty);
 }
-auto members(MaybeConst<TenantsView> auto& v) {
-    return std::tie(v.as_of, v.namespaces, v.keys, v.imported, v.deleted);
+void binary_fields(auto& visit, MaybeConst<TenantsView> auto& v) {
+    visit(v.as_of, v.namespaces, v.keys, v.imported, v.deleted);
 }
-auto members(MaybeConst<OwnedName> auto& v) { return std::tie(v.space, v.name); }
-auto members(MaybeConst<NodePost> auto& v) { return std::tie(v.shard, v.duty, v.relieves); }
-auto members(MaybeConst<ShardEntry> auto& v) {
-    return std::tie(v.stage, v.epoch, v.parent, v.founders, v.names);
+void binary_fields(auto& visit, MaybeConst<OwnedName> auto& v) { visit(v.space, v.name); }
+void binary_fields(auto& visit, MaybeConst<NodePost> auto& v) {
+    visit(v.shard, v.duty, v.relieves);
 }
-auto members(MaybeConst<ScaleSettings> auto& v) {
-    return std::tie(v.replicas, v.heal_after, v.rezone_after, v.split_at_disk, v.split_at_load,
-                    v.split_load_for, v.copy_rate);
+void binary_fields(auto& visit, MaybeConst<ShardEntry> auto& v) {
+    visit(v.stage, v.epoch, v.parent, v.founders, v.names);
 }
-auto members(MaybeConst<ShardLayout> auto& v) {
-    return std::tie(v.settings, v.posts, v.shards, v.closing, v.reserved);
+void binary_fields(auto& visit, MaybeConst<ScaleSettings> auto& v) {
+    visit(v.replicas, v.heal_after, v.rezone_after, v.split_at_disk, v.split_at_load,
+          v.split_load_for, v.copy_rate);
 }
-auto members(MaybeConst<DirectoryHead> auto& v) {
-    return std::tie(v.version, v.format, v.secret, v.nodes, v.next_node_number, v.layout,
-                    v.rotation, v.audit_limits);
+void binary_fields(auto& visit, MaybeConst<ShardLayout> auto& v) {
+    visit(v.settings, v.posts, v.shards, v.closing, v.reserved);
 }
-auto members(MaybeConst<DirectoryCopy> auto& v) { return std::tie(v.head, v.owners, v.tenants); }
-auto members(MaybeConst<DirectoryChange> auto& v) {
-    return std::tie(v.from, v.head, v.owners, v.tenants, v.dropped_namespaces, v.dropped_keys);
+void binary_fields(auto& visit, MaybeConst<DirectoryHead> auto& v) {
+    visit(v.version, v.format, v.secret, v.nodes, v.next_node_number, v.layout, v.rotation,
+          v.audit_limits);
 }
-auto members(MaybeConst<SplitRecord> auto& v) {
-    return std::tie(v.stage, v.child, v.nodes, v.names, v.index, v.term, v.chain, v.stamp);
+void binary_fields(auto& visit, MaybeConst<DirectoryCopy> auto& v) {
+    visit(v.head, v.owners, v.tenants);
 }
-
-auto members(MaybeConst<ReplicaReport> auto& v) {
-    return std::tie(v.view, v.silent_ms, v.is_incoming, v.copied_percent);
+void binary_fields(auto& visit, MaybeConst<DirectoryChange> auto& v) {
+    visit(v.from, v.head, v.owners, v.tenants, v.dropped_namespaces, v.dropped_keys);
 }
-auto members(MaybeConst<ShardReport> auto& v) {
-    return std::tie(v.shard, v.epoch, v.leader, v.term, v.commit, v.adopted, v.members, v.split,
-                    v.still_in_use, v.queues, v.messages, v.stored_bytes, v.outbox_messages,
-                    v.busy_percent, v.can_split, v.has_stale_secrets, v.is_recovering,
-                    v.known_owners);
-}
-auto members(MaybeConst<NodeReport> auto& v) {
-    return std::tie(v.self, v.knows, v.version, v.disk_bytes, v.used_bytes, v.shard);
+void binary_fields(auto& visit, MaybeConst<SplitRecord> auto& v) {
+    visit(v.stage, v.child, v.nodes, v.names, v.index, v.term, v.chain, v.stamp);
 }
 
-auto members(MaybeConst<SetScale> auto& v) {
-    return std::tie(v.replicas, v.heal_after, v.rezone_after, v.split_at_disk, v.split_at_load,
-                    v.split_load_for, v.copy_rate);
+void binary_fields(auto& visit, MaybeConst<ReplicaReport> auto& v) {
+    visit(v.view, v.silent_ms, v.is_incoming, v.copied_percent);
 }
-auto members(MaybeConst<ChangeLayout> auto& v) {
-    return std::tie(v.seen, v.posts, v.shards, v.owners, v.dropped, v.deleted, v.reopened);
+void binary_fields(auto& visit, MaybeConst<ShardReport> auto& v) {
+    visit(v.shard, v.epoch, v.leader, v.term, v.commit, v.adopted, v.members, v.split,
+          v.still_in_use, v.queues, v.messages, v.stored_bytes, v.outbox_messages, v.busy_percent,
+          v.can_split, v.has_stale_secrets, v.is_recovering, v.known_owners);
 }
-auto members(MaybeConst<AdoptDirectory> auto& v) { return std::tie(v.change, v.is_last, v.part); }
-auto members(MaybeConst<BeginSplit> auto& v) { return std::tie(v.child, v.nodes, v.names); }
-auto members(MaybeConst<DecideSplit> auto& v) {
-    return std::tie(v.index, v.finishes, v.term, v.chain);
-}
-auto members(MaybeConst<BecomeShard> auto& v) { return std::tie(v.shard, v.term, v.chain); }
-auto members(MaybeConst<TrimShard> auto& v) { return std::tie(v.child); }
-auto members(MaybeConst<BeginEpoch> auto& v) { return std::tie(v.epoch); }
-auto members(MaybeConst<EndRecovery> auto& v) { return std::tie(v.owners); }
-auto members(MaybeConst<PauseShard> auto& v) { return std::tie(v.token, v.ends); }
-auto members(MaybeConst<TargetCapacity> auto& v) {
-    return std::tie(v.exists, v.messages, v.message_bytes);
-}
-auto members(MaybeConst<OutboxMessage> auto& v) {
-    return std::tie(v.position, v.id, v.copy, v.origin_queue, v.origin_born, v.origin_receives,
-                    v.origin_reason);
-}
-auto members(MaybeConst<ConfirmOutbox> auto& v) {
-    return std::tie(v.outbox, v.next, v.is_target_missing, v.is_target_full, v.last_read,
-                    v.refusal);
+void binary_fields(auto& visit, MaybeConst<NodeReport> auto& v) {
+    visit(v.self, v.knows, v.version, v.disk_bytes, v.used_bytes, v.shard);
 }
 
-auto members(MaybeConst<ReadOutbox> auto& v) { return std::tie(v.outbox); }
-auto members(MaybeConst<NameLoad> auto& v) {
-    return std::tie(v.name, v.stored_bytes, v.recent_messages, v.links);
+void binary_fields(auto& visit, MaybeConst<SetScale> auto& v) {
+    visit(v.replicas, v.heal_after, v.rezone_after, v.split_at_disk, v.split_at_load,
+          v.split_load_for, v.copy_rate);
 }
-auto members(MaybeConst<PlanShard> auto& v) { return std::tie(v.parent, v.names, v.is_dry_run); }
-auto members(MaybeConst<DescribeShard> auto& v) { return std::tie(v.with_names); }
-auto members(MaybeConst<ShardState> auto& v) { return std::tie(v.report, v.owners, v.loads); }
+void binary_fields(auto& visit, MaybeConst<ChangeLayout> auto& v) {
+    visit(v.seen, v.posts, v.shards, v.owners, v.dropped, v.deleted, v.reopened);
+}
+void binary_fields(auto& visit, MaybeConst<AdoptDirectory> auto& v) {
+    visit(v.change, v.is_last, v.part);
+}
+void binary_fields(auto& visit, MaybeConst<BeginSplit> auto& v) {
+    visit(v.child, v.nodes, v.names);
+}
+void binary_fields(auto& visit, MaybeConst<DecideSplit> auto& v) {
+    visit(v.index, v.finishes, v.term, v.chain);
+}
+void binary_fields(auto& visit, MaybeConst<BecomeShard> auto& v) {
+    visit(v.shard, v.term, v.chain);
+}
+void binary_fields(auto& visit, MaybeConst<TrimShard> auto& v) { visit(v.child); }
+void binary_fields(auto& visit, MaybeConst<BeginEpoch> auto& v) { visit(v.epoch); }
+void binary_fields(auto& visit, MaybeConst<EndRecovery> auto& v) { visit(v.owners); }
+void binary_fields(auto& visit, MaybeConst<PauseShard> auto& v) { visit(v.token, v.ends); }
+void binary_fields(auto& visit, MaybeConst<TargetCapacity> auto& v) {
+    visit(v.exists, v.messages, v.message_bytes);
+}
+void binary_fields(auto& visit, MaybeConst<OutboxMessage> auto& v) {
+    visit(v.position, v.id, v.copy, v.origin_queue, v.origin_born, v.origin_receives,
+          v.origin_reason);
+}
+void binary_fields(auto& visit, MaybeConst<ConfirmOutbox> auto& v) {
+    visit(v.outbox, v.next, v.is_target_missing, v.is_target_full, v.last_read, v.refusal);
+}
+
+void binary_fields(auto& visit, MaybeConst<ReadOutbox> auto& v) { visit(v.outbox); }
+void binary_fields(auto& visit, MaybeConst<NameLoad> auto& v) {
+    visit(v.name, v.stored_bytes, v.recent_messages, v.links);
+}
+void binary_fields(auto& visit, MaybeConst<PlanShard> auto& v) {
+    visit(v.parent, v.names, v.is_dry_run);
+}
+void binary_fields(auto& visit, MaybeConst<DescribeShard> auto& v) { visit(v.with_names); }
+void binary_fields(auto& visit, MaybeConst<ShardState> auto& v) {
+    visit(v.report, v.owners, v.loads);
+}
 
 // The structs below are encoded since format version 16 (`ledger_format`).
-auto members(MaybeConst<NoteUsage> auto& v) { return std::tie(v.shard, v.usage); }
-auto members(MaybeConst<RetireShard> auto& v) { return std::tie(v.shard); }
-auto members(MaybeConst<DropShard> auto& v) { return std::tie(v.shard, v.is_lost); }
-auto members(MaybeConst<RemoveShard> auto& v) { return std::tie(v.shard, v.is_lost, v.is_dry_run); }
-auto members(MaybeConst<JobRun> auto& v) { return std::tie(v.status, v.duration, v.is_cut); }
-auto successor_members(MaybeConst<JobRun> auto& v) { return std::tie(v.is_open); }
-auto members(MaybeConst<JobResult> auto& v) {
-    return std::tie(v.sequence, v.body_start, v.attempts_max, v.outcome, v.attempts, v.reason,
-                    v.run);
+void binary_fields(auto& visit, MaybeConst<NoteUsage> auto& v) { visit(v.shard, v.usage); }
+void binary_fields(auto& visit, MaybeConst<RetireShard> auto& v) { visit(v.shard); }
+void binary_fields(auto& visit, MaybeConst<DropShard> auto& v) { visit(v.shard, v.is_lost); }
+void binary_fields(auto& visit, MaybeConst<RemoveShard> auto& v) {
+    visit(v.shard, v.is_lost, v.is_dry_run);
 }
-auto successor_members(MaybeConst<JobResult> auto& v) {
-    return std::tie(v.line, v.digest, v.redeliveries_max, v.redeliveries, v.is_cancelled,
-                    v.lacks_output);
+void binary_fields(auto& visit, MaybeConst<JobRun> auto& v) {
+    visit.marked(successor_format, v.is_open);
+    visit(v.status, v.duration, v.is_cut);
 }
-auto outcome_members(MaybeConst<JobResult> auto& v) {
-    return std::tie(v.is_counted_failure, v.is_redriven, v.dead_letters, v.dead_letter);
+void binary_fields(auto& visit, MaybeConst<JobResult> auto& v) {
+    visit.marked(outcome_format, v.is_counted_failure, v.is_redriven, v.dead_letters,
+                 v.dead_letter);
+    visit.marked(successor_format, v.line, v.digest, v.redeliveries_max, v.redeliveries,
+                 v.is_cancelled, v.lacks_output);
+    visit(v.sequence, v.body_start, v.attempts_max, v.outcome, v.attempts, v.reason, v.run);
 }
-auto members(MaybeConst<Worker> auto& v) { return std::tie(v.id, v.standing); }
-
-// Any struct that gained fields in format version 16 is encoded as: this marker, the new fields,
-// the original fields. If all new fields have their defaults, only the original fields are written.
-// No older encoding begins with this marker.
-inline constexpr std::uint64_t ledger_members_mark = 0xfedc'ba98'7654'3210U;
-auto ledger_members(MaybeConst<Quotas> auto& v) {
-    return std::tie(v.subscriptions, v.schedules, v.delayed, v.scope, v.suspended);
-}
-auto ledger_members(MaybeConst<Usage> auto& v) {
-    return std::tie(v.subscriptions, v.schedules, v.delayed);
-}
-
-// These markers precede a struct's encoded fields of format version 17 and 18. 18 is written first.
-inline constexpr std::uint64_t successor_members_mark = ledger_members_mark + 1;
-inline constexpr std::uint64_t outcome_members_mark = ledger_members_mark + 2;
-
-/// Encodes numbers, strings, containers and structs. A struct needs a `members` overload.
-struct FieldWriter {
-    Encoder& out;
-
-    void put(bool truth) const { out.u8(truth ? 1 : 0); }
-    void put(std::uint64_t number) const { out.varint(number); }
-    void put(std::uint32_t number) const { out.varint(number); }
-    void put(std::uint16_t number) const { out.varint(number); }
-    void put(std::int64_t number) const { out.zigzag(number); }
-    void put(const std::string& text) const { out.text(text); }
-    void put(Stamp time) const { out.zigzag(milliseconds_of(time)); }
-    template <class Tag>
-    void put(const Id<Tag>& id) const {
-        out.varint(id.value);
-    }
-    template <class T>
-    void put(const std::optional<T>& value) const {
-        put(value.has_value());
-        if (value) put(*value);
-    }
-    template <class T>
-    void put(const std::vector<T>& list) const {
-        out.varint(list.size());
-        for (const auto& each : list) put(each);
-    }
-    template <class T>
-    void put(const SharedMap<T>& all) const {
-        out.varint(all.size());
-        for (const auto& each : all.items()) put(*each);
-    }
-    template <class Name, class T>
-    void put(const std::map<Name, T>& named) const {
-        out.varint(named.size());
-        for (const auto& [name, each] : named) {
-            put(name);
-            put(each);
-        }
-    }
-    template <class T>
-    void put(const T& value) const {
-        if constexpr (std::is_enum_v<T>) {
-            out.u8(static_cast<std::uint8_t>(value));
-        } else {
-            const auto put_each = [this](const auto&... each) { (this->put(each), ...); };
-            if constexpr (requires { outcome_members(value); }) {
-                if (const T plain{}; outcome_members(value) != outcome_members(plain)) {
-                    put(outcome_members_mark);
-                    std::apply(put_each, outcome_members(value));
-                }
-            }
-            if constexpr (requires { successor_members(value); }) {
-                if (const T plain{}; successor_members(value) != successor_members(plain)) {
-                    put(successor_members_mark);
-                    std::apply(put_each, successor_members(value));
-                }
-            }
-            if constexpr (requires { ledger_members(value); }) {
-                if (const T plain{}; ledger_members(value) != ledger_members(plain)) {
-                    put(ledger_members_mark);
-                    std::apply(put_each, ledger_members(value));
-                }
-            }
-            std::apply(put_each, members(value));
-        }
-    }
-};
-
-/// Reads what a FieldWriter wrote. Check `in.ok()` afterwards to detect malformed input.
-struct FieldReader {
-    Decoder& in;
-
-    void get(bool& truth) const { truth = in.u8() != 0; }
-    void get(std::uint64_t& number) const { number = in.varint(); }
-    void get(std::uint32_t& number) const { number = static_cast<std::uint32_t>(in.varint()); }
-    void get(std::uint16_t& number) const { number = static_cast<std::uint16_t>(in.varint()); }
-    void get(std::int64_t& number) const { number = in.zigzag(); }
-    void get(std::string& text) const { text = in.text(); }
-    void get(Stamp& time) const { time = stamp_of(in.zigzag()); }
-    template <class Tag>
-    void get(Id<Tag>& id) const {
-        id.value = in.varint();
-    }
-    template <class T>
-    void get(std::optional<T>& value) const {
-        if (in.u8() != 0) get(value.emplace());
-    }
-    template <class T>
-    void get(std::vector<T>& list) const {
-        for (auto left = in.varint(); left > 0 && in.ok(); --left) get(list.emplace_back());
-    }
-    template <class T>
-    void get(SharedMap<T>& all) const {
-        std::vector<T> list;
-        get(list);
-        for (auto& each : list) all.put(std::move(each));
-    }
-    template <class Name, class T>
-    void get(std::map<Name, T>& named) const {
-        for (auto left = in.varint(); left > 0 && in.ok(); --left) {
-            Name name{};
-            get(name);
-            get(named[std::move(name)]);
-        }
-    }
-    template <class T>
-    void get(T& value) const {
-        if constexpr (std::is_enum_v<T>) {
-            value = static_cast<T>(in.u8());
-        } else {
-            const auto get_each = [this](auto&... each) { (this->get(each), ...); };
-            if constexpr (requires { outcome_members(value); }) {
-                if (auto ahead = in; ahead.varint() == outcome_members_mark) {
-                    in = ahead;
-                    std::apply(get_each, outcome_members(value));
-                }
-            }
-            if constexpr (requires { successor_members(value); }) {
-                if (auto ahead = in; ahead.varint() == successor_members_mark) {
-                    in = ahead;
-                    std::apply(get_each, successor_members(value));
-                }
-            }
-            if constexpr (requires { ledger_members(value); }) {
-                if (auto ahead = in; ahead.varint() == ledger_members_mark) {
-                    in = ahead;
-                    std::apply(get_each, ledger_members(value));
-                }
-            }
-            std::apply(get_each, members(value));
-        }
-    }
-};
+void binary_fields(auto& visit, MaybeConst<Worker> auto& v) { visit(v.id, v.standing); }
 
 }  // namespace cmq::broker

@@ -38,8 +38,8 @@ void for_each_leaf(T& value, std::uint64_t number, const auto& take) {
     };
     if constexpr (requires { logged(value); }) {
         std::apply(descend, logged(value));
-    } else if constexpr (requires { members(value); }) {
-        std::apply(descend, members(value));
+    } else if constexpr (requires { binary_fields(descend, value); }) {
+        binary_fields(descend, value);
     } else if constexpr (is_a<T, std::pair>) {
         descend(value.first, value.second);
     } else {

@@ -11,7 +11,7 @@
 
 namespace cmq::broker::test {
 
-// Parts of commands. Other structs are taken apart with `members`.
+// Parts of commands. Other structs are taken apart with `binary_fields`.
 
 inline auto logged(Endpoint& v) { return std::tie(v.protocol, v.address, v.secret); }
 inline auto logged(Stream& v) { return std::tie(v.source, v.positions); }

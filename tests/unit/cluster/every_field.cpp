@@ -80,8 +80,9 @@ void constrain(broker::Peeked& page) {
     for (auto& item : page.items) {
         if (!item.result) continue;
         auto result = *item.result;
-        const broker::JobResult plain;
-        broker::outcome_members(result) = broker::outcome_members(plain);  // the same
+        result.is_counted_failure = result.is_redriven = false;  // the same
+        result.dead_letters.clear();
+        result.dead_letter.reset();
         item.result = std::make_shared<const broker::JobResult>(result);
     }
 }
@@ -232,17 +233,10 @@ public:
 
     template <class Record>
     void check_stored(const std::string& kind) {
-        const auto encode = [](const Record& record) {
-            std::string bytes;
-            Encoder out(bytes);
-            broker::FieldWriter{out}.put(record);
-            return bytes;
-        };
+        const auto encode = [](const Record& record) { return encode_fields(record); };
         const auto decode = [](const std::string& bytes) -> Result<Record> {
             Record record;
-            Decoder in(bytes);
-            broker::FieldReader{in}.get(record);
-            if (!in.done()) return fail(Code::corrupt, "not a record");
+            if (!decode_fields(bytes, record)) return fail(Code::corrupt, "not a record");
             return record;
         };
         check<Record>(kind, random_value<Record>, encode, decode);

@@ -20,7 +20,7 @@ void summarize_attributes(const Queue& queue, Encoder& out) {
     auto attributes = queue.attributes;
     if (queue.limit_needs_repair) attributes.max_receives = 0;
     for (const auto part : {oldest_format, topic_format, sqs_format})
-        encode_fixed(attributes, part, part, out);
+        fixed_fields(FieldWriter{out}, attributes, part, part);
     encode_tagged(queue_table, attributes, version_of(attributes), out);
     out.u8(queue.in_order ? 1 : 0).zigzag(milliseconds_of(queue.modified));
 }

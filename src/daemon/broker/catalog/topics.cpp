@@ -82,7 +82,7 @@ std::string Subscription::encoded() const {
     Encoder out(bytes);
     out.u8(byte_of(version)).u8(static_cast<std::uint8_t>(protocol));
     out.text(address).text(secret).zigzag(lifetime);
-    encode_fixed(attributes, out);
+    fixed_fields(FieldWriter{out}, attributes);
     out.zigzag(milliseconds_of(renewed)).zigzag(milliseconds_of(move_at)).varint(dropped);
     put(out, filter.tags);
     put(out, filter.bindings);
@@ -107,7 +107,7 @@ bool Subscription::decode(std::string_view bytes) {
     address = in.text();
     secret = in.text();
     lifetime = in.zigzag();
-    decode_fixed(attributes, in);
+    fixed_fields(FieldReader{in}, attributes);
     renewed = stamp_of(in.zigzag());
     move_at = stamp_of(in.zigzag());
     dropped = in.varint();

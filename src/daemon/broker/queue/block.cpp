@@ -17,13 +17,15 @@ bool continues(const Extent& last, const Extent& next) {
 }
 
 FormatVersion format_of_results(const std::vector<JobResult>& results) {
-    for (const JobResult plain; const auto& result : results)
-        if (outcome_members(result) != outcome_members(plain)) return outcome_format;
-    const auto is_plain = [plain = JobResult{}](const JobResult& result) {
-        return successor_members(result) == successor_members(plain) &&
-               !result.run.value_or(JobRun{}).is_open;
-    };
-    return std::ranges::all_of(results, is_plain) ? ledger_format : successor_format;
+    auto version = ledger_format;
+    for (const auto& job : results) {
+        if (!are_unset(job.is_counted_failure, job.is_redriven, job.dead_letters, job.dead_letter))
+            return outcome_format;
+        if (!are_unset(job.line, job.digest, job.redeliveries_max, job.redeliveries,
+                       job.is_cancelled, job.lacks_output, job.run && job.run->is_open))
+            version = successor_format;
+    }
+    return version;
 }
 
 }  // namespace
@@ -268,7 +270,7 @@ std::string Block::encoded() const {
         out.varint(extra_bytes).u8(static_cast<std::uint8_t>(publisher)).varint(producer);
         out.varint(ticket.value).varint(ticket_offset);
     }
-    FieldWriter{out}.put(results);
+    FieldWriter{out}(results);
     if (version >= format_20) encode_deletions(out);
     return bytes;
 }
@@ -306,7 +308,7 @@ bool Block::decode(std::string_view bytes) {
             admissions_.push_back({static_cast<std::uint32_t>(in.varint()),
                                    Admission::Publisher{in.u8()}, in.varint(), QueueId{in.varint()},
                                    in.varint()});
-    if (version >= ledger_format.value) FieldReader{in}.get(results);
+    if (version >= ledger_format.value) FieldReader{in}(results);
     if (version >= format_20.value && !decode_deletions(in)) return false;
     return can_read_row(version, std::max(this->version(), amazon_format)) && in.done() &&
            admissions_.size() <= 64 && sizes.size() <= 64 && extents.size() <= 64 &&

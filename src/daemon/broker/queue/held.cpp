@@ -20,7 +20,7 @@ std::string Held::encoded() const {
     Encoder out(bytes);
     if (received_again != Stamp{})
         out.u8(byte_of(format_20)).zigzag(milliseconds_of(received_again));
-    if (workers) FieldWriter{out.u8(byte_of(outcome_format))}.put(*workers);
+    if (workers) FieldWriter{out.u8(byte_of(outcome_format))}(*workers);
     if (errors || requeued) {  // A row without them follows.
         out.u8(byte_of(ledger_format)).u8(errors ? 1 : 0);
         if (errors) out.text(*errors);
@@ -56,7 +56,7 @@ bool Held::decode(std::string_view bytes) {
     }
     if (version == byte_of(outcome_format)) {
         workers = std::make_unique<std::vector<WorkerId>>();
-        FieldReader{in}.get(*workers);
+        FieldReader{in}(*workers);
         if (workers->empty() || workers->size() > remembered_workers_max) return false;
         version = in.u8();
     }

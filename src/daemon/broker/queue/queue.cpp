@@ -12,14 +12,14 @@ constexpr FormatVersion with_first_dedup{2};
 constexpr std::chrono::minutes departure_window{5}, departure_gap_max{60};
 }  // namespace
 
-auto members(MaybeConst<TicketControl> auto& v) {
-    return std::tie(v.halt_after, v.failed, v.cancelled, v.cancel_from, v.last_at_halt,
-                    v.is_printed, v.parent);
+void binary_fields(auto& visit, MaybeConst<TicketControl> auto& v) {
+    visit(v.halt_after, v.failed, v.cancelled, v.cancel_from, v.last_at_halt, v.is_printed,
+          v.parent);
 }
 
-auto members(MaybeConst<CancelledRun> auto& v) { return std::tie(v.id, v.next_lease); }
+void binary_fields(auto& visit, MaybeConst<CancelledRun> auto& v) { visit(v.id, v.next_lease); }
 
-void TicketControl::encode(Encoder& out) const { FieldWriter{out}.put(*this); }
+void TicketControl::encode(Encoder& out) const { FieldWriter{out}(*this); }
 
 void Departures::add(Stamp born, std::uint64_t next, Stamp now) {
     if (now - latest.start >= departure_window) {
@@ -127,7 +127,7 @@ std::string Queue::encoded() const {
                                          : dedup.first > 0                 ? with_first_dedup
                                                                            : oldest_format);
     out.u8(byte_of(version)).varint(space.value).text(name);
-    encode_fixed(attributes, oldest_format, oldest_format, out);
+    fixed_fields(FieldWriter{out}, attributes, oldest_format, oldest_format);
     out.zigzag(milliseconds_of(created)).zigzag(milliseconds_of(modified)).u8(ended ? 1 : 0);
     out.varint(next).varint(next_lease).varint(dedup.next).varint(cursor);
     out.varint(floors.retention).varint(floors.rewind).zigzag(milliseconds_of(floor_born));
@@ -137,10 +137,10 @@ std::string Queue::encoded() const {
     if (version >= with_first_dedup) out.varint(dedup.first);
     if (version < topic_format) return bytes;
     out.u8(in_order ? 1 : 0);
-    encode_fixed(attributes, topic_format, topic_format, out);
+    fixed_fields(FieldWriter{out}, attributes, topic_format, topic_format);
     out.varint(swept.regroup_from + 1).varint(swept.settled).varint(young.from + 1);
     out.zigzag(milliseconds_of(young.since)).zigzag(milliseconds_of(due.age));
-    if (version >= sqs_format) encode_fixed(attributes, sqs_format, sqs_format, out);
+    if (version >= sqs_format) fixed_fields(FieldWriter{out}, attributes, sqs_format, sqs_format);
     if (version >= digest_format) out.u8(limit_needs_repair ? 1 : 0);
     encode_tagged(queue_table, attributes, version, out);
     if (version >= ledger_format) throttle.encode(out);
@@ -154,10 +154,10 @@ std::string Queue::encoded() const {
         out.varint(failed_attempts)
             .zigzag(milliseconds_of(last_failure))
             .zigzag(milliseconds_of(failures_from));
-    if (version >= outcome_format) FieldWriter{out}.put(complete_since);
+    if (version >= outcome_format) FieldWriter{out}(complete_since);
     if (version >= format_19) out.u8(jobs.control.is_read ? 1 : 0);
     if (version >= format_20) encode_history(out);
-    if (version >= format_20) FieldWriter{out}.put(cancelled_runs);
+    if (version >= format_20) FieldWriter{out}(cancelled_runs);
     return bytes;
 }
 
@@ -173,7 +173,7 @@ bool Queue::decode(std::string_view bytes) {
     space.value = in.varint();
     set_name(space, in.text());
     attributes = {};
-    decode_fixed(attributes, oldest_format, oldest_format, in);
+    fixed_fields(FieldReader{in}, attributes, oldest_format, oldest_format);
     created = stamp_of(in.zigzag());
     modified = stamp_of(in.zigzag());
     ended = in.u8() != 0;
@@ -193,14 +193,15 @@ bool Queue::decode(std::string_view bytes) {
     if (version >= with_first_dedup.value) dedup.first = in.varint();
     if (version >= topic_format.value) {
         in_order = in.u8() != 0;
-        decode_fixed(attributes, topic_format, topic_format, in);
+        fixed_fields(FieldReader{in}, attributes, topic_format, topic_format);
         swept.regroup_from = in.varint() - 1;
         swept.settled = in.varint();
         young.from = in.varint() - 1;
         young.since = stamp_of(in.zigzag());
         due.age = stamp_of(in.zigzag());
     }
-    if (version >= sqs_format.value) decode_fixed(attributes, sqs_format, sqs_format, in);
+    if (version >= sqs_format.value)
+        fixed_fields(FieldReader{in}, attributes, sqs_format, sqs_format);
     if (version >= digest_format.value) limit_needs_repair = in.u8() != 0;
     decode_tagged(queue_table, attributes, FormatVersion{version}, in);
     if (version >= ledger_format.value) throttle.decode(in);
@@ -211,16 +212,16 @@ bool Queue::decode(std::string_view bytes) {
         jobs.is_complete = in.u8() != 0;
         jobs.ended_prefix = in.varint();
     }
-    if (version >= outcome_format.value) FieldReader{in}.get(jobs.control);
+    if (version >= outcome_format.value) FieldReader{in}(jobs.control);
     if (version >= outcome_format.value) {
         failed_attempts = in.varint();
         last_failure = stamp_of(in.zigzag());
         failures_from = stamp_of(in.zigzag());
     }
-    if (version >= outcome_format.value) FieldReader{in}.get(complete_since);
+    if (version >= outcome_format.value) FieldReader{in}(complete_since);
     if (version >= format_19.value) jobs.control.is_read = in.u8() != 0;
     if (version >= format_20.value) decode_history(in);
-    if (version >= format_20.value) FieldReader{in}.get(cancelled_runs);
+    if (version >= format_20.value) FieldReader{in}(cancelled_runs);
     make_groups();
     return can_read_row(version, std::max(format_20, queue_table.newest())) && in.done();
 }

@@ -12,14 +12,6 @@
 namespace cmq::broker {
 namespace {
 
-template <class Value>
-std::string fields_as_bytes(const Value& value) {
-    std::string bytes;
-    Encoder out(bytes);
-    FieldWriter{out}.put(value);
-    return bytes;
-}
-
 /// Collects the items that are new or changed in `newer`, and the ids of those that it lacks.
 template <class Item, class Name>
 void find_differences(const std::vector<Item>& older, const std::vector<Item>& newer,
@@ -28,7 +20,7 @@ void find_differences(const std::vector<Item>& older, const std::vector<Item>& n
     for (const auto& item : older) before[item.*id] = &item;
     for (const auto& item : newer) {
         const auto known = before.extract(item.*id);
-        if (known.empty() || fields_as_bytes(*known.mapped()) != fields_as_bytes(item))
+        if (known.empty() || encode_fields(*known.mapped()) != encode_fields(item))
             changed.push_back(item);
     }
     for (const auto& entry : before) dropped.push_back(entry.first);
@@ -117,7 +109,7 @@ std::vector<AdoptDirectory> adoption_of(const DirectoryChange& change, std::size
     std::vector<AdoptDirectory> commands;
     std::size_t bytes = 0;
     const auto part_for = [&](const auto& item) -> DirectoryChange& {
-        const auto size = fields_as_bytes(item).size();
+        const auto size = encode_fields(item).size();
         if (commands.empty() || bytes + size > bytes_max) {
             commands.push_back({{change.from, {change.head.version}}, false, commands.size()});
             bytes = 0;

@@ -34,11 +34,11 @@ struct OwnerRow {
     ShardId shard{};
 };
 
-auto members(MaybeConst<ShardRow> auto& v) {
-    return std::tie(v.id, v.epoch, v.version, v.layout_version, v.split, v.is_recovering,
-                    v.pause_token, v.pause_ends, v.owner_rows);
+void binary_fields(auto& visit, MaybeConst<ShardRow> auto& v) {
+    visit(v.id, v.epoch, v.version, v.layout_version, v.split, v.is_recovering, v.pause_token,
+          v.pause_ends, v.owner_rows);
 }
-auto members(MaybeConst<OwnerRow> auto& v) { return std::tie(v.name, v.shard); }
+void binary_fields(auto& visit, MaybeConst<OwnerRow> auto& v) { visit(v.name, v.shard); }
 
 /// The replicated state about sharding: this shard's id, all shards, and the owner of each queue.
 class Shards {

@@ -75,21 +75,21 @@ struct KeyFile {
     friend bool operator==(const KeyFile&, const KeyFile&) = default;
 };
 
-auto members(MaybeConst<NamespaceRow> auto& v) {
-    return std::tie(v.name, v.created, v.quotas, v.is_from_command);
+void binary_fields(auto& visit, MaybeConst<NamespaceRow> auto& v) {
+    visit(v.name, v.created, v.quotas, v.is_from_command);
 }
-auto members(MaybeConst<KeyRow> auto& v) {
-    return std::tie(v.key, v.created, v.fingerprint, v.source);
+void binary_fields(auto& visit, MaybeConst<KeyRow> auto& v) {
+    visit(v.key, v.created, v.fingerprint, v.source);
 }
-auto members(MaybeConst<DeletedKey> auto& v) { return std::tie(v.id, v.was_declared); }
-auto successor_members(MaybeConst<DeletedKey> auto& v) {
-    return std::tie(v.space, v.origin, v.successor);
+void binary_fields(auto& visit, MaybeConst<DeletedKey> auto& v) {
+    visit.marked(successor_format, v.space, v.origin, v.successor);
+    visit(v.id, v.was_declared);
 }
-auto members(MaybeConst<Declaration> auto& v) {
-    return std::tie(v.space, v.fingerprint, v.enabled, v.allow_sha1, v.allow_unsigned_at);
+void binary_fields(auto& visit, MaybeConst<Declaration> auto& v) {
+    visit(v.space, v.fingerprint, v.enabled, v.allow_sha1, v.allow_unsigned_at);
 }
-auto members(MaybeConst<FileEntry> auto& v) { return std::tie(v.declared, v.ignored); }
-auto members(MaybeConst<KeyFile> auto& v) { return std::tie(v.is_read, v.entries); }
+void binary_fields(auto& visit, MaybeConst<FileEntry> auto& v) { visit(v.declared, v.ignored); }
+void binary_fields(auto& visit, MaybeConst<KeyFile> auto& v) { visit(v.is_read, v.entries); }
 
 /// The identity and effective rights of an access key at one moment.
 struct Authority {

@@ -12,18 +12,13 @@
 namespace cmq::broker {
 
 /// A map from integers to values. A checkpoint (the broker's state on disk) stores each entry as
-/// one database row. `Value` needs a `members` function that lists its fields (tenant_fields.h).
+/// one database row. `Value` needs a list of its fields (base/fields.h).
 template <class Value, FormatVersion since = tenant_format>
 class RowTable {
 public:
     struct Item final : Record {
         Item(Table its_table, Key its_key) : Record(its_table, its_key) {}
-        std::string encoded() const override {
-            std::string bytes;
-            Encoder out(bytes);
-            FieldWriter{out.u8(byte_of(since))}.put(value);
-            return bytes;
-        }
+        std::string encoded() const override { return encode_fields(since, value); }
         Value value{};
     };
 
@@ -58,11 +53,9 @@ public:
     /// to another table or section.
     bool load(const Row& row) {
         if (row.table != table_ || row.key.major != section_ || !row.value) return false;
-        Decoder in(*row.value);
-        const FormatVersion version{in.u8()};
+        FormatVersion version{};
         Value value{};
-        FieldReader{in}.get(value);
-        if (version != since || !in.done()) return false;
+        if (!decode_fields(*row.value, version, value) || version != since) return false;
         auto& item = items_.try_emplace(row.key.minor, table_, row.key).first->second;
         item.value = std::move(value);
         flush_.loaded(item);

@@ -146,10 +146,8 @@ std::string read_secret(Members& members) {
 
 broker::DirectoryCopy read_directory_copy(Members& members) {
     const auto bytes = base64_decode(members.text("directory", join_answer_bytes_max)).value_or("");
-    Decoder in(bytes);
     broker::DirectoryCopy copy;
-    broker::FieldReader{in}.get(copy);
-    if (!in.done()) members.wrong("directory");
+    if (!decode_fields(bytes, copy)) members.wrong("directory");
     return copy;
 }
 
@@ -203,12 +201,7 @@ std::string encode(const JoinAnswer& answer) {
         json["root_keys"] = answer.root_keys;
         json["root_keys_in_use"] = answer.root_keys_in_use;
     }
-    if (answer.directory) {
-        std::string bytes;
-        Encoder out(bytes);
-        broker::FieldWriter{out}.put(*answer.directory);
-        json["directory"] = base64_encode(bytes);
-    }
+    if (answer.directory) json["directory"] = base64_encode(encode_fields(*answer.directory));
     for (const auto& [key, value] : answer.settings)
         json["settings"].push_back(Json{{"key", key}, {"value", value}});
     for (const auto& key : answer.keys) json["keys"].push_back(to_json(key));

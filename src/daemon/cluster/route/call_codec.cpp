@@ -2,13 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <concepts>
-#include <tuple>
 #include <type_traits>
 
 #include "api/attributes.h"
 #include "api/format_version.h"
-#include "base/bytes.h"
 #include "broker/codec.h"
 #include "broker/reply_fields.h"
 #include "broker/tenant_fields.h"
@@ -16,145 +13,24 @@
 namespace cmq::cluster {
 namespace {
 
-AnswerVersion version_in(std::string_view bytes) { return {Decoder(bytes).u8()}; }
-
-template <class T, class Of>
-concept is = std::same_as<std::remove_const_t<T>, Of>;
-template <class T>
-concept Empty = std::is_empty_v<T>;
-
-// The members of each struct, in their order on the wire.
-auto members(Empty auto&) { return std::tie(); }
-auto members(is<broker::ListQueues> auto& q) {
-    return std::tie(q.search, q.offset, q.limit, q.dead_letters_to);
-}
-auto members(is<broker::ListNames> auto& q) { return std::tie(q.prefix, q.from, q.limit); }
-auto members(is<broker::FindSubscriptions> auto& q) { return std::tie(q.topic, q.name, q.target); }
-auto members(is<broker::GetQueue> auto& q) { return std::tie(q.queue); }
-auto members(is<broker::ListConsumers> auto& q) { return std::tie(q.queue); }
-auto members(is<broker::ConsumerLabel> auto& q) { return std::tie(q.program, q.name); }
-auto members(is<broker::Peek> auto& q) {
-    return std::tie(q.queue, q.phase, q.from, q.count, q.deleted);
-}
-auto members(is<broker::FindMessages> auto& q) { return std::tie(q.queue, q.ids, q.from); }
-auto members(is<broker::GetResults> auto& q) { return std::tie(q.queue, q.ticket); }
-auto members(is<broker::ReadTicket> auto& q) {
-    return std::tie(q.queue, q.ticket, q.after, q.jobs);
-}
-auto members(is<broker::ListTickets> auto& q) { return std::tie(q.queue, q.from); }
-auto members(is<broker::WatchCursor> auto& q) {
-    return std::tie(q.term, q.watch, q.queue, q.complete_from, q.epoch, q.next);
-}
-auto members(is<broker::Watch> auto& q) {
-    return std::tie(q.queue, q.cursor, q.from, q.with_deleted, q.since_creation, q.ends);
-}
-auto members(is<broker::PeekRewind> auto& q) { return std::tie(q.queue, q.to); }
-auto members(is<broker::PeekRestore> auto& q) { return std::tie(q.queue, q.since, q.from); }
-auto members(is<broker::CheckCancelled> auto& q) { return std::tie(q.queue, q.handles, q.ids); }
-auto members(is<broker::PeekLongestRunning> auto& q) { return std::tie(q.queue); }
-auto members(is<broker::GetTraffic> auto& q) { return std::tie(q.queue); }
-auto members(is<broker::GetTopic> auto& q) { return std::tie(q.topic); }
-auto members(is<broker::GetSubscription> auto& q) { return std::tie(q.topic, q.name); }
-auto members(is<broker::ListSubscriptions> auto& q) {
-    return std::tie(q.topic, q.search, q.offset, q.limit);
-}
-auto members(is<broker::Describe> auto& q) {
-    return std::tie(q.kind, q.topic, q.search, q.names, q.offset, q.limit);
-}
-auto members(is<broker::Properties> auto& q) {
-    return std::tie(q.routing_key, q.tags, q.group, q.attributes, q.priority);
-}
-auto members(is<broker::MatchSubscriptions> auto& q) {
-    return std::tie(q.topic, q.properties, q.body);
-}
-auto members(is<broker::ListKeyLinks> auto& q) { return std::tie(q.key, q.is_operator); }
-auto members(is<broker::ProbeTargets> auto& q) { return std::tie(q.queues); }
-auto members(is<broker::ListSchedulePage> auto& q) { return std::tie(q.offset, q.limit); }
-auto members(is<broker::Query> auto& q) { return std::tie(q.space, q.question); }
-auto members(is<broker::CountQueues> auto& q) { return std::tie(q.search, q.offset, q.limit); }
-auto members(is<engine::AddNode> auto& q) {
-    return std::tie(q.token, q.token_expires, q.peer_address, q.endpoint, q.zone, q.replaces,
-                    q.knows, q.key);
-}
-auto members(is<broker::RemoveNode> auto& q) { return std::tie(q.node, q.force); }
-auto members(is<broker::TransferLead> auto& q) { return std::tie(q.node); }
-auto members(is<broker::DrainNode> auto& q) { return std::tie(q.node); }
-auto members(is<broker::QueryTrack> auto& q) {
-    return std::tie(q.space, q.id, q.queue, q.from, q.to, q.limit);
-}
-auto members(is<broker::TestSubscription> auto& q) { return std::tie(q.space, q.topic, q.name); }
-
-auto members(is<broker::Refusal> auto& r) { return std::tie(r.reason, r.field, r.leader, r.shard); }
-auto members(is<broker::BodyAt> auto& r) { return std::tie(r.index, r.slot); }
-auto members(is<broker::Origin> auto& r) {
-    return std::tie(r.queue, r.born, r.receives, r.reason, r.errors);
-}
-auto members(is<broker::Delivery> auto& r) {
-    return std::tie(r.id, r.handle, r.body, r.enqueued, r.next_visible, r.first_received,
-                    r.receives, r.origin, r.copy, r.salt, r.report);
-}
-auto members(is<broker::DeliveryAttempt> auto& r) {
-    return std::tie(r.is_redelivery, r.is_last, r.follows_timeout, r.rewound_receives);
-}
-auto members(is<broker::QueueCreated> auto& r) { return std::tie(r.id); }
-auto members(is<broker::Sent> auto& r) {
-    return std::tie(r.first, r.count, r.duplicate, r.copies, r.salt);
-}
-auto members(is<broker::Received> auto& r) { return std::tie(r.deliveries); }
-auto members(is<broker::Deleted> auto& r) { return std::tie(r.failed, r.outcomes); }
-auto members(is<broker::VisibilityChanged> auto& r) { return std::tie(r.next_visible, r.lease); }
-auto members(is<broker::Described> auto& r) {
-    return std::tie(r.total, r.queues, r.topics, r.subscriptions);
-}
-auto members(is<broker::ReportWanted> auto& r) {
-    return std::tie(r.output_bytes_max, r.attempts_max, r.is_redriven);
-}
-auto members(is<broker::Watched> auto& r) { return std::tie(r.page, r.cursor, r.end); }
-auto members(is<broker::NodeAdded> auto& r) { return std::tie(r.node); }
-auto members(is<broker::NodeList> auto& r) { return std::tie(r.nodes); }
-auto members(is<broker::TargetsProbed> auto& r) {
-    return std::tie(r.missing, r.taking_dead_letters);
-}
-auto members(is<broker::CollectFacts> auto& q) { return std::tie(q.from); }
-auto members(is<broker::RecentDrop> auto& r) { return std::tie(r.reason, r.messages, r.ago); }
-auto members(is<broker::Throughput> auto& r) {
-    return std::tie(r.taken, r.arrived, r.span, r.age, r.last);
-}
-auto members(is<broker::ExpiryStep> auto& r) {
-    return std::tie(r.in, r.messages, r.reachable, r.is_near);
-}
-auto members(is<broker::QueueFacts> auto& r) {
-    return std::tie(r.id, r.space, r.type, r.name, r.target, r.dead_letters, r.failure, r.push,
-                    r.subscriptions, r.messages, r.ready, r.in_flight, r.parked, r.bytes,
-                    r.rewind_bytes, r.waited, r.is_paused, r.has_rate, r.messages_max,
-                    r.message_bytes_max, r.bytes_max, r.in_flight_max, r.receives_max,
-                    r.most_received, r.receives, r.blocks_group, r.damaged, r.drops, r.accepted,
-                    r.waits_by_design, r.attempt.id, r.attempt.receives, r.attempt.state,
-                    r.attempt.age, r.consumer_seen, r.throughput, r.expiry, r.oldest, r.failing_for,
-                    r.body_bytes, r.delay_fits, r.retired);
-}
-auto members(is<broker::ShardFacts> auto& r) {
-    return std::tie(r.queues, r.next, r.is_partial, r.namespaces, r.key_warnings, r.file_operators);
-}
-auto members(is<broker::TrackEvent> auto& r) {
-    return std::tie(r.what, r.space, r.queue, r.id, r.at, r.caller, r.detail);
-}
-auto members(is<broker::TrackLine> auto& r) { return std::tie(r.index, r.number, r.event); }
-
-// broker/tenant_fields.h lists the members of a stored struct in up to three parts. Nodes also
-// send the usage of a shard.
-auto ledger_members(is<broker::ShardState> auto& r) { return std::tie(r.usage); }
+/// Finds the fields of a struct between nodes: in `call_fields` below, else in its list for clients
+/// (api/answer_fields.h), else in the list of its stored form.
+struct CallLists {
+    static void fields(auto& visit, auto& all);
+};
+using Writer = FieldWriter<AnswerVersion, CallLists>;
+using Reader = FieldReader<AnswerVersion, CallLists>;
 
 /// Writes or reads the listed fields of one struct (api/fields.h), in the order of their positions.
-template <class Codec, class Pointer>
+template <class Visitor>
 class ListedFields {
 public:
-    static void transfer(Codec& codec, AnswerVersion version, auto& all) {
+    static void transfer(Visitor visit, auto& all) {
         ListedFields listed;
         fields(listed, all);
         for (const auto& slot : listed.slots_)
-            if (slot.member && version.value >= static_cast<std::uint64_t>(slot.since))
-                slot.transfer(codec, slot.member);
+            if (slot.member && visit.version.value >= static_cast<std::uint64_t>(slot.since))
+                slot.transfer(visit, slot.member);
     }
 
     template <class T>
@@ -172,20 +48,18 @@ public:
     static void computed(const auto&...) {}
 
 private:
+    using Pointer = std::conditional_t<reads<Visitor>, void*, const void*>;
     struct Slot {
         Pointer member;
-        void (*transfer)(Codec&, Pointer);
+        void (*transfer)(Visitor, Pointer);
         broker::Since since;
     };
     template <class T>
-    static void transfer_one(Codec& codec, Pointer member) {
-        if constexpr (std::is_const_v<T>)
-            codec.put(*static_cast<T*>(member));
-        else
-            codec.get(*static_cast<T*>(member));
+    static void transfer_one(Visitor visit, Pointer member) {
+        visit(*static_cast<T*>(member));
     }
     [[gnu::noinline]] void add(broker::FieldPosition at, Pointer member,
-                               void (*function)(Codec&, Pointer)) {
+                               void (*function)(Visitor, Pointer)) {
         CMQ_CHECK(at.number < std::ssize(slots_));
         CMQ_CHECK(slots_[at.number].member == nullptr);
         slots_[at.number] = {member, function, at.since};
@@ -194,305 +68,253 @@ private:
     std::array<Slot, 40> slots_{};
 };
 
-template <class T>
-concept HasFieldList = requires(int visit, T& all) {
-    broker::fields(visit, all);
-};
+void call_fields(auto& visit, MaybeConst<broker::ListQueues> auto& v) {
+    visit(v.search, v.offset, v.limit, v.dead_letters_to);
+}
+void call_fields(auto& visit, MaybeConst<broker::ListNames> auto& v) {
+    visit(v.prefix, v.from, v.limit);
+}
+void call_fields(auto& visit, MaybeConst<broker::FindSubscriptions> auto& v) {
+    visit(v.topic, v.name, v.target);
+}
+void call_fields(auto& visit, MaybeConst<broker::GetQueue> auto& v) { visit(v.queue); }
+void call_fields(auto& visit, MaybeConst<broker::ListConsumers> auto& v) { visit(v.queue); }
+void call_fields(auto& visit, MaybeConst<broker::ConsumerLabel> auto& v) {
+    visit(v.program, v.name);
+}
+void call_fields(auto& visit, MaybeConst<broker::Peek> auto& v) {
+    visit(v.queue, v.phase, v.from, v.count, v.deleted);
+}
+void call_fields(auto& visit, MaybeConst<broker::FindMessages> auto& v) {
+    visit(v.queue, v.ids, v.from);
+}
+void call_fields(auto& visit, MaybeConst<broker::GetResults> auto& v) { visit(v.queue, v.ticket); }
+void call_fields(auto& visit, MaybeConst<broker::ReadTicket> auto& v) {
+    visit(v.queue, v.ticket, v.after, v.jobs);
+}
+void call_fields(auto& visit, MaybeConst<broker::ListTickets> auto& v) { visit(v.queue, v.from); }
+void call_fields(auto& visit, MaybeConst<broker::WatchCursor> auto& v) {
+    visit(v.term, v.watch, v.queue, v.complete_from, v.epoch, v.next);
+}
+void call_fields(auto& visit, MaybeConst<broker::Watch> auto& v) {
+    visit(v.queue, v.cursor, v.from, v.with_deleted, v.since_creation, v.ends);
+}
+void call_fields(auto& visit, MaybeConst<broker::PeekRewind> auto& v) { visit(v.queue, v.to); }
+void call_fields(auto& visit, MaybeConst<broker::PeekRestore> auto& v) {
+    visit(v.queue, v.since, v.from);
+}
+void call_fields(auto& visit, MaybeConst<broker::CheckCancelled> auto& v) {
+    visit(v.queue, v.handles, v.ids);
+}
+void call_fields(auto& visit, MaybeConst<broker::PeekLongestRunning> auto& v) { visit(v.queue); }
+void call_fields(auto& visit, MaybeConst<broker::GetTraffic> auto& v) { visit(v.queue); }
+void call_fields(auto& visit, MaybeConst<broker::GetTopic> auto& v) { visit(v.topic); }
+void call_fields(auto& visit, MaybeConst<broker::GetSubscription> auto& v) {
+    visit(v.topic, v.name);
+}
+void call_fields(auto& visit, MaybeConst<broker::ListSubscriptions> auto& v) {
+    visit(v.topic, v.search, v.offset, v.limit);
+}
+void call_fields(auto& visit, MaybeConst<broker::Describe> auto& v) {
+    visit(v.kind, v.topic, v.search, v.names, v.offset, v.limit);
+}
+void call_fields(auto& visit, MaybeConst<broker::Properties> auto& v) {
+    visit(v.routing_key, v.tags, v.group, v.attributes, v.priority);
+}
+void call_fields(auto& visit, MaybeConst<broker::MatchSubscriptions> auto& v) {
+    visit(v.topic, v.properties, v.body);
+}
+void call_fields(auto& visit, MaybeConst<broker::ListKeyLinks> auto& v) {
+    visit(v.key, v.is_operator);
+}
+void call_fields(auto& visit, MaybeConst<broker::ProbeTargets> auto& v) { visit(v.queues); }
+void call_fields(auto& visit, MaybeConst<broker::ListSchedulePage> auto& v) {
+    visit(v.offset, v.limit);
+}
+void call_fields(auto& visit, MaybeConst<broker::Query> auto& v) {
+    visit(v.space, v.question);
+    visit.tail(v.asked, v.is_follow_up);
+}
+void call_fields(auto& visit, MaybeConst<broker::CountQueues> auto& v) {
+    visit(v.search, v.offset, v.limit);
+}
+void call_fields(auto& visit, MaybeConst<engine::AddNode> auto& v) {
+    visit(v.token, v.token_expires, v.peer_address, v.endpoint, v.zone, v.replaces, v.knows, v.key);
+    visit.tail(v.copies);
+}
+void call_fields(auto& visit, MaybeConst<broker::RemoveNode> auto& v) { visit(v.node, v.force); }
+void call_fields(auto& visit, MaybeConst<broker::TransferLead> auto& v) { visit(v.node); }
+void call_fields(auto& visit, MaybeConst<broker::DrainNode> auto& v) { visit(v.node); }
+void call_fields(auto& visit, MaybeConst<broker::QueryTrack> auto& v) {
+    visit(v.space, v.id, v.queue, v.from, v.to, v.limit);
+}
+void call_fields(auto& visit, MaybeConst<broker::TestSubscription> auto& v) {
+    visit(v.space, v.topic, v.name);
+}
 
-class Writer {
-public:
-    Writer(std::string& out, AnswerVersion version) : out_(out), version_(version) {
-        out_.u8(static_cast<std::uint8_t>(version.value));
-    }
+void call_fields(auto& visit, MaybeConst<broker::Refusal> auto& v) {
+    visit(v.reason, v.field, v.leader, v.shard);
+}
+void call_fields(auto& visit, MaybeConst<broker::BodyAt> auto& v) { visit(v.index, v.slot); }
+void call_fields(auto& visit, MaybeConst<broker::Origin> auto& v) {
+    visit(v.queue, v.born, v.receives, v.reason, v.errors);
+    visit.since(AnswerVersion{19}, v.first_received, v.earlier_receives);
+}
+void call_fields(auto& visit, MaybeConst<broker::Delivery> auto& v) {
+    visit(v.id, v.handle, v.body, v.enqueued, v.next_visible, v.first_received, v.receives,
+          v.origin, v.copy, v.salt, v.report);
+    if (v.report) visit(v.report->job);
+    visit.since(AnswerVersion{19}, v.attempt);
+}
+void call_fields(auto& visit, MaybeConst<broker::DeliveryAttempt> auto& v) {
+    visit(v.is_redelivery, v.is_last, v.follows_timeout, v.rewound_receives);
+}
+void call_fields(auto& visit, MaybeConst<broker::QueueCreated> auto& v) { visit(v.id); }
+void call_fields(auto& visit, MaybeConst<broker::Sent> auto& v) {
+    visit(v.first, v.count, v.duplicate, v.copies, v.salt);
+}
+void call_fields(auto& visit, MaybeConst<broker::Received> auto& v) { visit(v.deliveries); }
+void call_fields(auto& visit, MaybeConst<broker::Deleted> auto& v) { visit(v.failed, v.outcomes); }
+void call_fields(auto& visit, MaybeConst<broker::VisibilityChanged> auto& v) {
+    visit(v.next_visible, v.lease);
+}
+void call_fields(auto& visit, MaybeConst<broker::Described> auto& v) {
+    visit(v.total, v.queues, v.topics, v.subscriptions);
+}
+void call_fields(auto& visit, MaybeConst<broker::ReportWanted> auto& v) {
+    visit(v.output_bytes_max, v.attempts_max, v.is_redriven);
+}
+void call_fields(auto& visit, MaybeConst<broker::Watched> auto& v) {
+    visit(v.page, v.cursor, v.end);
+}
+void call_fields(auto& visit, MaybeConst<broker::NodeAdded> auto& v) { visit(v.node); }
+void call_fields(auto& visit, MaybeConst<broker::NodeList> auto& v) { visit(v.nodes); }
+void call_fields(auto& visit, MaybeConst<broker::TargetsProbed> auto& v) {
+    visit(v.missing, v.taking_dead_letters);
+}
+void call_fields(auto& visit, MaybeConst<broker::CollectFacts> auto& v) { visit(v.from); }
+void call_fields(auto& visit, MaybeConst<broker::RecentDrop> auto& v) {
+    visit(v.reason, v.messages, v.ago);
+}
+void call_fields(auto& visit, MaybeConst<broker::Throughput> auto& v) {
+    visit(v.taken, v.arrived, v.span, v.age, v.last);
+}
+void call_fields(auto& visit, MaybeConst<broker::ExpiryStep> auto& v) {
+    visit(v.in, v.messages, v.reachable, v.is_near);
+}
+void call_fields(auto& visit, MaybeConst<broker::QueueFacts> auto& v) {
+    visit(v.id, v.space, v.type, v.name, v.target, v.dead_letters, v.failure, v.push,
+          v.subscriptions, v.messages, v.ready, v.in_flight, v.parked, v.bytes, v.rewind_bytes,
+          v.waited, v.is_paused, v.has_rate, v.messages_max, v.message_bytes_max, v.bytes_max,
+          v.in_flight_max, v.receives_max, v.most_received, v.receives, v.blocks_group, v.damaged,
+          v.drops, v.accepted, v.waits_by_design, v.attempt.id, v.attempt.receives, v.attempt.state,
+          v.attempt.age, v.consumer_seen, v.throughput, v.expiry, v.oldest, v.failing_for,
+          v.body_bytes, v.delay_fits, v.retired);
+    visit.since(AnswerVersion{19}, v.tickets);
+}
+void call_fields(auto& visit, MaybeConst<broker::ShardFacts> auto& v) {
+    visit(v.queues, v.next, v.is_partial, v.namespaces, v.key_warnings, v.file_operators);
+}
+void call_fields(auto& visit, MaybeConst<broker::TrackEvent> auto& v) {
+    visit(v.what, v.space, v.queue, v.id, v.at, v.caller, v.detail);
+}
+void call_fields(auto& visit, MaybeConst<broker::TrackLine> auto& v) {
+    visit(v.index, v.number, v.event);
+}
 
-    void put(std::unsigned_integral auto number) { out_.varint(number); }
-    void put(std::signed_integral auto number) { out_.zigzag(number); }
-    void put(std::string_view text) { out_.text(text); }
-    void put(const std::string& text) { out_.text(text); }
-    void put(Stamp time) { out_.zigzag(milliseconds_of(time)); }
-    template <class Tag>
-    void put(Id<Tag> id) {
-        out_.varint(id.value);
-    }
-    template <class Period>
-    void put(std::chrono::duration<std::int64_t, Period> time) {
-        out_.zigzag(time.count());
-    }
-    template <class T>
-    requires std::is_enum_v<T>
-    void put(T value) { out_.u8(static_cast<std::uint8_t>(value)); }
-    template <class T>
-    void put(const std::vector<T>& list) {
-        out_.varint(list.size());
-        for (const auto& each : list) put(each);
-    }
-    template <class Name, class T>
-    void put(const std::map<Name, T>& named) {
-        broker::FieldWriter{out_}.put(named);
-    }
-    template <class T>
-    void put(const std::optional<T>& value) {
-        out_.u8(value ? 1 : 0);
-        if (value) put(*value);
-    }
-    template <class T>
-    void put(const std::shared_ptr<const T>& value) {
-        out_.u8(value ? 1 : 0);
-        if (value) put(*value);
-    }
-    template <class A, class B>
-    void put(const std::pair<A, B>& both) {
-        put(both.first);
-        put(both.second);
-    }
-    template <class... Kinds>
-    void put(const std::variant<Kinds...>& choice) {
-        out_.u8(static_cast<std::uint8_t>(choice.index()));
-        std::visit([&](const auto& kind) { put(kind); }, choice);
-    }
-    void put(const broker::Question& question) { put(question.alternatives()); }
-    void put(const broker::Reply& reply) { put(reply.alternatives()); }
-    void put(const broker::Command& command) {
-        std::string bytes;
-        broker::encode(command, bytes);
-        out_.text(bytes);
-    }
-    void put(const broker::Delivery& delivery) {
-        put_members(delivery);
-        if (delivery.report) put(delivery.report->job);
-        if (version_ >= AnswerVersion{19}) put(delivery.attempt);
-    }
-    void put(const broker::Origin& origin) {
-        put_members(origin);
-        if (version_ >= AnswerVersion{19})
-            put_each(std::tie(origin.first_received, origin.earlier_receives));
-    }
-    void put(const broker::Query& query) {
-        put_members(query);
-        if (query.asked.empty() && !query.is_follow_up) return;
-        put(query.asked);
-        put(query.is_follow_up);
-    }
-    void put(const engine::AddNode& add) {
-        put_members(add);
-        if (add.copies != ShardId{}) put(add.copies);
-    }
-    void put(const broker::PlanShard& wish) {
-        put_members(wish);
-        if (wish.cancels != ShardId{}) put(wish.cancels);
-    }
-    void put(const broker::Attributes& attributes) {
-        encode_fixed(attributes, broker::oldest_format, broker::topic_format, out_);
-        encode_fixed(attributes, broker::sqs_format, broker::sqs_format, out_);
-        encode_tagged(broker::queue_table, attributes, broker::format_max, out_);
-    }
-    void put(const broker::SubscriptionAttributes& attributes) {
-        encode_fixed(attributes, out_);
-        encode_tagged(broker::subscription_table, attributes, broker::format_max, out_);
-    }
-    void put(const broker::SubscriptionList::Item& item) {
-        put_members(item);
-        if (item.counts) put_each(std::tie(item.counts->drops, item.counts->is_paused));
-    }
-    void put(const broker::QueueFacts& facts) {
-        put_members(facts);
-        if (version_ >= AnswerVersion{19}) put(facts.tickets);
-    }
-    template <class T>
-    requires std::is_class_v<T>
-    void put(const T& all) { put_members(all); }
+void call_fields(auto& visit, MaybeConst<broker::PlanShard> auto& v) {
+    binary_fields(visit, v);
+    visit.tail(v.cancels);
+}
+void call_fields(auto& visit, MaybeConst<broker::SubscriptionList::Item> auto& v) {
+    ListedFields<decltype(visit)>::transfer(visit, v);
+    if (v.counts) visit(v.counts->drops, v.counts->is_paused);
+}
+void call_fields(auto& visit, MaybeConst<broker::Attributes> auto& v) {
+    fixed_fields(visit, v, broker::oldest_format, broker::topic_format);
+    fixed_fields(visit, v, broker::sqs_format, broker::sqs_format);
+    tagged_fields(visit, broker::queue_table, v, broker::format_max);
+}
+void call_fields(auto& visit, MaybeConst<broker::SubscriptionAttributes> auto& v) {
+    fixed_fields(visit, v);
+    tagged_fields(visit, broker::subscription_table, v, broker::format_max);
+}
 
-private:
-    void put_members(const HasFieldList auto& all) {
-        ListedFields<Writer, const void*>::transfer(*this, version_, all);
-    }
-    void put_members(const auto& all) {
-        put_each(members(all));
-        if constexpr (requires { ledger_members(all); }) put_each(ledger_members(all));
-        if constexpr (requires { successor_members(all); }) put_each(successor_members(all));
-    }
-    void put_each(const auto& tied) {
-        std::apply([&](const auto&... each) { (put(each), ...); }, tied);
-    }
+// Unlike their stored forms, these structs have their newer fields last, and no marks.
+void call_fields(auto& visit, MaybeConst<broker::Quotas> auto& v) {
+    visit(v.queues, v.topics, v.keys, v.stored_bytes, v.messages_per_second, v.control_per_second,
+          v.subscriptions, v.schedules, v.delayed, v.scope, v.suspended);
+}
+void call_fields(auto& visit, MaybeConst<broker::Usage> auto& v) {
+    visit(v.queues, v.topics, v.keys, v.stored_bytes, v.subscriptions, v.schedules, v.delayed);
+}
+void call_fields(auto& visit, MaybeConst<broker::KeyDefinition> auto& v) {
+    visit(v.id, v.space, v.sealed_secret, v.sealed_token, v.description, v.rights, v.enabled,
+          v.allow_sha1, v.allow_unsigned_at, v.expires, v.parent, v.for_console, v.name, v.origin,
+          v.successor);
+}
+void call_fields(auto& visit, MaybeConst<broker::JobRun> auto& v) {
+    visit(v.status, v.duration, v.is_cut, v.is_open);
+}
+void call_fields(auto& visit, MaybeConst<broker::JobResult> auto& v) {
+    visit(v.sequence, v.body_start, v.attempts_max, v.outcome, v.attempts, v.reason, v.run, v.line,
+          v.digest, v.redeliveries_max, v.redeliveries, v.is_cancelled, v.lacks_output);
+}
 
-    Encoder out_;
-    const AnswerVersion version_;
-};
+// A command and the usage of a shard travel in their stored forms.
+void call_fields(Writer& visit, const broker::Command& command) {
+    std::string bytes;
+    broker::encode(command, bytes);
+    visit(bytes);
+}
+void call_fields(Reader& visit, broker::Command& command) {
+    auto read = broker::decode(visit.in.text());
+    visit.require(read.has_value());
+    if (read) command = *std::move(read);
+}
+void call_fields(Writer& visit, const broker::ShardState& state) {
+    visit(state.report, state.owners, state.loads);
+    FieldWriter{visit.out}(state.usage);
+}
+void call_fields(Reader& visit, broker::ShardState& state) {
+    visit(state.report, state.owners, state.loads);
+    FieldReader{visit.in}(state.usage);
+}
 
-/// Texts that it reads may point into the bytes.
-class Reader {
-public:
-    explicit Reader(std::string_view bytes) : in_(bytes.substr(1)), version_(version_in(bytes)) {}
+/// Skips the question's fields, which end the call.
+template <int index>
+void call_fields(Reader& visit, broker::RetiredQuestion<index>&) {
+    visit.in.raw(visit.in.left());
+}
 
-    bool is_good() const { return is_good_ && in_.ok(); }
-    bool done() const { return is_good_ && in_.done(); }
-
-    template <std::unsigned_integral T>
-    void get(T& number) {
-        number = static_cast<T>(in_.varint());
+void CallLists::fields(auto& visit, auto& all) {
+    if constexpr (requires { call_fields(visit, all); }) {
+        call_fields(visit, all);
+    } else if constexpr (requires { broker::fields(visit, all); }) {
+        ListedFields<decltype(visit)>::transfer(visit, all);
+    } else {
+        OwnLists::fields(visit, all);
     }
-    template <std::signed_integral T>
-    void get(T& number) {
-        number = static_cast<T>(in_.zigzag());
-    }
-    void get(std::string_view& text) { text = in_.text(); }
-    void get(std::string& text) { text = in_.text(); }
-    void get(Stamp& time) { time = stamp_of(in_.zigzag()); }
-    template <class Tag>
-    void get(Id<Tag>& id) {
-        id.value = in_.varint();
-    }
-    template <class Period>
-    void get(std::chrono::duration<std::int64_t, Period>& time) {
-        time = std::chrono::duration<std::int64_t, Period>(in_.zigzag());
-    }
-    template <class T>
-    requires std::is_enum_v<T>
-    void get(T& value) { value = static_cast<T>(in_.u8()); }
-    template <class T>
-    void get(std::vector<T>& list) {
-        for (auto left = in_.varint(); left > 0 && is_good(); --left) get(list.emplace_back());
-    }
-    template <class Name, class T>
-    void get(std::map<Name, T>& named) {
-        broker::FieldReader{in_}.get(named);
-    }
-    template <class T>
-    void get(std::optional<T>& value) {
-        if (in_.u8() != 0) get(value.emplace());
-    }
-    template <class T>
-    void get(std::shared_ptr<const T>& value) {
-        if (in_.u8() == 0) return;
-        T read;
-        get(read);
-        value = std::make_shared<const T>(std::move(read));
-    }
-    template <class A, class B>
-    void get(std::pair<A, B>& both) {
-        get(both.first);
-        get(both.second);
-    }
-    template <class... Kinds>
-    void get(std::variant<Kinds...>& choice) {
-        const auto place = in_.u8();
-        std::size_t at = 0;
-        is_good_ &= place < sizeof...(Kinds);
-        ((at++ == place ? get(choice.template emplace<Kinds>()) : void()), ...);
-    }
-    void get(broker::Command& command) {
-        auto read = broker::decode(in_.text());
-        is_good_ &= read.has_value();
-        if (read) command = *std::move(read);
-    }
-    void get(broker::Delivery& delivery) {
-        get_members(delivery);
-        if (delivery.report) get(delivery.report->job);
-        if (version_ >= AnswerVersion{19}) get(delivery.attempt);
-    }
-    void get(broker::Origin& origin) {
-        get_members(origin);
-        if (version_ < AnswerVersion{19}) return;
-        get(origin.first_received);
-        get(origin.earlier_receives);
-    }
-    void get(broker::Query& query) {
-        get_members(query);
-        if (in_.left() == 0) return;
-        get(query.asked);
-        get(query.is_follow_up);
-        is_good_ &= !query.asked.empty() || query.is_follow_up;
-    }
-    /// Skips the question's fields, which end the call.
-    template <int index>
-    void get(broker::RetiredQuestion<index>&) {
-        in_.raw(in_.left());
-    }
-    void get(engine::AddNode& add) {
-        get_members(add);
-        if (in_.left() == 0) return;
-        get(add.copies);
-        is_good_ &= add.copies != ShardId{};
-    }
-    void get(broker::PlanShard& wish) {
-        get_members(wish);
-        if (in_.left() == 0) return;
-        get(wish.cancels);
-        is_good_ &= wish.cancels != ShardId{};
-    }
-    void get(broker::Attributes& attributes) {
-        decode_fixed(attributes, broker::oldest_format, broker::topic_format, in_);
-        decode_fixed(attributes, broker::sqs_format, broker::sqs_format, in_);
-        decode_tagged(broker::queue_table, attributes, broker::format_max, in_);
-    }
-    void get(broker::SubscriptionAttributes& attributes) {
-        decode_fixed(attributes, in_);
-        decode_tagged(broker::subscription_table, attributes, broker::format_max, in_);
-    }
-    void get(broker::SubscriptionList::Item& item) {
-        get_members(item);
-        if (item.counts) get_each(std::tie(item.counts->drops, item.counts->is_paused));
-    }
-    void get(broker::QueueFacts& facts) {
-        get_members(facts);
-        if (version_ >= AnswerVersion{19}) get(facts.tickets);
-    }
-    template <class T>
-    requires std::is_class_v<T>
-    void get(T& all) {
-        if constexpr (requires { all.alternatives(); })
-            get(all.alternatives());
-        else
-            get_members(all);
-    }
-
-private:
-    void get_members(HasFieldList auto& all) {
-        ListedFields<Reader, void*>::transfer(*this, version_, all);
-    }
-    void get_members(auto& all) {
-        get_each(members(all));
-        if constexpr (requires { ledger_members(all); }) get_each(ledger_members(all));
-        if constexpr (requires { successor_members(all); }) get_each(successor_members(all));
-    }
-    void get_each(const auto& tied) {
-        std::apply([&](auto&... each) { (get(each), ...); }, tied);
-    }
-
-    Decoder in_;
-    const AnswerVersion version_;
-    bool is_good_ = true;
-};
+}
 
 }  // namespace
 
 std::string encode(const Call& call, std::chrono::milliseconds waited) {
-    std::string bytes;
-    Writer out(bytes, newest_answers);
-    out.put(waited);
-    out.put(call.wait);
-    out.put(call.remote);
-    out.put(call.key);
-    out.put(call.what);
-    if (call.label && receive_in(call)) out.put(*call.label);
+    std::string bytes(1, static_cast<char>(newest_answers.value));
+    Writer out(Encoder(bytes), newest_answers);
+    out(waited, call.wait, call.remote, call.key, call.what);
+    if (receive_in(call)) out.implied(call.label);
     return bytes;
 }
 
 Result<WaitingCall> decode_call(std::string_view bytes) {
-    if (version_in(bytes) < oldest_answers) return fail(Code::corrupt, "not a call");
-    Reader in(bytes);
+    Decoder in(bytes);
+    Reader visit(in, {in.u8()});
+    if (visit.version < oldest_answers) return fail(Code::corrupt, "not a call");
     WaitingCall read;
-    read.version = std::min(version_in(bytes), newest_answers);
-    in.get(read.waited);
-    in.get(read.call.wait);
-    in.get(read.call.remote);
-    in.get(read.call.key);
-    in.get(read.call.what);
-    if (!in.done() && receive_in(read.call)) {
-        broker::ConsumerLabel label;
-        in.get(label);
-        read.call.label = std::make_shared<const broker::ConsumerLabel>(std::move(label));
-    }
+    read.version = std::min(visit.version, newest_answers);
+    visit(read.waited, read.call.wait, read.call.remote, read.call.key, read.call.what);
+    if (!in.done() && receive_in(read.call)) visit.implied(read.call.label);
     if (!in.done()) return fail(Code::corrupt, "not a call");
     return read;
 }
@@ -502,15 +324,11 @@ std::string encode(const broker::Answer& answer, AnswerVersion version) {
     for (const auto& body : answer.bodies) size += body.text.size() + body.properties.size() + 16;
     std::string bytes;
     bytes.reserve(size);
-    Writer out(bytes, version);
-    out.put(answer.outcome.has_value());
-    answer.outcome ? out.put(*answer.outcome) : out.put(answer.outcome.error());
-    out.put(answer.bodies.size());
-    for (const auto& body : answer.bodies) {
-        out.put(body.is_damaged());
-        out.put(body.text);
-        out.put(body.properties);
-    }
+    Writer out(Encoder(bytes).u8(static_cast<std::uint8_t>(version.value)), version);
+    out(answer.outcome.has_value());
+    answer.outcome ? out(*answer.outcome) : out(answer.outcome.error());
+    out(answer.bodies.size());
+    for (const auto& body : answer.bodies) out(body.is_damaged(), body.text, body.properties);
     return bytes;
 }
 
@@ -531,29 +349,25 @@ bool has_its_bodies(const broker::Answer& answer) {
 Result<broker::Answer> decode_answer(std::string bytes) {
     const auto owner = make_blob(std::move(bytes));
     const auto corrupt = [] { return fail(Code::corrupt, "not an answer to a call"); };
-    if (version_in(*owner) < oldest_answers) return corrupt();
-    Reader in(*owner);
-    bool is_good = false;
-    in.get(is_good);
+    Decoder in(*owner);
+    Reader visit(in, {in.u8()});
+    if (visit.version < oldest_answers) return corrupt();
     broker::Answer answer;
-    if (is_good) {
+    if (in.u8() != 0) {
         broker::Reply reply;
-        in.get(reply);
+        visit(reply);
         answer.outcome = std::move(reply);
     } else {
         broker::Refusal refusal;
-        in.get(refusal);
+        visit(refusal);
         // A reason of a newer release, whose meaning is unknown here.
         if (refusal.reason > broker::last_reason) refusal.reason = broker::Reason::unknown_outcome;
         answer.outcome = tl::unexpected(std::move(refusal));
     }
-    std::uint64_t count = 0;
-    for (in.get(count); count > 0 && in.is_good(); --count) {
+    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
         bool is_damaged = false;
         broker::Body body{owner, {}, {}};
-        in.get(is_damaged);
-        in.get(body.text);
-        in.get(body.properties);
+        visit(is_damaged, body.text, body.properties);
         if (is_damaged) body = {};
         answer.bodies.push_back(std::move(body));
     }

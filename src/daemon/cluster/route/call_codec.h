@@ -4,20 +4,19 @@
 //     call     u8 version | ms waited | wait | remote | key | what | label of a receive, if any
 //     answer   u8 version | outcome | bodies
 //
-// Numbers are varints, texts and lists begin with their length, and a variant begins with the index
-// of its alternative. The members of each struct are listed in api/answer_fields.h, or in
-// call_codec.cpp if no client sees them. Both orders are contracts between releases: new
-// alternatives go last.
+// The encoding is that of base/fields.h. The members of each struct are listed in
+// api/answer_fields.h, or in call_codec.cpp if no client sees them. Their order, and that of a
+// variant's alternatives, are contracts between releases: new alternatives go last.
 //
 // A call names the newest version of answers that its node can read, and the leader answers in that
 // version or an older one. So answers can get new members while two releases run together: mark
-// such a member with `Since` (api/fields.h), or test `version_` in call_codec.cpp.
+// such a member with `Since` (api/fields.h), or with `since` in call_codec.cpp.
 //
 //     18  that of 0.6.0
 //     19  the transactions that a redrive skipped; the tickets of a queue, for `cmq doctor`
 //
 // A call has no such version: an older leader must be able to read it. So a new member ends the
-// call, and is left out unless it is set.
+// call, and is left out unless it is set (`tail`).
 #pragma once
 
 #include <algorithm>

@@ -34,11 +34,8 @@ Status DirectoryWriter::write(store::Files& files, const std::filesystem::path& 
     std::string content, bytes;
     Encoder out(content);
     out.u8(broker::byte_of(broker::shard_format)).text(cluster_id);
-    broker::FieldWriter{out}.put(copy);
-    if (copy.head.format >= broker::outcome_format) {
-        out.varint(copy.deleted_namespaces.size());
-        for (const auto space : copy.deleted_namespaces) out.varint(space.value);
-    }
+    FieldWriter{out}(copy);
+    if (copy.head.format >= broker::outcome_format) FieldWriter{out}(copy.deleted_namespaces);
     checksum_ = crc32c(content);
     Encoder(bytes).u32(checksum_).raw(content);
     size_ = bytes.size();
@@ -51,9 +48,8 @@ Status DirectoryWriter::write(store::Files& files, const std::filesystem::path& 
 
 Status DirectoryWriter::append(store::Files& files, const std::filesystem::path& data,
                                const broker::DirectoryChange& change) {
-    std::string bytes, head;
-    Encoder out(bytes);
-    broker::FieldWriter{out}.put(change);
+    const auto bytes = encode_fields(change);
+    std::string head;
     const auto file = CMQ_TRY(files.open(directory_file(data), store::Open::existing));
     CMQ_TRY(file->write(size_, bytes));
     CMQ_TRY(file->sync());
@@ -82,14 +78,12 @@ Result<cluster::SharedDirectory> read_directory(store::Files& files,
     if (in.u8() != broker::byte_of(broker::shard_format)) return damaged;
     const bool is_own = in.text() == cluster_id;
     broker::DirectoryCopy copy;
-    broker::FieldReader{in}.get(copy);
-    if (copy.head.format >= broker::outcome_format)
-        for (auto left = in.varint(); left > 0 && in.ok(); --left)
-            copy.deleted_namespaces.insert(broker::Namespace{in.varint()});
+    FieldReader{in}(copy);
+    if (copy.head.format >= broker::outcome_format) FieldReader{in}(copy.deleted_namespaces);
     if (!in.ok()) return damaged;
     for (auto sum = checksum_of_part(); sum != checksum; sum += checksum_of_part()) {
         broker::DirectoryChange change;
-        broker::FieldReader{in}.get(change);
+        FieldReader{in}(change);
         if (!in.ok() || !broker::apply_change(copy, change)) return damaged;
     }
     if (!is_own) return cluster::SharedDirectory();

@@ -40,7 +40,7 @@ template <class Value>
 std::string bytes_of(const Value& value) {
     std::string bytes;
     Encoder out(bytes);
-    FieldWriter{out}.put(value);
+    FieldWriter{out}(value);
     return bytes;
 }
 
