@@ -124,7 +124,8 @@ void note_omissions(Context& context, const std::string& name,
         if (has) note_omission(context, 6, "subscription " + in_quotes(name) + " has " + what);
     };
     const std::string left_out = ", which an export leaves out; ";
-    note(!details.secret.empty() || details.to.starts_with("cmq+"),
+    note((!details.secret.empty() && is_webhook_target(details.to)) ||
+             details.to.starts_with("cmq+"),
          "a secret" + left_out + "add secret_file");
     note(!details.headers_digest.empty(), "a list of headers" + left_out + "set header_file");
     note(!details.basic_auth_digest.empty(), "a password" + left_out + "set basic_auth_file");

@@ -327,8 +327,6 @@ void store_settings(Core& core, Subscription& subscription, const SetSubscriptio
     const bool ends_stream =
         subscription.protocol == Protocol::stream && protocol != Protocol::stream;
     if (ends_stream && core.format >= jobs_format) subscription.secret.clear();
-    if (is_webhook(subscription.protocol) && !is_webhook(protocol) && core.format >= format_20)
-        subscription.secret.clear();
     if (to) set(core, subscription, *to);
     subscription.secret = command.secret.value_or(subscription.secret);
     subscription.old_secret = old_secret;
