@@ -343,15 +343,20 @@ struct QueueDrain final : Command {
         if (!is_whole) all.left_alone -= std::min(all.left_alone, all.count);
         print(context.out,
               "moved " + counted(all.count, "message") + " to " + to.text() +
-                  left(all.left_alone, is_whole),
+                  left(context, all, is_whole),
               moving_record(queue, all), form);
         return interrupt.happened() ? Status{} : ended;
     }
 
 private:
-    std::string left(std::uint64_t count, bool is_whole) const {
-        if (count == 0) return {};
-        auto text = "; " + std::to_string(count) + " left in " + in_quotes(queue);
+    std::string left(const Context& context, const client::Moved& moved, bool is_whole) const {
+        if (moved.left_alone == 0) return {};
+        auto text = "; " + std::to_string(moved.left_alone) + " left in " + in_quotes(queue);
+        if (moved.skipped_transactions > 0 && is_whole)
+            return text + ", including " +
+                   counted(moved.skipped_transactions, "uncommitted transaction") +
+                   ". To deliver one: cmq queue redrive " + queue + " --id ID" +
+                   context.namespace_option();
         if (most) return text;
         return text + (is_whole ? ": in flight, delayed or new" : "; run it again");
     }

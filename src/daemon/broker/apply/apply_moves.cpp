@@ -299,10 +299,11 @@ tl::expected<Queue*, Refusal> named_target(Core& core, Queue& queue, const MoveM
     return way;
 }
 
-/// Returns whether a move leaves a dead letter alone, because it was never committed.
+/// Returns whether a move leaves a dead letter alone, because it was never committed. A drain to
+/// the dead letter's source would deliver it just as a redrive does.
 bool skips_transaction(const Core& core, const MoveMessages& command, const Origin* origin) {
-    return core.format >= format_20 && (command.to.empty() || command.is_redrive) &&
-           is_uncommitted(origin);
+    return core.format >= format_20 && is_uncommitted(origin) &&
+           (command.to.empty() || command.is_redrive || command.to == origin->queue);
 }
 
 bool is_selection(const std::vector<Selected>& messages) {
