@@ -291,6 +291,11 @@ private:
         return {};
     }
 
+    /// In a batch, such a variable is empty, so all runs would write to out/$CMQ_MESSAGE_ID.txt.
+    static bool names_message_variable(const std::string& word) {
+        return word.find("CMQ_MESSAGE_") != word.npos || word.find("CMQ_ATTRIBUTE_") != word.npos;
+    }
+
     Status check_program(const Context& context) const {
         if (keeps || has_nuls || context.has_given(config::setting::output))
             return fail(Code::invalid, "-o, --null and --no-ack cannot be used with a program");
@@ -304,6 +309,10 @@ private:
         if (rules.batch_size && (rules.placeholders.is_on || !rules.output_to.empty()))
             return fail(Code::invalid,
                         "--replace and --output-to work on one message: leave out --batch-size");
+        if (rules.batch_size && std::ranges::any_of(program, names_message_variable))
+            return fail(Code::invalid,
+                        "a batch has no CMQ_MESSAGE_ or CMQ_ATTRIBUTE_ variables: take them out of "
+                        "the command, or leave out --batch-size");
         if (broker::subscription_in(rules.output_to))
             return fail(Code::invalid, "--output-to takes a queue, not a subscription");
         if (rules.timeout == milliseconds{0})

@@ -62,7 +62,7 @@ def is_running(pid: str) -> bool:
         return False
 
 
-@pytest.mark.parametrize("script, options", [("echo $(cat)$CMQ_MESSAGE_ID", []), ('echo "$@"', ["--arg"])])
+@pytest.mark.parametrize("script, options", [("echo $(cat)$(env | grep ^CMQ_MESS)", []), ('echo "$@"', ["--arg"])])
 def test_a_run_gets_up_to_the_batch_size(queue: Queue, script: str, options: list[str]) -> None:
     queue.send(*range(250))
     assert queue.work(script, "--batch-size=100", *options) == 0
@@ -182,6 +182,14 @@ def test_options_that_do_not_fit_a_batch_are_refused(queue: Queue, options: list
     queue.send("a")
     assert queue.work("true", "--batch-size=11", *options) == 2
     assert queue.counts() == [1, 0]
+
+
+@pytest.mark.parametrize("variable", ["$CMQ_MESSAGE_ID", "${CMQ_ATTRIBUTE_NAME}"])
+def test_a_batch_refuses_the_variables_of_one_message(queue: Queue, variable: str) -> None:
+    queue.send("a", "b", "c")
+    assert queue.work(f'cat > "out{variable}"', "--batch-size=2") == 2
+    assert queue.counts() == [3, 0]
+    assert queue.work(f'cat > "out{variable}"') == 0
 
 
 def test_a_cancel_ends_every_process_of_its_job_and_no_other_job(queue: Queue) -> None:
