@@ -80,7 +80,7 @@
 //         a change that would drop messages can be refused (LossCheck)
 //         undecided transactions and results last for their queue's retention
 //         the size of a message is checked only where it enters the broker
-//         a redrive skips transactions that were never committed
+//         a redrive, or a drain to their source, skips transactions that were never committed
 //         the largest retention of another API leaves `forever`
 //         the rewind period counts from the deletion, also for subscriptions; RestoreMessages,
 //         EndAddedHistory and the question PeekRestore
@@ -92,7 +92,7 @@
 //         a dead letter keeps its first receive, and its receives in earlier queues
 //         long_batch; Send::follows_group
 //         a duplicate is compared without its envelope
-//         a subscription that stops pushing loses its secret, and its messages in flight follow
+//         the messages in flight of a subscription that stops pushing follow to its new target
 //         a development broker traces every queue; a publish that stores nothing is traced
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
