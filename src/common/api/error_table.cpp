@@ -196,7 +196,7 @@ constexpr auto error_rows = std::to_array<ErrorRow>({
      "the subscription's headers or password would go to another server",
      "its headers or password would go to another server",
      "give them again, or clear each with '': "
-     "cmq subscription set TOPIC NAME --to URL --header-file FILE --basic-auth-file FILE"},
+     "cmq subscription set TOPIC SUBSCRIPTION --to URL --header-file FILE --basic-auth-file FILE"},
     {Row::parameter_format, 4000, 10310, Code::invalid, "error: parameter %s key format error"},
     {Row::not_repeatable, 4000, 10330, Code::invalid, "parameter %s is NOT a repeatable parameter"},
     {Row::out_of_range, 4000, 10350, Code::invalid, "parameter %s value or length is out of range"},

@@ -74,7 +74,9 @@ def test_apply_neither_guesses_nor_loses_a_hidden_body(cmq: Command, schedule: N
 def test_credentials_go_to_another_server_only_if_named(cmq: Command, webhook: None, to: str) -> None:
     change = "subscription", "set", "t.s", "--to", to
     for some in [], ["--yes"], ["--header-file", "headers"], ["--basic-auth-file", ""]:
-        assert "11181" in cmq.run(*change, *some, statuses=[CONFLICT]).stderr
+        refusal = cmq.run(*change, *some, statuses=[CONFLICT]).stderr
+        assert "11181" in refusal
+        assert "QUEUE" not in refusal
     file = json.dumps({"queues": {"q": {}}, "topics": {"t": {"subscriptions": {"s": {"to": to}}}}})
     assert "11181" in cmq.run("apply", "-", "--yes", stdin=file, statuses=[CONFLICT]).stderr
     assert cmq.json("queue", "list")["queues"] == []
