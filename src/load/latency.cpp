@@ -26,7 +26,6 @@ void Latency::add(std::chrono::nanoseconds took) {
         std::min(static_cast<std::uint64_t>(std::max<std::int64_t>(took.count(), 0)), value_max);
     ++counts_[bucket_of(value)];
     ++count_;
-    sum_ += value;
     max_ = std::max(max_, value);
 }
 
@@ -34,12 +33,7 @@ void Latency::merge(const Latency& other) {
     for (std::size_t bucket = 0; bucket < buckets; ++bucket)
         counts_[bucket] += other.counts_[bucket];
     count_ += other.count_;
-    sum_ += other.sum_;
     max_ = std::max(max_, other.max_);
-}
-
-std::chrono::nanoseconds Latency::mean() const {
-    return std::chrono::nanoseconds{count_ == 0 ? 0 : sum_ / count_};
 }
 
 std::chrono::nanoseconds Latency::percentile(double share) const {

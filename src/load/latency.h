@@ -16,7 +16,6 @@ public:
 
     std::uint64_t count() const { return count_; }
     std::chrono::nanoseconds max() const { return std::chrono::nanoseconds{max_}; }
-    std::chrono::nanoseconds mean() const;
     /// `share` of all took at most this long; 0.99 for p99. 0 when there is nothing.
     std::chrono::nanoseconds percentile(double share) const;
 
@@ -31,7 +30,6 @@ private:
 
     std::array<std::uint64_t, buckets> counts_{};
     std::uint64_t count_ = 0;
-    std::uint64_t sum_ = 0;
     std::uint64_t max_ = 0;
 };
 

@@ -19,7 +19,6 @@ TEST_SUITE("unit/load") {
             CHECK(seen >= exact);
             CHECK(seen <= exact * 1.016);
         }
-        CHECK(latency.mean() == 50'000'500ns);
     }
 
     SCENARIO("small values are exact, large and negative ones have their limits") {
@@ -48,8 +47,5 @@ TEST_SUITE("unit/load") {
             CHECK(one.percentile(share) == both.percentile(share));
     }
 
-    SCENARIO("nothing has no percentile") {
-        CHECK(Latency().percentile(0.5) == 0ns);
-        CHECK(Latency().mean() == 0ns);
-    }
+    SCENARIO("nothing has no percentile") { CHECK(Latency().percentile(0.5) == 0ns); }
 }
