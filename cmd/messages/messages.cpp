@@ -67,7 +67,7 @@ void ByHandle::describe(Arguments& arguments) {
 
 void ByHandle::describe_rest(Arguments& arguments, const std::string& source) {
     arguments.queue(queue);
-    arguments.rest(name, handles, source);
+    arguments.required(name, handles, source);
     arguments.output({Format::plain, Format::json}, keys_of(messages_record({}, done, 0, 0)));
     arguments.connects_to_namespace();
 }

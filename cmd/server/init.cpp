@@ -74,10 +74,9 @@ struct Init final : Command {
             .offers(Offer::directory);
         arguments.option("--listen", listen, "address to listen on").placeholder("ADDRESS");
         arguments.option("--port", port, "HTTPS port");
-        auto& name = arguments.option("--name", names,
-                                      "host name or address to add to the certificate, besides "
-                                      "localhost, this machine's name and --listen; repeatable");
-        name.is_repeated = true;
+        arguments.option("--name", names,
+                         "host name or address to add to the certificate, besides "
+                         "localhost, this machine's name and --listen; repeatable");
         describe_advertised(arguments, advertise, peer_address);
         arguments.flag("--no-advertise", no_advertise, "use --name only for the certificate");
         arguments.option("--zone", zone,

@@ -140,10 +140,9 @@ void describe_place(Arguments& arguments, Joining& joining) {
     describe_advertised(arguments, joining.advertise, joining.peer_address);
     arguments.option("--zone", joining.zone,
                      "availability zone of this node; replicas are spread across zones");
-    auto& name = arguments.option("--name", joining.names,
-                                  "host name or address to add to the certificate, besides "
-                                  "localhost, this machine's name and --listen; repeatable");
-    name.is_repeated = true;
+    arguments.option("--name", joining.names,
+                     "host name or address to add to the certificate, besides "
+                     "localhost, this machine's name and --listen; repeatable");
     arguments.option("--set", joining.settings,
                      "use this value for a setting that nodes share, such as push.ca=ca.pem; empty "
                      "for the default; repeatable");

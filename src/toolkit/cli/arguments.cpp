@@ -310,17 +310,10 @@ Argument& Arguments::queue(std::string& name) {
     return required("queue", name, "queue name").offers(Offer::queue);
 }
 
-Argument& Arguments::rest(std::string name, std::vector<std::string>& values, std::string help) {
-    auto& argument = required(std::move(name), values, std::move(help));
-    argument.is_repeated = true;
-    return argument;
-}
-
 Argument& Arguments::words_behind(std::string name, std::vector<std::string>& values,
                                   std::string help) {
     auto& argument = optional(std::move(name), values, std::move(help));
     argument.is_behind = true;
-    argument.is_repeated = true;
     return argument;
 }
 

@@ -257,8 +257,6 @@ public:
     }
     /// The name of an existing queue, the first positional argument of most commands.
     Argument& queue(std::string& name);
-    /// One or more positional values; the last positional argument.
-    Argument& rest(std::string name, std::vector<std::string>& values, std::string help);
     /// Any number of words after `--`.
     Argument& words_behind(std::string name, std::vector<std::string>& values, std::string help);
     template <class Value>
