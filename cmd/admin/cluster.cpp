@@ -361,7 +361,7 @@ struct ClusterRemove final : Command {
     }
 
     static Status ask(Context& context, const std::string& id) {
-        if (!::isatty(context.in) || context.reader_of_out() != Reader::terminal)
+        if (!context.can_ask())
             return fail(Code::exists, "without node " + id +
                                           " all replicas would be in one zone; nothing was done. "
                                           "To remove the node anyway, add --yes");

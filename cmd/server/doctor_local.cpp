@@ -23,9 +23,7 @@ namespace fs = std::filesystem;
 std::string variable_of(const Argument& argument) {
     if (argument.group == Argument::Group::own || !argument.name.starts_with("--"))
         return argument.variable;
-    auto name = "CMQ_" + upper(argument.name.substr(2));
-    std::ranges::replace(name, '-', '_');
-    return name;
+    return "CMQ_" + upper(key_of(argument.name));
 }
 
 /// Finds misspelt variables, which have no effect and cause no error.

@@ -27,8 +27,7 @@ Record backup_record(const fs::path& backup, std::uint64_t messages, std::uint64
 }
 
 Bounds shard_numbers() {
-    return {1, static_cast<std::int64_t>(broker::shard_max.value),
-            "1 to " + std::to_string(broker::shard_max.value)};
+    return count_within({1, static_cast<std::int64_t>(broker::shard_max.value), 1});
 }
 
 struct Backup final : Command, BackupOptions {

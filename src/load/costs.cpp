@@ -4,6 +4,8 @@
 
 #include <charconv>
 
+#include "base/text.h"
+
 namespace cmq::load {
 namespace {
 
@@ -25,12 +27,8 @@ std::optional<double> value_of(std::string_view line, std::string_view metric) {
 
 std::optional<double> sum_of(std::string_view page, std::string_view metric) {
     std::optional<double> sum;
-    while (!page.empty()) {
-        const auto end = std::min(page.find('\n'), page.size());
-        if (const auto value = value_of(page.substr(0, end), metric))
-            sum = sum.value_or(0) + *value;
-        page.remove_prefix(std::min(end + 1, page.size()));
-    }
+    for (const auto line : split(page, '\n'))
+        if (const auto value = value_of(line, metric)) sum = sum.value_or(0) + *value;
     return sum;
 }
 

@@ -9,11 +9,7 @@ namespace cmq::cmd {
 std::string endpoints_for_join(const std::string& endpoints,
                                const client::ClusterDetails& cluster) {
     std::vector<std::string> all;
-    for (std::size_t at = 0; at < endpoints.size();) {
-        const auto comma = std::min(endpoints.find(',', at), endpoints.size());
-        all.push_back(endpoints.substr(at, comma - at));
-        at = comma + 1;
-    }
+    for (const auto url : split(endpoints, ',')) all.emplace_back(url);
     for (const auto& node : cluster.nodes)
         if (node.state != "down") all.push_back(node.endpoint);
     std::erase_if(all, [](const auto& one) { return !one.starts_with("https://"); });

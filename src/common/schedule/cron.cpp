@@ -76,12 +76,8 @@ Result<Cron::Values> range_in(const Field& field, std::string_view text) {
 
 Result<Cron::Values> list_in(const Field& field, std::string_view text) {
     Cron::Values values;
-    while (true) {
-        const auto comma = std::min(text.find(','), text.size());
-        values |= CMQ_TRY(range_in(field, text.substr(0, comma)));
-        if (comma == text.size()) return values;
-        text.remove_prefix(comma + 1);
-    }
+    for (const auto range : split(text, ',')) values |= CMQ_TRY(range_in(field, range));
+    return values;
 }
 
 Result<std::string_view> fields_of_nickname(std::string_view word) {

@@ -12,13 +12,6 @@
 namespace cmq::cmd {
 namespace {
 
-/// `--ca-file` is the setting ca_file.
-std::string setting_name(std::string_view option) {
-    std::string text(option.substr(2));
-    std::ranges::replace(text, '-', '_');
-    return text;
-}
-
 template <class Show>
 Bounds within(const broker::Range& range, Show show) {
     return {range.least, range.most, show(range.least) + " to " + show(range.most)};
@@ -242,6 +235,12 @@ Error Sorting::no_such_option(const std::string& word) {
 
 }  // namespace
 
+std::string key_of(std::string_view option) {
+    std::string key(option.substr(2));
+    std::ranges::replace(key, '-', '_');
+    return key;
+}
+
 Bounds seconds_within(const broker::Range& range) {
     return within(range, [](std::int64_t seconds) {
         return config::format_duration(std::chrono::seconds{seconds});
@@ -261,7 +260,7 @@ Bounds count_within(const broker::Range& range) {
 Bounds rate_within(const broker::Range& range) { return within(range, config::format_rate); }
 
 Argument& Argument::from_environment() {
-    variable = "CMQ_" + upper(setting_name(name));
+    variable = "CMQ_" + upper(key_of(name));
     return *this;
 }
 
@@ -341,7 +340,7 @@ Argument& Arguments::setting(std::string name, std::string help) {
     argument.help = std::move(help);
     // Shared, because the arguments may be moved after they were described.
     argument.assign = [given = given_,
-                       key = setting_name(argument.name)](const std::string& text) -> Status {
+                       key = key_of(argument.name)](const std::string& text) -> Status {
         given->emplace_back(key, text);
         return {};
     };

@@ -99,6 +99,9 @@ inline constexpr bool is_list = false;
 template <class Value>
 inline constexpr bool is_list<std::vector<Value>> = true;
 
+/// Returns the name of an option in settings, files and JSON: ca_file for `--ca-file`.
+std::string key_of(std::string_view option);
+
 /// Parses a duration, or "forever".
 Result<std::chrono::milliseconds> parse_retry_limit(const std::string& text);
 

@@ -228,12 +228,6 @@ std::string in_words_of_options(std::string message, std::string (*shown)(std::s
     return message;
 }
 
-std::string key_of(std::string_view option) {
-    std::string key(option.substr(2));
-    std::ranges::replace(key, '-', '_');
-    return key;
-}
-
 Value value_of(std::int64_t number, broker::Unit unit) {
     if (unit == broker::Unit::rate) return config::format_rate(number);
     return unit == broker::Unit::seconds ? Value{std::chrono::seconds{number}} : Value{number};

@@ -105,8 +105,6 @@ private:
     std::array<Switch, table.booleans.size()> booleans_;
 };
 
-std::string key_of(std::string_view option);  // in JSON
-
 /// Puts options in place of the API's parameters: "--rewind cannot be greater than --retention".
 /// `shown` says how each is written.
 std::string in_words_of_options(std::string message, std::string (*shown)(std::string_view option));

@@ -252,9 +252,7 @@ Result<Stamp> Client::change_visibility(std::string_view queue, std::string_view
 Result<LeaseOutcome> Client::release(std::string_view queue, std::string_view handle,
                                      std::optional<std::chrono::seconds> delay,
                                      const Failure& failure) {
-    auto parameters = of_queue(queue);
-    parameters.emplace_back("receiptHandle", handle);
-    parameters.emplace_back("visibilityTimeout", "0");
+    auto parameters = hiding(queue, handle, std::chrono::seconds{0}).parameters;
     if (delay) parameters.emplace_back("delaySeconds", std::to_string(delay->count()));
     if (!failure.reason.empty()) parameters.emplace_back("reason", failure.reason);
     if (failure.dead_letter) parameters.emplace_back("deadLetter", "true");
@@ -263,9 +261,7 @@ Result<LeaseOutcome> Client::release(std::string_view queue, std::string_view ha
 }
 
 Result<LeaseOutcome> Client::unreceive(std::string_view queue, std::string_view handle) {
-    auto parameters = of_queue(queue);
-    parameters.emplace_back("receiptHandle", handle);
-    parameters.emplace_back("visibilityTimeout", "0");
+    auto parameters = hiding(queue, handle, std::chrono::seconds{0}).parameters;
     parameters.emplace_back("uncounted", "true");
     return settle_release(*session_, parameters);
 }

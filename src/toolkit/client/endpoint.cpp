@@ -67,13 +67,11 @@ Result<Endpoint> parse_endpoint(std::string_view url) {
 
 Result<std::vector<Endpoint>> parse_endpoints(std::string_view urls) {
     std::vector<Endpoint> endpoints;
-    for (std::size_t at = 0; at <= urls.size();) {
-        const auto comma = std::min(urls.find(',', at), urls.size());
-        auto endpoint = parse_endpoint(trimmed(urls.substr(at, comma - at)));
+    for (const auto url : split(urls, ',')) {
+        auto endpoint = parse_endpoint(trimmed(url));
         if (!endpoint && has_userinfo(urls))  // The comma may be part of a password.
             return wrong('"' + without_userinfo(urls) + "\": " + std::string(no_userinfo));
         endpoints.push_back(CMQ_TRY(std::move(endpoint)));
-        at = comma + 1;
     }
     return endpoints;
 }

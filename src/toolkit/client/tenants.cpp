@@ -1,8 +1,10 @@
 #include "client/tenants.h"
 
+#include <algorithm>
 #include <iterator>
 
 #include "client/answer.h"
+#include "client/calls.h"
 #include "client/session.h"
 
 namespace cmq::client {
@@ -19,8 +21,7 @@ void add_quotas(auth::Parameters& parameters, const broker::Quotas& quotas) {
             parameters.emplace_back(
                 row.name, *limit == broker::unlimited ? "unlimited" : std::to_string(*limit));
     if (quotas.scope) parameters.emplace_back("quotaScope", broker::name_of(*quotas.scope));
-    if (quotas.suspended.has_value())
-        parameters.emplace_back("suspended", quotas.is_suspended() ? "true" : "false");
+    add_choice(parameters, "suspended", quotas.suspended);
 }
 
 void add_rights(auth::Parameters& parameters, const broker::Rights& rights) {
@@ -54,12 +55,6 @@ template <class Item>
 Result<Item> only_item(std::vector<Item> items) {
     if (items.size() != 1) return fail(Code::internal, "the broker answered with a list");
     return std::move(items.front());
-}
-
-template <class Item>
-void append_page(std::vector<Item>& all, std::vector<Item>& page) {
-    all.insert(all.end(), std::make_move_iterator(page.begin()),
-               std::make_move_iterator(page.end()));
 }
 
 }  // namespace
@@ -107,7 +102,7 @@ Result<std::vector<broker::NamespaceView>> Tenants::namespaces() {
         const auto answer =
             CMQ_TRY(session_.call("ListNamespaces", parameters, Session::Repeat::elsewhere));
         auto page = CMQ_TRY(decode_namespaces(answer));
-        append_page(all, page.namespaces);
+        std::ranges::move(page.namespaces, std::back_inserter(all));
         has_more = !page.namespaces.empty() && all.size() < page.total;
     }
     return all;
@@ -129,7 +124,7 @@ Result<broker::KeyChanged> Tenants::set_key(const broker::SetKey& command) {
     auth::Parameters parameters{{"keyId", command.id}};
     add_if_given(parameters, "description", command.description);
     if (command.rights) add_rights(parameters, *command.rights);
-    if (command.enabled) parameters.emplace_back("enabled", *command.enabled ? "true" : "false");
+    add_choice(parameters, "enabled", command.enabled);
     if (command.expires) add_time(parameters, "expireTime", *command.expires);
     if (command.force) parameters.emplace_back("force", "true");
     add_if_given(parameters, "keyName", command.name);
@@ -186,7 +181,7 @@ Result<broker::KeyList> Tenants::keys(const std::optional<std::string>& space) {
             CMQ_TRY(session_.call("ListKeys", parameters, Session::Repeat::elsewhere));
         auto page = CMQ_TRY(decode_keys(answer));
         if (all.warnings.empty()) all.warnings = std::move(page.warnings);
-        append_page(all.keys, page.keys);
+        std::ranges::move(page.keys, std::back_inserter(all.keys));
         has_more = !page.keys.empty() && all.keys.size() < page.total;
     }
     all.total = all.keys.size();
@@ -207,10 +202,8 @@ Result<broker::AuditPage> Tenants::audit(const broker::ListAudit& query) {
 
 Result<broker::AuditLimits> Tenants::set_audit_retention(const broker::SetAuditRetention& command) {
     auth::Parameters parameters;
-    if (command.retention)
-        parameters.emplace_back("retentionSeconds", std::to_string(*command.retention));
-    if (command.records_max)
-        parameters.emplace_back("maxRecords", std::to_string(*command.records_max));
+    add_given(parameters, "retentionSeconds", command.retention);
+    add_given(parameters, "maxRecords", command.records_max);
     const auto answer = CMQ_TRY(session_.call("SetAuditRetention", parameters));
     return CMQ_TRY(decode_audit_page(answer)).limits;
 }

@@ -20,12 +20,6 @@ std::vector<std::string> option_names(const Arguments& arguments) {
     return names;
 }
 
-const Argument* first_positional(const Arguments& arguments) {
-    for (const auto& argument : arguments.all())
-        if (argument.kind == Argument::Kind::positional) return &argument;
-    return nullptr;
-}
-
 /// The first words of all commands, sorted.
 std::vector<std::string> first_words(const Commands& commands) {
     std::set<std::string> words;
@@ -108,13 +102,13 @@ std::string bash_cases(const Described& described) {
                  (argument.letter.empty() ? "" : '|' + argument.letter) + ") " +
                  bash_candidates(argument) + "; return;;\n";
     }
-    const auto* positional = first_positional(arguments);
+    const auto positionals = arguments.positionals();
     std::string text = "        " + pattern_of(*command) + ")\n";
     if (!inner.empty()) text += "            case \"$before\" in\n" + inner + "            esac\n";
     text += "            if [[ \"$word\" == -* ]]; then\n                " +
             bash_words(shell_quoted(joined(option_names(arguments), " "))) + '\n';
-    if (positional)
-        text += "            else\n                " + bash_candidates(*positional) + '\n';
+    if (!positionals.empty())
+        text += "            else\n                " + bash_candidates(*positionals.front()) + '\n';
     return text + "            fi;;\n";
 }
 
@@ -334,9 +328,9 @@ std::string fish_arguments(const Described& described) {
         if (!argument.letter.empty()) text += " -s " + argument.letter.substr(1);
         text += (argument.kind == Argument::Kind::flag ? "" : fish_action(argument)) + help;
     }
-    const auto* positional = first_positional(described.arguments);
-    if (positional && positional->offer != Offer::nothing)
-        text += begin + fish_action(*positional) + '\n';
+    const auto positionals = described.arguments.positionals();
+    if (!positionals.empty() && positionals.front()->offer != Offer::nothing)
+        text += begin + fish_action(*positionals.front()) + '\n';
     return text;
 }
 
