@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "api/attributes.h"
+#include "cli/access.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "client/retry.h"

@@ -19,6 +19,7 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/messages/misreading.h"
+#include "config/files.h"
 #include "flow/send/ndjson.h"
 
 namespace cmq::cmd {
@@ -267,11 +268,10 @@ Status Putting::check_arguments(const Context& context) const {
 }
 
 void Putting::read_trace_context() {
-    const char* const parent = std::getenv("TRACEPARENT");
-    if (!parent || !is_trace_parent(parent)) return;
-    const char* const state = std::getenv("TRACESTATE");
+    const auto parent = config::environment_value("TRACEPARENT");
+    if (!is_trace_parent(parent)) return;
     trace_parent_ = parent;
-    trace_state_ = broker::truncated_trace_state(state ? state : "");
+    trace_state_ = broker::truncated_trace_state(config::environment_value("TRACESTATE"));
 }
 
 Status Putting::complete(OutgoingMessage& message) const {

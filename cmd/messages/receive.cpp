@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "base/text.h"
+#include "cli/access.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
 #include "cli/webhook.h"

@@ -50,17 +50,15 @@ void check_names(const Commands& commands, Findings& findings) {
 
 /// Variables that contradict each other. A context is read by name.
 void check_variables(const config::Contexts& contexts, Findings& findings) {
-    const auto value_of = [](const char* name) {
-        const char* value = std::getenv(name);
-        return std::string(value ? value : "");
-    };
-    const auto key = value_of("CMQ_SECRET_KEY"), key_file = value_of("CMQ_SECRET_KEY_FILE");
+    const auto key = config::environment_value("CMQ_SECRET_KEY"),
+               key_file = config::environment_value("CMQ_SECRET_KEY_FILE");
     if (!key.empty() && !key_file.empty() &&
         config::read_secret(key_file).value_or("") != bare_value(key))
         findings.push_back({"variables-contradict",
                             "CMQ_SECRET_KEY is not the key in CMQ_SECRET_KEY_FILE, " + key_file,
                             "the file is not read", "unset CMQ_SECRET_KEY"});
-    const auto endpoint = value_of("CMQ_ENDPOINT"), name = value_of("CMQ_CONTEXT");
+    const auto endpoint = config::environment_value("CMQ_ENDPOINT"),
+               name = config::environment_value("CMQ_CONTEXT");
     const auto* context = contexts.find(name);
     if (!endpoint.empty() && context && context->endpoint != endpoint)
         findings.push_back({"variables-contradict",

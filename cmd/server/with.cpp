@@ -69,9 +69,8 @@ Variables proxy_exceptions() {
     const Variables both{{"no_proxy", "NO_PROXY"}, {"NO_PROXY", "no_proxy"}};
     Variables extended;
     for (const auto& [name, other] : both) {
-        const char* given = std::getenv(name.c_str());
-        if (!given || !*given) given = std::getenv(other.c_str());
-        auto& hosts = extended[name] = given ? given : "";
+        auto& hosts = extended[name] = config::environment_value(name);
+        if (hosts.empty()) hosts = config::environment_value(other);
         if (hosts != "*" && std::ranges::count(split(hosts, ','), "127.0.0.1") == 0)
             hosts += hosts.empty() ? "127.0.0.1" : ",127.0.0.1";
     }

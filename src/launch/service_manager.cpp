@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "config/files.h"
 
 namespace cmq::cmd {
 namespace {
@@ -20,11 +21,6 @@ using std::chrono::microseconds;
 using std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds least_silence{100};  // feeding it more often would keep us busy
-
-std::string variable(const char* name) {
-    const char* value = std::getenv(name);
-    return value ? value : "";
-}
 
 /// Whether WATCHDOG_PID names this process. A parent may have passed on variables meant for itself.
 bool is_for_us(const std::string& process) {
@@ -38,11 +34,11 @@ timespec to_timespec(microseconds time) {
 
 }  // namespace
 
-ServiceManager::ServiceManager() : socket_(variable("NOTIFY_SOCKET")) {
-    const auto silence = parse_digits(variable("WATCHDOG_USEC"));
+ServiceManager::ServiceManager() : socket_(config::environment_value("NOTIFY_SOCKET")) {
+    const auto silence = parse_digits(config::environment_value("WATCHDOG_USEC"));
     constexpr auto most = static_cast<std::uint64_t>(microseconds(std::chrono::hours{24}).count());
     if (silence && 0 < *silence && *silence <= most && !socket_.empty() &&
-        is_for_us(variable("WATCHDOG_PID")))
+        is_for_us(config::environment_value("WATCHDOG_PID")))
         watchdog_ = std::max<microseconds>(microseconds(*silence), least_silence);
 }
 

@@ -163,6 +163,11 @@ Surroundings surroundings_of_process() {
             fs::current_path(gone), home_of_account};
 }
 
+std::string environment_value(const std::string& name) {
+    const char* value = std::getenv(name.c_str());
+    return value ? value : "";
+}
+
 Result<fs::path> user_file(const Surroundings& surroundings) {
     return CMQ_TRY(base_directory(surroundings, "XDG_CONFIG_HOME", ".config")) / "cmq" /
            "contexts.yaml";

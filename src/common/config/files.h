@@ -22,6 +22,8 @@ struct Surroundings {
     std::function<std::filesystem::path()> account_home = [] { return std::filesystem::path(); };
 };
 Surroundings surroundings_of_process();
+/// Returns the value of an environment variable of this process; empty if it is not set.
+std::string environment_value(const std::string& name);
 
 /// $XDG_CONFIG_HOME/cmq/contexts.yaml, else below ~/.config. Here and below, a variable that holds
 /// no absolute path counts as unset (XDG Base Directory Specification), and ~ is $HOME, or else the

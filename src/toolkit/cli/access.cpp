@@ -5,14 +5,10 @@
 #include <ostream>
 
 #include "base/text.h"
+#include "config/files.h"
 
 namespace cmq::cmd {
 namespace {
-
-bool is_set(const char* name) {
-    const char* value = std::getenv(name);
-    return value && *value;
-}
 
 /// These would let Amazon's clients find other credentials, or ignore the broker's address.
 constexpr std::array withheld_variables{"AWS_PROFILE",
@@ -43,6 +39,12 @@ bool serves_amazon_clients(const Access& access) {
 
 }  // namespace
 
+std::string aws_region() {
+    for (const char* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})
+        if (const char* region = std::getenv(name); region && *region) return region;
+    return "us-east-1";
+}
+
 std::vector<std::pair<std::string, std::string>> variables_of(const Access& access) {
     std::vector<std::pair<std::string, std::string>> all{
         {"CMQ_ENDPOINT", access.endpoint},     {"CMQ_CA_FILE", access.ca_file},
@@ -57,11 +59,8 @@ std::vector<std::pair<std::string, std::string>> variables_of(const Access& acce
         all.emplace_back("AWS_SECRET_ACCESS_KEY", access.secret_key);
         for (const auto* name : {"AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE"})
             all.emplace_back(name, "/dev/null");
-        const char* region = is_set("AWS_REGION")           ? std::getenv("AWS_REGION")
-                             : is_set("AWS_DEFAULT_REGION") ? std::getenv("AWS_DEFAULT_REGION")
-                                                            : "us-east-1";
         for (const auto* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})  // SDKs read one of them
-            if (!is_set(name)) all.emplace_back(name, region);
+            if (config::environment_value(name).empty()) all.emplace_back(name, aws_region());
     }
     std::erase_if(all, [](const auto& variable) { return variable.second.empty(); });
     return all;

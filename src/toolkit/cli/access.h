@@ -20,6 +20,10 @@ struct Access {
     std::string account_id{};     // the AWS account id for SQS and SNS, if one was chosen
 };
 
+/// Returns the region for Amazon's clients and for the ARNs in envelopes and events, from the
+/// environment.
+std::string aws_region();
+
 /// Returns the environment variables by which clients find the broker, omitting unknown values. If
 /// `secret_key` is set, the AWS SDK variables are included. They replace the caller's key, files
 /// and endpoints, so that a test cannot reach Amazon with them. Only a region is not overridden.

@@ -8,6 +8,7 @@
 #include "cli/help.h"
 #include "cli/parser.h"
 #include "cli/text.h"
+#include "config/files.h"
 
 namespace cmq::cmd {
 namespace {
@@ -57,8 +58,7 @@ bool is_of_kubernetes(std::string_view value) {
 Status take_variable(Slot& slot) {
     const auto& argument = *slot.argument;
     if (argument.variable.empty()) return {};
-    const char* set = std::getenv(argument.variable.c_str());
-    const std::string text = set ? set : "";
+    const auto text = config::environment_value(argument.variable);
     if (text.empty() || is_of_kubernetes(text)) return {};
     if (argument.kind == Argument::Kind::flag) {
         if (text == "false" || text == "0") return {};

@@ -70,12 +70,6 @@ bool is_told(std::uint64_t number, const Error& error) { return number > 0 && is
 
 }  // namespace
 
-std::string aws_region() {
-    for (const char* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})
-        if (const char* region = std::getenv(name); region && *region) return region;
-    return "us-east-1";
-}
-
 Error with_size_advice(Error refusal, const OutgoingMessage& message) {
     if (!api::is(refusal, broker::Reason::body_too_large)) return refusal;
     std::size_t beside = 0;

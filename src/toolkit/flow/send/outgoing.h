@@ -35,9 +35,6 @@ struct OutgoingMessage {
     bool was_exported = false, was_received = false, was_dead_letter = false;  // as its line says
 };
 
-/// Returns the region for the ARNs in envelopes and events, from the environment.
-std::string aws_region();
-
 /// Returns the refusal of `message` with its real cause, if that is a size that no queue or topic
 /// allows. The broker's advice to raise the limit would not help then.
 Error with_size_advice(Error refusal, const OutgoingMessage& message);
