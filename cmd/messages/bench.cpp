@@ -252,16 +252,12 @@ unsigned default_loops() { return std::max(1u, std::thread::hardware_concurrency
 std::string fresh_name() { return "bench-" + hex_encode(random_bytes(4)); }
 
 struct Bench final : Command {
-    Bench() : Command("bench", "Measure throughput and latency on one queue") {}
+    Bench() : Command("bench", "Measure throughput and latency on one queue") {
+        options.senders = 8;
+    }
 
-    std::string queue;
-    unsigned senders = 8;
-    unsigned window = 1;
-    unsigned batch = 1;
+    load::LoadOptions options;
     Size size{1024};
-    unsigned receivers = 0;
-    std::optional<std::chrono::milliseconds> duration;
-    std::optional<std::uint64_t> count, rate;
     bool verify = false;
     bool tcp = false;
 
@@ -290,21 +286,22 @@ struct Bench final : Command {
             "The broker, or individual nodes, may be killed and restarted during the run. The "
             "queue must be empty, with a visibility timeout of at most one minute.");
         arguments
-            .option("--queue", queue,
+            .option("--queue", options.queue,
                     "queue to use; if it does not exist, it is created for the run and deleted "
                     "afterwards (default: a temporary queue)")
             .placeholder("QUEUE")
             .offers(Offer::queue);
-        arguments.option("--senders", senders, "number of senders, up to 1024; 0 to receive only");
-        arguments.option("--window", window,
+        arguments.option("--senders", options.senders,
+                         "number of senders, up to 1024; 0 to receive only");
+        arguments.option("--window", options.window,
                          "outstanding requests per sender or receiver, 1 to 1024");
-        arguments.option("--batch", batch, "messages per request, 1 to 16");
+        arguments.option("--batch", options.batch, "messages per request, 1 to 16");
         arguments.option("--size", size, "body size, from 53 bytes up to the queue's maximum");
-        arguments.option("--receivers", receivers,
+        arguments.option("--receivers", options.receivers,
                          "number of receivers, up to 1024; they delete what they receive");
-        arguments.option("--duration", duration, "how long to send (default: 10s)");
-        arguments.option("--count", count, "number of messages to send");
-        arguments.option("--rate", rate,
+        arguments.option("--duration", options.duration, "how long to send (default: 10s)");
+        arguments.option("--count", options.count, "number of messages to send");
+        arguments.option("--rate", options.rate,
                          "total messages per second for all senders; latency is then measured from "
                          "when each message was due (default: as fast as possible)");
         arguments.flag("--tcp", tcp, "use the CMQ TCP protocol instead of HTTP");
@@ -319,14 +316,14 @@ struct Bench final : Command {
     }
 
     Status run(Context& context) override {
-        auto options = CMQ_TRY(choose(context));
+        CMQ_TRY(complete_options(context));
         const auto form = CMQ_TRY(context.form());
         if (!is_optimized()) context.err << "cmq: warning: " << not_optimized << '\n';
         Interrupt interrupt([] {});
         Progress shown(context.err, context.progress(), "sent");
         bool is_late = false;
         const auto report = CMQ_TRY(load::run_load(options, [&](const auto& progress) {
-            show(shown, progress, options);
+            show(shown, progress);
             const auto& deadline = options.broker.deadline;
             is_late = deadline && std::chrono::steady_clock::now() >= *deadline;
             return interrupt.happened() || is_late ? load::LoadWish::end : load::LoadWish::go_on;
@@ -344,33 +341,23 @@ struct Bench final : Command {
         return {};
     }
 
-    Result<load::LoadOptions> choose(const Context& context) const {
-        load::LoadOptions options;
+    Status complete_options(const Context& context) {
         options.broker = CMQ_TRY(context.client_options());
-        options.queue = queue.empty() ? fresh_name() : queue;
-        options.senders = senders;
-        options.receivers = receivers;
-        options.window = window;
-        options.batch = batch;
+        if (options.queue.empty()) options.queue = fresh_name();
         options.body_bytes = size.bytes;
-        options.duration = duration;
-        options.count = count;
-        options.rate = rate;
         options.verify = verify ? load::Verify::yes : load::Verify::no;
         options.over = tcp ? load::Over::tcp : load::Over::endpoints;
         options.loops = default_loops();
-        return options;
+        return {};
     }
 
-    static void show(Progress& shown, const load::LoadProgress& progress,
-                     const load::LoadOptions& options) {
+    void show(Progress& shown, const load::LoadProgress& progress) const {
         auto more = progress.deleted > 0 ? std::to_string(progress.deleted) + " deleted" : "";
         if (progress.draining) more += more.empty() ? "draining" : ", draining";
-        shown.show(progress.sent, share_of(progress, options), more);
+        shown.show(progress.sent, share_of(progress), more);
     }
 
-    static std::optional<double> share_of(const load::LoadProgress& progress,
-                                          const load::LoadOptions& options) {
+    std::optional<double> share_of(const load::LoadProgress& progress) const {
         if (progress.draining) return {};
         if (options.count)
             return static_cast<double>(progress.sent) / static_cast<double>(*options.count);

@@ -303,35 +303,27 @@ struct Repair final : Command {
         json["version"] = output_version;
         json["sound"] = plan.empty() && !plan.was_leaving;
         json["steps"] = nlohmann::ordered_json::array();
+        const auto add_step = [&json](const std::filesystem::path& file, const std::string& reason,
+                                      const Words& given_up) {
+            json["steps"].push_back(
+                {{"file", file.string()}, {"reason", reason}, {"given_up", given_up}});
+        };
         for (const auto& step : plan.engine.log.steps)
-            json["steps"].push_back({{"file", step.file.string()},
-                                     {"reason", step.reason},
-                                     {"given_up", step.given_up}});
+            add_step(step.file, step.reason, step.given_up);
         if (plan.engine.state)
-            json["steps"].push_back({{"file", (data / "state/0001.db").string()},
-                                     {"reason", plan.engine.state_problem},
-                                     {"given_up", plan.engine.forgotten}});
-        if (plan.identity)
-            json["steps"].push_back({{"file", (data / "node.db").string()},
-                                     {"reason", plan.identity_problem},
-                                     {"given_up", nlohmann::ordered_json::array()}});
+            add_step(data / "state/0001.db", plan.engine.state_problem, plan.engine.forgotten);
+        if (plan.identity) add_step(data / "node.db", plan.identity_problem, {});
         if (!plan.certificates_problem.empty())
-            json["steps"].push_back({{"file", (data / "identity").string()},
-                                     {"reason", plan.certificates_problem},
-                                     {"given_up", {"the CA that clients know"}}});
+            add_step(data / "identity", plan.certificates_problem, {"the CA that clients know"});
         if (!plan.membership_problem.empty())
-            json["steps"].push_back({{"file", (data / "identity").string()},
-                                     {"reason", plan.membership_problem},
-                                     {"given_up", nlohmann::ordered_json::array()}});
+            add_step(data / "identity", plan.membership_problem, {});
         if (!plan.secrets_problem.empty())
-            json["steps"].push_back({{"file", (data / "identity").string()},
-                                     {"reason", plan.secrets_problem},
-                                     {"given_up", {"the root key, if it cannot be read"}}});
+            add_step(data / "identity", plan.secrets_problem,
+                     {"the root key, if it cannot be read"});
         if (plan.goes_on_alone)
-            json["steps"].push_back({{"file", (data / "node.db").string()},
-                                     {"reason", plan.keeps_cluster ? "it continues its shard alone"
-                                                                   : "it leaves its cluster"},
-                                     {"given_up", {lost_by_leaving}}});
+            add_step(data / "node.db",
+                     plan.keeps_cluster ? "it continues its shard alone" : "it leaves its cluster",
+                     {lost_by_leaving});
         json["given_up"] = nlohmann::ordered_json::array();
         for (const auto& [queue, messages] : plan.engine.given_up) {
             auto ids = nlohmann::ordered_json::array();
