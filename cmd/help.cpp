@@ -36,21 +36,20 @@ struct Help final : Command {
             return {};
         }
         const auto wanted = verb.empty() ? noun : noun + ' ' + verb;
-        std::vector<std::string> paths;
         for (const auto& command : context.commands) {
-            paths.push_back(command->path);
             if (!is_same_command(command->path, wanted) && command->alias != wanted) continue;
             context.out << help_text(*command, cmd::describe(*command), color);
             return {};
         }
-        return help_group(context, wanted, paths);
+        return help_group(context, wanted);
     }
 
-    Status help_group(Context& context, const std::string& group,
-                      const std::vector<std::string>& paths) const {
+    Status help_group(Context& context, const std::string& group) const {
         const auto color = context.color_for(context.reader_of_out());
-        const auto belongs = [&](const auto& known) { return known.starts_with(group + ' '); };
-        if (std::any_of(paths.begin(), paths.end(), belongs)) {
+        const auto belongs = [&](const auto& known) {
+            return known->path.starts_with(group + ' ');
+        };
+        if (std::ranges::any_of(context.commands, belongs)) {
             context.out << group_help(context.commands, group, color);
             return {};
         }

@@ -26,7 +26,6 @@ namespace {
 
 std::vector<std::string> node_ids_of(const std::vector<std::uint64_t>& nodes) {
     std::vector<std::string> ids;
-    ids.reserve(nodes.size());
     for (const auto node : nodes) ids.push_back(std::to_string(node));
     return ids;
 }
@@ -54,7 +53,6 @@ std::string state_of_key(const broker::KeyDefinition& key, Stamp now) {
 Record key_record(const broker::KeyView& view, Stamp now) {
     const auto& key = view.key;
     std::vector<std::string> grants;
-    grants.reserve(key.rights.grants.size());
     for (const auto& grant : key.rights.grants) grants.push_back(broker::to_text(grant));
     return {{{{"secret_id", "id", 0, false, true}, key.id},
              {{"namespace", "namespace"}, view.namespace_name},
@@ -73,7 +71,6 @@ Record key_record(const broker::KeyView& view, Stamp now) {
 
 std::vector<std::string> links_of_key(const broker::KeyChanged& changed) {
     std::vector<std::string> links;
-    links.reserve(changed.links.size());
     for (const auto& link : changed.links)
         links.push_back(link.kind + ' ' + link.from + (link.to.empty() ? "" : " to " + link.to));
     return links;
@@ -85,7 +82,6 @@ Record changed_key_record(const broker::KeyChanged& changed, Stamp now) {
     record.fields.emplace_back(Column{"links", "links"}, links_of_key(changed));
     record.fields.emplace_back(Column{"lacking", "lacking"}, node_ids_of(changed.lacking));
     std::vector<std::string> unlisted;
-    unlisted.reserve(changed.unlisted_shards.size());
     for (const auto shard : changed.unlisted_shards)
         unlisted.push_back(std::to_string(shard.value));
     record.fields.emplace_back(Column{"unlisted_shards", ""}, std::move(unlisted));

@@ -41,7 +41,6 @@ Record namespace_record(const broker::NamespaceView& view) {
          {{"suspended", "suspended"}, quotas.is_suspended()}}};
     if (view.shards.empty()) return record;
     std::vector<std::string> shards;
-    shards.reserve(view.shards.size());
     for (const auto shard : view.shards) shards.push_back(std::to_string(shard.value));
     record.fields.emplace_back(Column{"shards", "shards"}, std::move(shards));
     return record;

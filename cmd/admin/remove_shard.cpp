@@ -52,7 +52,6 @@ void print_shard_items(std::ostream& out, const broker::ShardContents& contents,
 
 std::string node_numbers_in(const broker::ShardContents& contents) {
     std::vector<std::string> numbers;
-    numbers.reserve(contents.nodes.size());
     for (const auto node : contents.nodes)
         numbers.push_back(std::to_string(broker::number_of(node)));
     return numbers.empty() ? "none" : joined(numbers, ", ");

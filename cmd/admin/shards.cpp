@@ -199,7 +199,6 @@ void print_growth(std::ostream& out, const client::PlannedShard& plan, bool is_d
     if (form.format == Format::json || form.format == Format::pattern)
         return print(out, plan_json(plan, is_dry_run), form);
     std::vector<std::string> numbers;
-    numbers.reserve(plan.nodes.size());
     for (const auto& node : plan.nodes)
         numbers.push_back(
             std::to_string(broker::number_of(NodeId{parse_digits(node).value_or(0)})));

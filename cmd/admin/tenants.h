@@ -16,7 +16,6 @@ Result<T> attempted(const std::string& attempt, Result<T> result) {
 /// Returns the columns of a table whose rows are records like `record`.
 inline std::vector<Column> columns_of_list(const Record& record) {
     std::vector<Column> columns;
-    columns.reserve(record.fields.size());
     for (const auto& field : record.fields) {
         columns.push_back(field.first);
         columns.back().title = upper(field.first.title);
@@ -26,7 +25,6 @@ inline std::vector<Column> columns_of_list(const Record& record) {
 
 inline std::vector<Value> row_of_list(const Record& record) {
     std::vector<Value> row;
-    row.reserve(record.fields.size());
     for (const auto& field : record.fields) row.push_back(field.second);
     return row;
 }

@@ -239,7 +239,6 @@ void check_one_cluster(const std::vector<NodePage>& pages, Findings& findings) {
         if (!page.cluster.empty()) urls_by_cluster[page.cluster].push_back(page.url);
     if (urls_by_cluster.size() < 2) return;
     std::vector<std::string> clusters;
-    clusters.reserve(urls_by_cluster.size());
     for (const auto& [cluster, urls] : urls_by_cluster)
         clusters.push_back(joined(urls, ", ") + " (cluster " + cluster + ')');
     findings.push_back(

@@ -55,7 +55,6 @@ std::vector<std::string> browser_words(const std::string& command, const std::st
 /// The browser outlives this command and its terminal, and does not inherit the permanent key.
 Result<pid_t> spawn_browser(std::vector<std::string> words) {
     std::vector<char*> arguments, variables;
-    arguments.reserve(words.size() + 1);
     for (auto& word : words) arguments.push_back(word.data());
     arguments.push_back(nullptr);
     for (char** variable = environ; *variable != nullptr; ++variable) {

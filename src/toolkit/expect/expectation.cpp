@@ -14,10 +14,6 @@ using Json = nlohmann::json;
 constexpr std::size_t shown_bytes_max = 200;  // of a body
 constexpr std::size_t samples_max = 5;
 
-std::string messages(std::uint64_t count) {
-    return std::to_string(count) + (count == 1 ? " message" : " messages");
-}
-
 /// The start of an SNS envelope says nothing about the message, so its payload is shown.
 void add_sample(std::vector<std::string>& samples, const Arrival& message) {
     if (samples.size() == samples_max) return;
@@ -66,7 +62,7 @@ std::string escaped(const std::string& text) {
 std::string Expectation::text() const {
     if (ends_empty && count == 0 && !no_extra) return "nothing left in \"" + queue + '"';
     std::string all = is_none ? "no message" : has_limit() ? "exactly " : "";
-    if (!is_none) all += messages(wanted());
+    if (!is_none) all += counted(wanted(), "message");
     all += topic.empty() ? " in \"" + queue + '"' : " of topic \"" + topic + '"';
     for (const auto* choice : {&tags, &bindings})
         for (const auto& one : *choice) all += (&one == &choice->front() ? " with " : " or ") + one;
@@ -222,7 +218,7 @@ Judge::Verdict Judge::judge(Time now) const {
 
 std::vector<std::string> Judge::difference() const {
     std::vector<std::string> lines{
-        "found " + messages(counted_) +
+        "found " + counted(counted_, "message") +
         (others_ == 0 ? "" : ", and " + std::to_string(others_) + " that did not match")};
     if (!disorder_.empty()) lines.push_back("out of order: " + disorder_);
     if (!repeated_.empty()) lines.push_back("not unique: " + repeated_);

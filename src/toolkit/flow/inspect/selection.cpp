@@ -18,7 +18,6 @@ namespace {
 
 Result<std::vector<expect::Condition>> parsed_conditions(const Selection& selection) {
     std::vector<expect::Condition> conditions;
-    conditions.reserve(selection.conditions.size());
     for (const auto& text : selection.conditions)
         conditions.push_back(CMQ_TRY(expect::Condition::parse(text)));
     return conditions;
