@@ -3,7 +3,6 @@
 #include <filesystem>
 #include <set>
 
-#include "api/cluster.h"
 #include "base/text.h"
 #include "base/text_input.h"
 #include "cli/input.h"

@@ -8,7 +8,6 @@
 #include "base/text.h"
 #include "cli/cluster/cluster_view.h"
 #include "cli/print.h"
-#include "cli/text.h"
 #include "client/client.h"
 #include "diagnosis/diagnosis.h"
 

@@ -5,11 +5,9 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdlib>
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "api/attributes.h"
 #include "api/limits.h"
 #include "api/message.h"
 #include "api/trace_context.h"

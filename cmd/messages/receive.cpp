@@ -16,7 +16,6 @@
 #include "flow/process/process_tree.h"
 #include "flow/receive/consumer.h"
 #include "flow/receive/printer.h"
-#include "flow/send/outgoing.h"
 
 namespace cmq::cmd {
 namespace {

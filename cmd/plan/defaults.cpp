@@ -1,6 +1,5 @@
 #include "cmd/plan/defaults.h"
 
-#include <string>
 #include <string_view>
 #include <utility>
 

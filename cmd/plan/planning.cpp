@@ -15,7 +15,6 @@
 #include "cli/attributes.h"
 #include "cli/consent.h"
 #include "cli/errors.h"
-#include "cli/print.h"
 #include "cli/text.h"
 #include "cli/webhook.h"
 #include "client/answer.h"

@@ -3,7 +3,6 @@
 #include <map>
 
 #include "base/text.h"
-#include "base/text_input.h"
 #include "cli/errors.h"
 #include "client/connection.h"
 #include "cmd/server/doctor_checks.h"

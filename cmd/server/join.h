@@ -1,7 +1,6 @@
 // cmd/server/join.h: options and output shared by the commands that set up a node.
 #pragma once
 
-#include "cli/cli.h"
 #include "recovery/joining.h"
 
 namespace cmq::cmd {

@@ -8,7 +8,6 @@
 #include <nlohmann/json.hpp>
 #include <string>
 #include <system_error>
-#include <utility>
 
 #include "api/attributes.h"
 #include "base/clock.h"

@@ -1,6 +1,5 @@
 // `cmq cluster rotate ...` replaces the cluster secrets; `cmq key owner` turns them into a key.
 #include <string>
-#include <vector>
 
 #include "api/tenants.h"
 #include "base/text.h"

@@ -12,7 +12,6 @@
 #include "broker/catalog/confirmation.h"
 #include "cli/errors.h"
 #include "cli/text.h"
-#include "client/admin.h"
 #include "flow/jobs/job_output.h"
 
 namespace cmq::cmd {

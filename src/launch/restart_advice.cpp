@@ -4,7 +4,6 @@
 
 #include "base/text.h"
 #include "cli/cli.h"
-#include "cli/text.h"
 #include "client/endpoint.h"
 #include "cluster/join/identity.h"
 #include "config/contexts.h"

@@ -9,7 +9,6 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "broker/rows/record.h"
 #include "cli/interrupt.h"
 #include "cli/progress.h"
 #include "client/client.h"

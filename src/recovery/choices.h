@@ -1,7 +1,6 @@
 // recovery/choices.h: the decisions of backup and restore that need no file and no connection.
 #pragma once
 
-#include "client/admin.h"
 #include "node/repair/offline.h"
 #include "recovery/backup.h"
 

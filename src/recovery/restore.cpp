@@ -1,11 +1,9 @@
 #include "recovery/restore.h"
 
 #include "base/text.h"
-#include "net/addresses.h"
 #include "node/config/server.h"
 #include "node/identity/backup_secrets.h"
 #include "node/identity/restored_access.h"
-#include "node/identity/setup.h"
 #include "node/repair/offline.h"
 #include "recovery/backup.h"
 #include "recovery/backup_files.h"

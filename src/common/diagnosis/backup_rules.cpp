@@ -1,5 +1,4 @@
 // The rules about continuous backups, which have one node for each shard.
-#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <string>

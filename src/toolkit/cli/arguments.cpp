@@ -1,7 +1,6 @@
 #include "cli/arguments.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <sstream>
 
 #include "base/text.h"

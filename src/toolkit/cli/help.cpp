@@ -4,7 +4,6 @@
 #include <array>
 
 #include "cli/errors.h"
-#include "cli/print.h"
 #include "cli/text.h"
 
 namespace cmq::cmd {

@@ -2,7 +2,6 @@
 
 #include <chrono>
 
-#include "base/text.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "config/values.h"

@@ -1,7 +1,6 @@
 #include "flow/inspect/queue_watch.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
 #include "api/attributes.h"
 #include "base/text.h"

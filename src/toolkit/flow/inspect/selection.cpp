@@ -8,7 +8,6 @@
 #include "api/uncommitted.h"
 #include "base/text.h"
 #include "cli/errors.h"
-#include "cli/print.h"
 #include "flow/inspect/observing.h"
 #include "match/condition.h"
 #include "wire/sqs_message.h"

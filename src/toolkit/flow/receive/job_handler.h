@@ -2,7 +2,6 @@
 // program has exited and its output was read or stored. flow/jobs/job.h runs the program.
 #pragma once
 
-#include <cstdint>
 #include <memory>
 #include <optional>
 #include <utility>

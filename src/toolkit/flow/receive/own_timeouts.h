@@ -10,7 +10,6 @@
 #include <string>
 #include <utility>
 
-#include "base/clock.h"
 #include "client/client.h"
 
 namespace cmq::cmd::receiving {

@@ -15,11 +15,9 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "client/client.h"
-#include "client/retry.h"
 #include "flow/environment.h"
 #include "flow/receive/machine.h"
 #include "flow/receive/own_timeouts.h"

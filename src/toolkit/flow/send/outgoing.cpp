@@ -1,7 +1,6 @@
 #include "flow/send/outgoing.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <utility>
 
 #include "api/attributes.h"
@@ -14,7 +13,6 @@
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/print.h"
-#include "cli/text.h"
 #include "client/answer.h"
 
 namespace cmq::cmd {

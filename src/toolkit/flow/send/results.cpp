@@ -7,7 +7,6 @@
 #include "api/errors.h"
 #include "base/text.h"
 #include "cli/errors.h"
-#include "cli/outcome_text.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "client/connection.h"

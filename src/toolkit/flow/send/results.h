@@ -4,7 +4,6 @@
 // a named batch stay on the broker. Others are deleted once a process reads them from our stdout.
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -13,7 +12,6 @@
 #include <set>
 #include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "api/results.h"

@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <cstdlib>
 #include <filesystem>
-#include <string_view>
 #include <system_error>
 
 #include "base/clock.h"

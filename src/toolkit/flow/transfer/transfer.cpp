@@ -10,7 +10,6 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "cli/errors.h"
-#include "cli/print.h"
 #include "flow/inspect/observing.h"
 #include "flow/receive/shell.h"
 
