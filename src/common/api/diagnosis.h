@@ -11,6 +11,7 @@
 #include "api/access.h"
 #include "api/limits.h"
 #include "api/tenants.h"
+#include "api/traits.h"
 #include "base/ids.h"
 
 namespace cmq::broker {
@@ -52,6 +53,8 @@ struct Diagnosis {
 /// Namespace 0 means every namespace. Only nodes send this request. Since format version 16.
 struct CollectFacts {
     std::uint64_t from = 0;  // the queue id at which the page starts
+
+    QueryTraits traits() const { return operator_query(format_19, Scope::first_shard); }
 };
 
 struct RecentDrop {

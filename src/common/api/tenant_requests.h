@@ -114,6 +114,11 @@ struct ListAudit {
     Stamp from{};                           // only records from this wall-clock time on
     std::optional<std::uint64_t> before{};  // page cursor: lists only records numbered below it
     std::uint64_t limit = audit_page.usual;
+
+    QueryTraits traits() const {
+        return QueryTraits(format_19, QueryCost::control, Scope::all_shards, CallerKey::stored, {},
+                           Role::admin);
+    }
 };
 
 }  // namespace cmq::broker

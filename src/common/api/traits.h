@@ -1,7 +1,7 @@
-// api/traits.h: what the rest of the program must know about a command without applying it.
+// api/traits.h: what the rest of the program must know about a command or query without running it.
 //
-// Each command (broker/command.h) declares these properties in its `traits()`. No property has a
-// default: a command without traits, or with one of them left out, does not compile.
+// Each command and query (broker/command.h) declares these properties in its `traits()`. No
+// property has a default: one without traits, or with one of them left out, does not compile.
 #pragma once
 
 #include <array>
@@ -140,5 +140,69 @@ concept HasTraits = std::same_as<decltype(std::declval<const T&>().traits()), Tr
 
 template <HasTraits... Commands>
 using OneOf = std::variant<Commands...>;
+
+/// How a query is charged to the rate for administrative requests (cluster/route/rate_limit.h).
+enum class QueryCost : std::uint8_t {
+    free,
+    control,
+    lookup,   // exempt from quotas, which must not keep a consumer from looking up its source
+    reserve,  // an admin's key has a reserve beyond the rate, to find the key that uses it up
+};
+
+/// The shards that answer a query (cluster/route/fan_out.h), unless the asking node names one.
+enum class Scope : std::uint8_t {
+    first_shard,
+    queue,            // the owner of the target, which lies in the space of the query
+    queue_and_links,  // the same, and other shards add what refers to the target
+    topic,            // the owner of the target, which is a topic
+    topic_and_links,  // the same, and other shards check the queues that the answer names
+    schedules,        // the namespace's default shard, which has its schedules
+    merged,           // each shard that owns a part of the namespace; their lists are merged
+    all_shards,
+};
+
+/// What the state must know of the caller's key. A new broker admits the keys of its file before
+/// the state has stored them; a query that needs the `stored` key waits for that.
+enum class CallerKey : std::uint8_t { admitted, stored };
+
+/// What routing, rate limits and permission checks must know about a query.
+struct QueryTraits {
+    constexpr QueryTraits(FormatVersion its_format, QueryCost its_cost, Scope its_scope,
+                          CallerKey its_key, std::string_view its_target, Needs its_needs)
+        : format(its_format),
+          cost(its_cost),
+          scope(its_scope),
+          key(its_key),
+          target(its_target),
+          needs(its_needs) {}
+
+    /// The query is forwarded only from this version on, as an older leader could not read it.
+    /// Queries that are older than version 19 name that, the oldest in which clients are served.
+    FormatVersion format;
+    QueryCost cost;
+    Scope scope;
+    CallerKey key;
+    std::string_view target;  // the queue or topic that the query names; empty: none
+    Needs needs;
+};
+
+/// Returns the traits of a query that reads one queue.
+constexpr QueryTraits queue_query(FormatVersion format, std::string_view queue, Needs needs) {
+    return {format, QueryCost::control, Scope::queue, CallerKey::admitted, queue, needs};
+}
+/// Returns the traits of a list of a namespace. Any key may ask: it sees what it may inspect.
+constexpr QueryTraits list_query(FormatVersion format) {
+    return {format, QueryCost::control, Scope::merged, CallerKey::admitted, {}, any_key};
+}
+/// Returns the traits of a query that only operators and nodes ask.
+constexpr QueryTraits operator_query(FormatVersion format, Scope scope) {
+    return {format, QueryCost::control, scope, CallerKey::admitted, {}, Role::cluster_operator};
+}
+
+template <class T>
+concept HasQueryTraits = std::same_as<decltype(std::declval<const T&>().traits()), QueryTraits>;
+
+template <HasQueryTraits... Queries>
+using OneQueryOf = std::variant<Queries...>;
 
 }  // namespace cmq::broker

@@ -778,19 +778,33 @@ struct ListQueues {
     std::uint64_t offset = 0;
     std::uint64_t limit = 20;            // at most queue_page_max are given
     std::string_view dead_letters_to{};  // only those whose dead letters go there; empty: all
+
+    QueryTraits traits() const {
+        return QueryTraits(format_19, QueryCost::control, Scope::merged, CallerKey::admitted,
+                           dead_letters_to, dead_letters_to.empty() ? any_key : Verb::inspect);
+    }
 };
 struct GetQueue {
     std::string_view queue;
+
+    QueryTraits traits() const {
+        return QueryTraits(format_19, QueryCost::lookup, Scope::queue_and_links,
+                           CallerKey::admitted, queue, Verb::inspect);
+    }
 };
 /// Ours: who receives from a queue.
 struct ListConsumers {
     std::string_view queue{};
+
+    QueryTraits traits() const { return queue_query(format_19, queue, Verb::inspect); }
 };
 /// Ours: the message counts of many queues at once.
 struct CountQueues {
     std::string_view search;  // as in ListQueues
     std::uint64_t offset = 0;
     std::uint64_t limit = 20;  // at most queue_counts_max are given
+
+    QueryTraits traits() const { return list_query(format_19); }
 };
 enum class Phase : std::uint8_t { ready, in_flight, delayed, deleted };
 /// Ours: shows messages without receiving them, in sequence order from `from`.
@@ -800,6 +814,8 @@ struct Peek {
     std::uint64_t from = 0;      // a sequence
     std::uint32_t count = 1;     // in range broker::peek
     bool deleted = true;         // also those that only a rewind can bring back
+
+    QueryTraits traits() const { return queue_query(format_19, queue, Verb::browse); }
 };
 /// Ours: a Peek at the undeleted messages that have one of `ids`, also those that were moved here.
 /// Several may have the same id.
@@ -807,6 +823,8 @@ struct FindMessages {
     std::string_view queue;
     std::vector<MessageId> ids{};  // at most selected_max
     std::uint64_t from = 0;        // a sequence
+
+    QueryTraits traits() const { return queue_query(format_19, queue, Verb::browse); }
 };
 /// How far a watcher has read (engine/serve/watches.h).
 struct WatchCursor {
@@ -825,12 +843,16 @@ struct Watch {
     bool with_deleted = false;            // also those that a rewind could bring back at the start
     bool since_creation = false;          // every message from `from` on counts as a later arrival
     bool ends = false;                    // drop the watch of `cursor` instead
+
+    QueryTraits traits() const { return queue_query(format_19, queue, Verb::browse); }
 };
 /// Ours: what a rewind to a time, or to the time of a message, would bring back.
 struct PeekRewind {
     static constexpr Stamp oldest{std::chrono::milliseconds{-1}};  // as `to`: all that is kept
     std::string_view queue;
     std::variant<Stamp, MessageId> to;
+
+    QueryTraits traits() const { return queue_query(format_19, queue, Verb::inspect); }
 };
 /// Ours: what RestoreMessages would bring back. The answer is RewindPeeked, for one page of the
 /// queue. Since version 20.
@@ -838,6 +860,8 @@ struct PeekRestore {
     std::string_view queue;
     Stamp since;             // as in RestoreMessages
     std::uint64_t from = 0;  // a sequence
+
+    QueryTraits traits() const { return queue_query(format_19, queue, Verb::inspect); }
 };
 /// Ours: which of a consumer's deliveries were cancelled (CancelMessage::may_be_running). The
 /// answer is CancelledHandles. Since version 20.
@@ -845,27 +869,54 @@ struct CheckCancelled {
     std::string_view queue{};
     std::vector<std::uint64_t> handles{};  // at most selected_max
     std::vector<std::uint64_t> ids{};      // of their messages
+
+    QueryTraits traits() const {
+        // Workers check for cancels as routinely as they renew leases, which is free.
+        return QueryTraits(format_19, QueryCost::free, Scope::queue, CallerKey::admitted, queue,
+                           Verb::receive);
+    }
 };
 /// Ours: the message that has been in flight longest. The answer is Peeked, with at most one item.
 /// Since version 20.
 struct PeekLongestRunning {
     std::string_view queue{};
+
+    QueryTraits traits() const { return queue_query(format_19, queue, Verb::inspect); }
 };
 /// Ours: the directory of nodes.
-struct ListNodes {};
+struct ListNodes {
+    QueryTraits traits() const { return operator_query(format_19, Scope::first_shard); }
+};
 /// Ours: recurring messages; in namespace 0 those of all namespaces.
-struct ListSchedules {};
+struct ListSchedules {
+    QueryTraits traits() const {
+        return QueryTraits(format_19, QueryCost::control, Scope::schedules, CallerKey::admitted, {},
+                           any_key);
+    }
+};
 /// Ours: a page of them. Since version 11.
 struct ListSchedulePage {
     std::uint64_t offset = 0;
     std::uint64_t limit = 0;  // at most schedule_page_max are given
+
+    QueryTraits traits() const { return ListSchedules{}.traits(); }
 };
 struct GetTopic {
     std::string_view topic;
+
+    QueryTraits traits() const {
+        return QueryTraits(format_19, QueryCost::control, Scope::topic, CallerKey::admitted, topic,
+                           Verb::inspect);
+    }
 };
 struct GetSubscription {
     std::string_view topic;
     std::string_view name;
+
+    QueryTraits traits() const {
+        return QueryTraits(format_19, QueryCost::lookup, Scope::topic_and_links,
+                           CallerKey::admitted, topic, Verb::inspect);
+    }
 };
 /// Without a topic it lists those of all topics, as "topic.name", up to queue_counts_max at once.
 struct ListSubscriptions {
@@ -873,6 +924,12 @@ struct ListSubscriptions {
     std::string_view search;
     std::uint64_t offset = 0;
     std::uint64_t limit = 20;  // at most subscription_page_max are given
+
+    QueryTraits traits() const {
+        if (topic.empty()) return list_query(format_19);
+        return QueryTraits(format_19, QueryCost::control, Scope::topic_and_links,
+                           CallerKey::admitted, topic, Verb::inspect);
+    }
 };
 /// A page of queues, topics, or subscriptions of `topic`, with all that is known of each.
 struct Describe {
@@ -882,66 +939,107 @@ struct Describe {
     std::vector<std::string_view> names{};  // only these; none: all
     std::uint64_t offset = 0;
     std::uint64_t limit = 20;  // at most a page
+
+    QueryTraits traits() const {
+        if (kind != Kind::subscription) return list_query(format_19);
+        return QueryTraits(format_19, QueryCost::control, Scope::topic_and_links,
+                           CallerKey::admitted, topic, Verb::inspect);
+    }
 };
 /// Ours: the subscriptions that would get a message if it were published now.
 struct MatchSubscriptions {
     std::string_view topic;
     Properties properties{};
     std::string_view body{};  // for filter policies; may be empty
+
+    QueryTraits traits() const {
+        return QueryTraits(format_19, QueryCost::control, Scope::topic_and_links,
+                           CallerKey::admitted, topic, Verb::inspect);
+    }
 };
 /// Ours: the undeleted results of a ticket, up to the first job that has not ended. The answer is
 /// Peeked, with `next` always set. Since version 16.
 struct GetResults {
     std::string_view queue{}, ticket{};
+
+    QueryTraits traits() const { return queue_query(format_19, queue, Verb::send); }
 };
+inline constexpr auto ticket_needs = Needs(Verb::send).or_else(Verb::manage);
 /// Ours: the same from any job on, also for a named ticket. There an item without a result is the
 /// input of the next item. Since version 17.
 struct ReadTicket {
     std::string_view queue{}, ticket{};
     std::uint64_t after = 0;
     std::vector<std::uint64_t> jobs{};  // unless empty: those of these that have ended; from 1
+
+    QueryTraits traits() const { return queue_query(format_19, queue, ticket_needs); }
 };
 /// Ours: a page of the tickets of a queue that the caller may see. Since version 17.
 struct ListTickets {
     std::string_view queue{};
     std::uint64_t from = 0;
+
+    QueryTraits traits() const { return queue_query(format_19, queue, ticket_needs); }
 };
 /// Ours: what is busy and what waits, in all namespaces.
-struct DescribeActivity {};
+struct DescribeActivity {
+    QueryTraits traits() const { return operator_query(format_19, Scope::all_shards); }
+};
 /// Ours: the recent counts of a queue, topic or subscription, as the kind of the namespace says.
 struct GetTraffic {
     std::string_view queue{};
+
+    QueryTraits traits() const { return queue_query(format_19, queue, Verb::inspect); }
 };
 /// The same for all of that kind that the caller may inspect.
-struct SumTraffic {};
+struct SumTraffic {
+    QueryTraits traits() const { return list_query(format_19); }
+};
 /// Ours: the running totals of all that the caller may inspect. Since version 18.
-struct DescribeFlow {};
+struct DescribeFlow {
+    QueryTraits traits() const { return list_query(format_19); }
+};
 /// Ours: a page of the names of queues or topics, sorted byte by byte. The answer is QueueList,
 /// without a total. Since version 20.
 struct ListNames {
     std::string_view prefix{};  // in the same case
     std::string_view from{};    // the first name, or one before it
     std::uint64_t limit = 0;
+
+    QueryTraits traits() const { return list_query(format_20); }
 };
 /// Ours: the subscriptions of `topic` that are called `name` or deliver to the queue `target`. The
 /// answer is Described. Since version 20.
 struct FindSubscriptions {
     std::string_view topic{}, name{}, target{};
+
+    QueryTraits traits() const {
+        return QueryTraits(format_20, QueryCost::control, Scope::topic, CallerKey::admitted, topic,
+                           Verb::inspect);
+    }
 };
 /// Holds the place of a question that is gone: nodes name a question by its index.
 template <int index>
-struct RetiredQuestion {};
+struct RetiredQuestion {
+    QueryTraits traits() const {
+        return QueryTraits(format_19, QueryCost::control, Scope::first_shard, CallerKey::admitted,
+                           {}, any_key);
+    }
+};
 using AnyQuestion =
-    std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
-                 ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
-                 FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
-                 ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
-                 ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
-                 RetiredQuestion<30>, DescribeFlow, RetiredQuestion<32>, RetiredQuestion<33>,
-                 PeekRestore, CheckCancelled, PeekLongestRunning, ListNames, FindSubscriptions>;
+    OneQueryOf<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
+               ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
+               FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
+               ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
+               ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
+               RetiredQuestion<30>, DescribeFlow, RetiredQuestion<32>, RetiredQuestion<33>,
+               PeekRestore, CheckCancelled, PeekLongestRunning, ListNames, FindSubscriptions>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };
+
+/// The traits point into `question`.
+QueryTraits traits_of(const Question& question);
 
 struct Query {
     Namespace space;

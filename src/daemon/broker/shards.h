@@ -373,6 +373,8 @@ struct ConfirmOutbox {
 /// marks a message as delayed if its delivery is blocked. The relay then only probes the target.
 struct ReadOutbox {
     std::uint64_t outbox = 0;
+
+    QueryTraits traits() const { return operator_query(format_19, Scope::first_shard); }
 };
 
 struct OutboxView {
@@ -387,18 +389,24 @@ struct OutboxView {
 // Nodes forward the next three queries to other shards only since format version 16.
 
 /// Lists, for all namespaces, the non-empty outboxes, which buffer messages bound for other shards.
-struct ListOutboxes {};
+struct ListOutboxes {
+    QueryTraits traits() const { return operator_query(format_19, Scope::all_shards); }
+};
 
 /// Lists one shard's subscriptions, schedules and dead-letter settings that were set up with the
 /// access key `key`.
 struct ListKeyLinks {
     std::string key{};
     bool is_operator = false;  // `key` is an operator key, so the list covers all namespaces
+
+    QueryTraits traits() const { return operator_query(format_19, Scope::first_shard); }
 };
 
 /// Asks a shard two things about each of `queues`: is it missing, and is it a dead-letter target?
 struct ProbeTargets {
     std::vector<std::string> queues{};
+
+    QueryTraits traits() const { return operator_query(format_19, Scope::first_shard); }
 };
 struct TargetsProbed {
     std::vector<std::string> missing{};  // queues that would be in this shard, but do not exist

@@ -104,6 +104,11 @@ struct ListNamespaces {
     std::optional<std::string> space{};  // the namespace to list; unset: all visible to the caller
     std::uint64_t offset = 0;
     std::uint64_t limit = tenant_page_max;
+
+    QueryTraits traits() const {
+        return QueryTraits(format_19, QueryCost::reserve, Scope::all_shards, CallerKey::stored, {},
+                           any_key);
+    }
 };
 /// Lists access keys, or looks up the one in `id`, which holds a key name if `space` is also set.
 /// As a special case, a lookup with `limit` 0 reports whether the key once existed and was removed.
@@ -114,6 +119,11 @@ struct ListKeys {
     std::optional<std::string> id{};
     std::uint64_t offset = 0;
     std::uint64_t limit = tenant_page_max;
+
+    QueryTraits traits() const {
+        return QueryTraits(format_19, QueryCost::reserve, Scope::first_shard, CallerKey::stored, {},
+                           any_key);
+    }
 };
 
 /// A command that only adds an audit record, for an action such as making a join token. No API

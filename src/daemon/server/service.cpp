@@ -109,7 +109,7 @@ decltype(cluster::Call::what) routed(What& what) {
 bool is_about_tenants(const cluster::Call& call) {
     using namespace broker;
     if (const auto* query = std::get_if<Query>(&call.what))
-        return holds<ListKeys, ListNamespaces, ListAudit>(query->question);
+        return traits_of(query->question).key == CallerKey::stored;
     const auto* command = std::get_if<Command>(&call.what);
     return command && holds<CreateKey, SetKey, RotateKey, DeleteKey, CreateNamespace, SetNamespace,
                             DeleteNamespace, SetAuditRetention>(command->action);

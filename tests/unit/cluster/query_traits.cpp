@@ -5,6 +5,7 @@
 #include <set>
 #include <string_view>
 #include <tuple>
+#include <type_traits>
 #include <vector>
 
 #include "broker/permission.h"
@@ -19,6 +20,18 @@ using cluster::Call;
 
 constexpr Namespace customer{1};
 constexpr ShardId second_shard{2};
+
+struct WithoutTraits {};
+template <class Candidate>
+concept CanBeAQuery = requires {
+    typename OneQueryOf<GetQueue, Candidate>;
+};
+static_assert(CanBeAQuery<Peek> && !CanBeAQuery<WithoutTraits> && !CanBeAQuery<Send>);
+
+// No trait can be left out.
+static_assert(!std::is_constructible_v<QueryTraits, FormatVersion, QueryCost, Scope, CallerKey,
+                                       std::string_view>);
+static_assert(!std::is_default_constructible_v<QueryTraits> && !std::is_aggregate_v<QueryTraits>);
 
 /// The name whose shard serves a query.
 enum class Owner { none, queue, topic, rest };
@@ -204,10 +217,9 @@ TEST_SUITE("unit/cluster") {
 
     TEST_CASE("query traits: formats, and waiting for declared keys") {
         for_each_row([](const Row& row, const Query& query) {
-            // These are the lists of cluster/route/router.cpp and server/service.cpp.
-            const bool is_new = holds<ListNames, FindSubscriptions>(query.question);
-            CHECK((is_new ? format_20 : format_19) == row.format);
-            CHECK(holds<ListKeys, ListNamespaces, ListAudit>(query.question) == row.awaits_keys);
+            const auto traits = traits_of(query.question);
+            CHECK(traits.format == row.format);
+            CHECK((traits.key == CallerKey::stored) == row.awaits_keys);
         });
     }
 }

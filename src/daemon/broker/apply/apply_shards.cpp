@@ -22,13 +22,6 @@ bool edits_directory(const Action& action) {
                      SetAuditRetention, AdvanceRotation, SetScale, ChangeLayout, DropShard>(action);
 }
 
-bool is_merged_list(const Question& question) {
-    return holds<ListQueues>(question) || holds<CountQueues>(question) ||
-           holds<SumTraffic>(question) || holds<Describe>(question) ||
-           holds<ListSubscriptions>(question) || holds<DescribeFlow>(question) ||
-           holds<ListNames>(question);
-}
-
 void sum_up_foreign(Core& core) {
     auto& foreign = core.store.foreign;
     foreign = {};
@@ -236,7 +229,7 @@ std::optional<Refusal> objection_to(const Core& core, const Command& command) {
 std::optional<Refusal> objection_to(const Core& core, const Query& query) {
     if (core.shards.serves_all()) return std::nullopt;
     if (const auto name = owned_name_of(query)) return core.shards.objection_to(*name);
-    if (!is_merged_list(query.question)) return std::nullopt;
+    if (traits_of(query.question).scope != Scope::merged) return std::nullopt;
     return core.shards.objection_to_list(query.space, query.asked);
 }
 

@@ -12,26 +12,6 @@
 namespace cmq::broker {
 namespace {
 
-/// Returns the queue or topic that a question names, with the space in which it lies.
-template <class Asked>
-std::optional<OwnedName> name_asked_about(Namespace space, const Asked& question) {
-    if constexpr (requires { question.queue; }) {
-        return owned_name(space, question.queue);
-    } else if constexpr (std::is_same_v<Asked, Describe>) {
-        if (question.kind != Kind::subscription) return std::nullopt;
-        return owned_name(space_of(space, Kind::topic), question.topic);
-    } else if constexpr (requires { question.topic; }) {
-        if (question.topic.empty()) return std::nullopt;
-        return owned_name(space_of(space, Kind::topic), question.topic);
-    } else if constexpr (std::is_same_v<Asked, ListSchedules> ||
-                         std::is_same_v<Asked, ListSchedulePage>) {
-        if (space == Namespace{}) return std::nullopt;  // A leader asks for those of its shard.
-        return rest_of(space);
-    } else {
-        return std::nullopt;
-    }
-}
-
 /// Names that depart or stay together.
 struct Bundle {
     std::vector<std::size_t> places{};  // among the loads
@@ -212,9 +192,24 @@ std::optional<OwnedName> owned_name_of(const Command& command) {
 }
 
 std::optional<OwnedName> owned_name_of(const Query& query) {
-    return std::visit(
-        [&query](const auto& question) { return name_asked_about(query.space, question); },
-        query.question);
+    const auto traits = traits_of(query.question);
+    switch (traits.scope) {
+        case Scope::queue:
+        case Scope::queue_and_links:
+            return owned_name(query.space, traits.target);
+        case Scope::topic:
+        case Scope::topic_and_links:
+            if (traits.target.empty()) break;
+            return owned_name(space_of(query.space, Kind::topic), traits.target);
+        case Scope::schedules:
+            if (query.space == Namespace{}) break;  // A leader asks for those of its shard.
+            return rest_of(query.space);
+        case Scope::first_shard:
+        case Scope::merged:
+        case Scope::all_shards:
+            break;
+    }
+    return std::nullopt;
 }
 
 ShardId owner_of(const Owners& owners, const OwnedName& name) {

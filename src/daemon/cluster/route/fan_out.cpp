@@ -98,7 +98,7 @@ void FanOut::begin() {
     if (const auto* deletion = queue_deletion_in(*call_)) return check_deletion(*deletion);
     if (const auto link = link_named_by(*call_))
         return link->changes ? check_dead_letter_queue(*link) : check_target(*link);
-    if (is_list_of_shards(*call_)) {
+    if (has_scope(*call_, broker::Scope::merged)) {
         asked_ = routes.shards_of(query().space);
         return list();
     }
@@ -358,12 +358,12 @@ void FanOut::remove_node(const broker::RemoveNode& removal) {
 
 bool needs_fan_out(const ShardRoutes& routes, const Call& call) {
     if (!routes.is_scaled() || call.shard != ShardId{}) return false;
-    if (is_list_of_shards(call)) return true;  // Only its shard knows whether there is another.
+    // Only the shard that answers a list knows whether there is another.
+    if (has_scope(call, broker::Scope::merged)) return true;
     if (!routes.has_several_shards()) return false;
     if (std::holds_alternative<broker::QueryTrack>(call.what) || moves_clock(call) ||
-        question_in<broker::ListAudit>(call) || question_in<broker::ListNamespaces>(call) ||
-        question_in<broker::ListOutboxes>(call) || action_in<broker::SetNamespace>(call) ||
-        question_in<broker::DescribeActivity>(call) || changes_key(call))
+        has_scope(call, broker::Scope::all_shards) || action_in<broker::SetNamespace>(call) ||
+        changes_key(call))
         return true;
     if (removal_in(call)) return routes.shard_of(call) != broker::first_shard;
     if (queue_deletion_in(call))

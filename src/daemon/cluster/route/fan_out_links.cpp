@@ -95,12 +95,9 @@ std::optional<NamedLink> link_named_by(const Call& call) {
 }
 
 bool shows_links(const Call& call) {
-    if (question_in<broker::GetQueue>(call))
+    if (has_scope(call, broker::Scope::queue_and_links))
         return broker::kind_of(std::get<broker::Query>(call.what).space) == broker::Kind::queue;
-    return question_in<broker::GetSubscription>(call) != nullptr ||
-           question_in<broker::ListSubscriptions>(call) != nullptr ||
-           question_in<broker::MatchSubscriptions>(call) != nullptr ||
-           question_in<broker::Describe>(call) != nullptr;
+    return has_scope(call, broker::Scope::topic_and_links);
 }
 
 const broker::DeleteQueue* queue_deletion_in(const Call& call) {

@@ -101,11 +101,6 @@ std::vector<View> in_order_of_names(const std::vector<std::vector<View>>& lists,
 
 }  // namespace
 
-bool is_list_of_shards(const Call& call) {
-    return page_wanted_by(call) || question_in<broker::SumTraffic>(call) ||
-           question_in<broker::DescribeFlow>(call) || question_in<broker::ListNames>(call);
-}
-
 broker::AuditPage merged_audit(PartAnswers& answers, std::uint64_t limit) {
     broker::AuditPage all;
     for (auto& answer : answers) {

@@ -25,6 +25,11 @@ const Asked* question_in(const Call& call) {
     return query ? std::get_if<Asked>(&query->question) : nullptr;
 }
 
+inline bool has_scope(const Call& call, broker::Scope scope) {
+    const auto* query = std::get_if<broker::Query>(&call.what);
+    return query && broker::traits_of(query->question).scope == scope;
+}
+
 template <class Wanted>
 const Wanted* action_in(const Call& call) {
     const auto* command = std::get_if<broker::Command>(&call.what);
@@ -76,8 +81,6 @@ struct NamedLink {
     const broker::AttributeChanges* changes = nullptr;  // the queue settings in the command, if any
 };
 
-/// Returns whether `call` asks for a list that must be merged from several shards.
-bool is_list_of_shards(const Call& call);
 /// Merges the shards' pages of the audit log into at most `limit` records, newest first. The result
 /// stops where the first unfinished page does, because older records could have gaps. The retention
 /// settings come from the first answer.

@@ -11,15 +11,9 @@ constexpr std::size_t buckets_max = 100'000;  // beyond it, unused ones are drop
 constexpr double receive_share = 1.1;         // of the limit for sends
 constexpr double reserve_rate = 10;           // see Direction::reserve
 
-template <class... Kinds>
-bool asks_one_of(const Call& call) {
+bool has_cost(const Call& call, broker::QueryCost cost) {
     const auto* query = std::get_if<broker::Query>(&call.what);
-    return query && (std::holds_alternative<Kinds>(query->question) || ...);
-}
-
-/// A quota must not keep a consumer from looking up its source.
-bool is_exempt_from_quotas(const Call& call) {
-    return asks_one_of<broker::GetQueue, broker::GetSubscription>(call);
+    return query && broker::traits_of(query->question).cost == cost;
 }
 
 /// The router lets a revocation pass by itself, unless it is a repeat or the key is very new.
@@ -30,7 +24,7 @@ bool has_reserve(const Call& call) {
         return set ? !set->enabled.value_or(true) : holds<broker::DeleteKey>(command->action);
     }
     return call.client->rights.role != broker::Role::none &&
-           asks_one_of<broker::ListKeys, broker::ListNamespaces>(call);
+           has_cost(call, broker::QueryCost::reserve);
 }
 
 /// Returns who pays for a control request about `space`: an operator does not use a team's rate.
@@ -60,8 +54,7 @@ void RateLimit::Account::advance(Steady now) {
 std::optional<RateLimit::Need> RateLimit::need_of(const Call& call) {
     if (std::holds_alternative<broker::QueryTrack>(call.what)) return {};  // its API has paid
     if (const auto* query = std::get_if<broker::Query>(&call.what)) {
-        // Workers check for cancels as routinely as they renew leases, which is free.
-        if (query->is_follow_up || holds<broker::CheckCancelled>(query->question)) return {};
+        if (query->is_follow_up || has_cost(call, broker::QueryCost::free)) return {};
         return Need{payer_of(call, query->space), {}};
     }
     if (const auto* test = std::get_if<broker::TestSubscription>(&call.what))
@@ -102,7 +95,8 @@ std::optional<broker::Refusal> RateLimit::take(const Call& call, Steady now,
         return {};
     const auto need = need_of(call);
     if (!need || take_reserve(call, now)) return {};
-    return take(*need, is_exempt_from_quotas(call) ? broker::Quotas{} : quotas, now, false);
+    const bool is_exempt = has_cost(call, broker::QueryCost::lookup);
+    return take(*need, is_exempt ? broker::Quotas{} : quotas, now, false);
 }
 
 bool RateLimit::take_reserve(const Call& call, Steady now) {
@@ -149,7 +143,7 @@ void RateLimit::refund(const Call& call, const broker::Quotas& quotas) {
     if (bucket != buckets_.end()) bucket->second.left += count;
     const auto account =
         accounts_.find({broker::space_of(need->space, broker::Kind::queue), need->direction});
-    if (account == accounts_.end() || !quota || is_exempt_from_quotas(call)) return;
+    if (account == accounts_.end() || !quota || has_cost(call, broker::QueryCost::lookup)) return;
     account->second.bucket.left += count;
     account->second.this_second -= std::min(account->second.this_second, need->count);
 }

@@ -187,14 +187,12 @@ bool comes_again(const Call& call, const broker::Refusal& refusal) {
            refusal.field == broker::follows_field;
 }
 
-/// Returns the format in which every node can read `call`. Clients check it for other questions.
+/// Returns the format in which every node can read `call`.
 broker::FormatVersion version_of(const Call& call) {
     if (const auto* command = std::get_if<broker::Command>(&call.what))
         return broker::version_of(command->action);
     const auto* query = std::get_if<broker::Query>(&call.what);
-    const bool is_new = query && (holds<broker::ListNames>(query->question) ||
-                                  holds<broker::FindSubscriptions>(query->question));
-    return is_new ? broker::format_20 : broker::FormatVersion{};
+    return query ? broker::traits_of(query->question).format : broker::FormatVersion{};
 }
 
 }  // namespace
