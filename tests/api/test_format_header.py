@@ -6,7 +6,7 @@ from urllib.request import urlopen
 import pytest
 
 from api_clients import Key
-from broker import Broker
+from broker import Broker, Cluster
 from process import BINARY, Command
 from waiting import TIMEOUT
 
@@ -37,3 +37,16 @@ def test_answers_and_refusals_state_a_format_above_19(binary):
         assert ask(key, "NoSuchAction") == (10430, stated)
         error, header = ask(Key(key.host, key.id, "wrong"), "ListQueue")
         assert error is not None and header == stated
+
+
+def test_a_query_of_format_20_is_not_forwarded_to_a_leader_in_format_19():
+    """The leader may run 0.6.0, which cannot read it."""
+    queries = {"PeekLongestRunning": {}, "PeekRestore": {"oldest": "true"},
+               "CheckCancelled": {"msgId.0": 1, "receiptHandle.0": 1}}
+    with Command(PREVIOUS_BINARY) as cmq:
+        cluster = Cluster(cmq)
+        cmq("queue", "create", "q")
+        follower = Key(cluster.where(role="voter")[0].address(), *cluster.nodes[0].key)
+        assert ask(follower, "GetQueueAttributes", queueName="q") == (None, None)
+        errors = {action: ask(follower, action, queueName="q", **given)[0] for action, given in queries.items()}
+        assert errors == dict.fromkeys(queries, 11032)

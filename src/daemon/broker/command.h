@@ -861,7 +861,7 @@ struct PeekRestore {
     Stamp since;             // as in RestoreMessages
     std::uint64_t from = 0;  // a sequence
 
-    QueryTraits traits() const { return queue_query(format_19, queue, Verb::inspect); }
+    QueryTraits traits() const { return queue_query(format_20, queue, Verb::inspect); }
 };
 /// Ours: which of a consumer's deliveries were cancelled (CancelMessage::may_be_running). The
 /// answer is CancelledHandles. Since version 20.
@@ -872,7 +872,7 @@ struct CheckCancelled {
 
     QueryTraits traits() const {
         // Workers check for cancels as routinely as they renew leases, which is free.
-        return QueryTraits(format_19, QueryCost::free, Scope::queue, CallerKey::admitted, queue,
+        return QueryTraits(format_20, QueryCost::free, Scope::queue, CallerKey::admitted, queue,
                            Verb::receive);
     }
 };
@@ -881,7 +881,7 @@ struct CheckCancelled {
 struct PeekLongestRunning {
     std::string_view queue{};
 
-    QueryTraits traits() const { return queue_query(format_19, queue, Verb::inspect); }
+    QueryTraits traits() const { return queue_query(format_20, queue, Verb::inspect); }
 };
 /// Ours: the directory of nodes.
 struct ListNodes {
