@@ -20,9 +20,9 @@
 //     9   what the SQS API needs: longer names and attributes, labels, delays of queues, repeated
 //         receives, late deletes, filter policies, envelopes
 //     10  a restored copy skips the ids and handles that the original may have given out
-//     11  digest_format: replicas compare digests of their states; RepairQueryLimits; a queue's
+//     11  the question Watch
+//         digest_format: replicas compare digests of their states; RepairQueryLimits; a queue's
 //         undecided transactions are rescheduled when it is changed or cleared
-//         watch_format: the question Watch
 //         push_format: Content::scf; rows keep the sizes of messages that wait for a subscription,
 //         so its limit in bytes is exact; those that expire count as dropped
 //         content_format: trace context counts neither for deduplication nor for the limits of
@@ -125,7 +125,6 @@ inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
 inline constexpr FormatVersion remainder_format{4};
-inline constexpr FormatVersion call_format{5};
 inline constexpr FormatVersion burial_format{6};
 inline constexpr FormatVersion clock_format{7};
 inline constexpr FormatVersion transaction_format{7};
@@ -133,7 +132,6 @@ inline constexpr FormatVersion resend_format{8};
 inline constexpr FormatVersion sqs_format{9};
 inline constexpr FormatVersion skip_format{10};
 inline constexpr FormatVersion digest_format{11};
-inline constexpr FormatVersion watch_format{11};
 inline constexpr FormatVersion push_format{11};
 inline constexpr FormatVersion content_format{11};
 inline constexpr FormatVersion jobs_format{12};

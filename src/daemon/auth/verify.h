@@ -72,8 +72,8 @@ public:
 
     Credentials() = default;
     /// `namespaces` are ordered by number.
-    Credentials(LogIndex as_of, std::vector<broker::NamespaceView> namespaces, Keys known)
-        : by_id_(std::move(known)), as_of_(as_of), namespaces_(std::move(namespaces)) {}
+    Credentials(std::vector<broker::NamespaceView> namespaces, Keys known)
+        : by_id_(std::move(known)), namespaces_(std::move(namespaces)) {}
 
     /// Both replace a key with the same id.
     void add(const Credential& credential);
@@ -84,14 +84,11 @@ public:
     std::shared_ptr<const Known> share(std::string_view id) const;  // may outlive the table
     const Keys& keys() const { return by_id_; }
 
-    /// The table has all changes up to this entry of the log.
-    LogIndex as_of() const { return as_of_; }
     const std::vector<broker::NamespaceView>& namespaces() const { return namespaces_; }
     broker::Quotas quotas_of(broker::Namespace space) const;  // unlimited if it is unknown
 
 private:
     Keys by_id_;
-    LogIndex as_of_{};
     std::vector<broker::NamespaceView> namespaces_;
 };
 

@@ -97,8 +97,6 @@ public:
     /// whether the file had to be extended. errors  disk_full: may be tried again; io.
     Result<bool> cover(std::uint64_t bytes);
 
-    std::uint64_t bytes() const { return bytes_; }
-
 private:
     Status extend(std::uint64_t bytes);
 

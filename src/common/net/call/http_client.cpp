@@ -754,6 +754,4 @@ HttpClient::~HttpClient() {
     if (parts_) asio::post(parts_->io, [parts = parts_] { parts->close(); });
 }
 
-const Endpoint& HttpClient::endpoint() const { return parts_->endpoint; }
-
 }  // namespace cmq::net

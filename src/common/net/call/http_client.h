@@ -141,8 +141,6 @@ public:
     HttpClient(HttpClient&&) noexcept;
     HttpClient& operator=(HttpClient&&) noexcept;
 
-    const Endpoint& endpoint() const;
-
     struct Parts;
 
 private:

@@ -58,7 +58,6 @@ BackupKey ShardView::backup_key(NodeId node, Stamp now) const {
 const Owners& ShardView::owners() const { return core_->shards.owners(); }
 const std::optional<SplitRecord>& ShardView::split() const { return core_->shards.own().split; }
 bool ShardView::is_recovering() const { return core_->shards.own().is_recovering; }
-bool ShardView::serves_all() const { return core_->shards.serves_all(); }
 
 std::optional<std::uint64_t> ShardView::pause() const {
     if (!core_->shards.is_paused(core_->clock)) return std::nullopt;

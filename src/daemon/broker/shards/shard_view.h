@@ -27,7 +27,6 @@ public:
     bool is_recovering() const;
     std::optional<std::uint64_t> pause() const;  // the id of the current pause for a backup, if any
 
-    bool serves_all() const;  // true if no request can be refused as being for another shard
     /// Refuses a queue or topic that another shard owns (`moved`) or that is in transit (`moving`).
     std::optional<Refusal> objection_to(Namespace space, std::string_view name) const;
 

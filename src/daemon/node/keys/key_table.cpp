@@ -83,8 +83,7 @@ std::string token_purpose(std::string_view id) { return std::string(id) + " toke
 
 KeyTableBuilder::Built KeyTableBuilder::build(const Sources& sources,
                                               const auth::Credentials& previous) {
-    Built built{
-        auth::Credentials(sources.tenants.as_of, sources.tenants.namespaces, previous.keys())};
+    Built built{auth::Credentials(sources.tenants.namespaces, previous.keys())};
     const auto affected = take_changes(sources);
     for (const auto& id : affected) built.table.erase(id);
     for (const bool is_temporary : {false, true})  // parents first

@@ -216,10 +216,6 @@ void Sharding::restore(const cluster::RestoreShard& request,
     if (!post(admit)) done(fail(Code::unavailable, "this node stops"));
 }
 
-void Sharding::look(std::function<void(const cluster::ShardAgent&)> see) {
-    (void)post([this, visit = std::move(see)] { visit(*agent_); });
-}
-
 void Sharding::when(Condition holds, std::chrono::milliseconds timeout,
                     std::function<void(bool)> then) {
     const Waiter waiter{std::move(holds), now() + timeout, std::move(then)};

@@ -75,8 +75,6 @@ public:
     void restore(const cluster::RestoreShard& request,
                  const std::function<void(Result<broker::DirectoryCopy>)>& done);
 
-    /// Calls `see` with the shard agent on the agent's thread, unless the node is stopping.
-    void look(std::function<void(const cluster::ShardAgent&)> see);
     using Condition = std::function<bool(const cluster::LocalShard&, const broker::DirectoryCopy&)>;
     /// Waits until the condition `holds` is true, testing it on this object's thread. Calls `then`
     /// once: with true as soon as it holds, with false after `timeout` or when the node stops.
