@@ -101,7 +101,7 @@ TEST_SUITE("unit/cluster") {
             CHECK(sent.get_future().get());
         }
         WHEN("the caller has gone") {
-            here.one.links().cancel(call.id);
+            here.one.links().abandon(call.id, SystemClock().steady() + 10min);
             CHECK(here.two.diary.next() == "a gone");
             made(sent);
             CHECK_FALSE(sent.get_future().get());
@@ -139,17 +139,17 @@ TEST_SUITE("unit/cluster") {
         for (auto& one : bulk) CHECK(one.get() == chunk);
     }
 
-    SCENARIO("a call that is cancelled is not answered, and its server knows") {
+    SCENARIO("a call that is abandoned is not answered, and its server knows") {
         Pair here;
         Asked call(here.one.links(), node(2), "park a");
         CHECK(here.two.diary.next() == "1 parks a");
-        here.one.links().cancel(call.id);
+        here.one.links().abandon(call.id, SystemClock().steady() + 10min);
         CHECK(here.two.diary.next() == "a gone");
         const auto reply = here.two.parked("a");
         CHECK_FALSE(reply.send("late"));
         CHECK(Asked(here.one.links(), node(2), "echo x").get() == "x");
         CHECK_FALSE(call.answered());
-        here.one.links().cancel(call.id);  // nothing happens
+        here.one.links().abandon(call.id, SystemClock().steady() + 10min);  // nothing happens
     }
 
     SCENARIO("a call that lasts too long has timed out, and its server knows") {
@@ -168,7 +168,7 @@ TEST_SUITE("unit/cluster") {
         Pair here;
         Asked call(here.one.links(), node(2), "park a");
         CHECK(here.two.diary.next() == "1 parks a");
-        here.one.links().cancel(call.id);
+        here.one.links().abandon(call.id, SystemClock().steady() + 10min);
         CHECK(here.two.diary.next() == "a gone");
         bool told = false;
         here.two.parked("a").on_gone([&] { told = true; });

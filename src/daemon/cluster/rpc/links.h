@@ -104,15 +104,12 @@ public:
     /// if it cannot be sent; true does not mean that it will arrive.
     bool send(raft::NodeId to, net::Pieces pieces);
 
-    /// `answered` runs once, on a loop, and never from within this function; not at all after
-    /// `cancel`.
+    /// `answered` runs once, on a loop, and never from within this function.
     CallId call(raft::NodeId to, Stream stream, std::string request, Steady deadline,
                 Answered answered);
     /// Sends a request to every peer on Stream::calls, and ignores the outcome: for news that is
     /// repeated anyway.
     void tell_all(const std::string& request);
-    /// Does not stop an `answered` that is already running. Does nothing if the call has ended.
-    void cancel(CallId call);
 
     /// Tells the peer that nobody waits any more. An answer that is already on its way is still
     /// delivered; without one, the call fails with timed_out at `deadline`.
@@ -140,7 +137,6 @@ private:
     };
     /// A call that failed before it was sent. The alarm runs its `answered`.
     struct Failed {
-        std::uint64_t number = 0;
         Answered answered;
         Error error;
     };

@@ -21,12 +21,11 @@ CallId Links::call(raft::NodeId to, Stream stream, std::string request, Steady d
     const Route route{to, stream};
     const auto number = calls_.add(route, deadline, answered);
     if (number == 0) {
-        fail_later({0,
-                    std::move(answered),
+        fail_later({std::move(answered),
                     {Code::throttled, text_of(to) + " has too many calls to answer already"}});
     } else if (auto sent = send_request(route, number, std::move(request)); !sent) {
         if (auto call = calls_.take(number))
-            fail_later({number, std::move(call->answered), std::move(sent).error()});
+            fail_later({std::move(call->answered), std::move(sent).error()});
     } else {
         alarm_.ring_at(deadline);
     }
@@ -60,13 +59,6 @@ Status Links::send_request(const Route& route, std::uint64_t number, std::string
     if (peer(route.to) != there)
         return fail(Code::unknown_outcome, text_of(route.to) + " was taken out of the peers");
     return {};
-}
-
-void Links::cancel(CallId id) {
-    if (const auto call = calls_.take(id.value)) return send_cancel(call->route, id.value);
-    const std::lock_guard lock(mutex_);
-    std::erase_if(failed_,
-                  [id](const Failed& one) { return id.value != 0 && one.number == id.value; });
 }
 
 void Links::abandon(CallId id, Steady deadline) {
@@ -104,8 +96,7 @@ void Links::on_stream_down(const Route& route, const std::string& why) {
 
 void Links::drop_calls(const Route& route) {
     while (auto call = calls_.take_any(route))
-        fail_later({call->number,
-                    std::move(call->answered),
+        fail_later({std::move(call->answered),
                     {Code::unknown_outcome, text_of(route.to) + " was taken out of the peers"}});
 }
 
