@@ -74,6 +74,10 @@ public:
     virtual Result<std::uint64_t> free_bytes(const Path& path) = 0;
     /// Name of the SQLite VFS that sees the same files; nullptr: SQLite's own.
     virtual const char* vfs() const = 0;
+
+    Status remove_if_there(const Path& path) {
+        return CMQ_TRY(exists(path)) ? remove(path) : Status{};
+    }
 };
 
 /// The real disk.

@@ -192,7 +192,7 @@ Result<std::string> blank_segment() {
 Result<BodyWriter> BodyWriter::make(store::Files& files, const Directory& directory,
                                     std::uint64_t number) {
     const auto path = directory.new_body(number);
-    if (CMQ_TRY(files.exists(path))) CMQ_TRY(files.remove(path));
+    CMQ_TRY(files.remove_if_there(path));
     auto rows = CMQ_TRY(Rows::make_body(files, path));
     return BodyWriter(files, directory, number, std::move(rows));
 }

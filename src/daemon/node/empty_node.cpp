@@ -33,10 +33,6 @@ constexpr std::chrono::minutes own_token_lifetime{60};
 /// Kubernetes replaces a mounted Secret without a signal.
 constexpr std::chrono::seconds secrets_read_interval{5};
 
-Status remove_file_if_there(store::Files& files, const fs::path& file) {
-    return CMQ_TRY(files.exists(file)) ? files.remove(file) : Status{};
-}
-
 /// The node has no name in a cluster yet, so its certificate has one that no cluster uses.
 Result<net::PeerCredentials> guest_credentials(const HeldSecrets& secrets, std::uint64_t process,
                                                Stamp now) {
@@ -295,8 +291,8 @@ Status EmptyNode::check_answer(const cluster::JoinAnswer& answer) const {
 
 Status EmptyNode::adopt(const cluster::JoinAnswer& answer) const {
     const auto& data = options_.data;
-    CMQ_TRY(is_formed_ ? remove_file_if_there(files_, forming_file(data)) : note_forming());
-    CMQ_TRY(remove_file_if_there(files_, data / "nodes"));  // as an earlier node here knew them
+    CMQ_TRY(is_formed_ ? files_.remove_if_there(forming_file(data)) : note_forming());
+    CMQ_TRY(files_.remove_if_there(data / "nodes"));  // as an earlier node here knew them
     return write_joined(files_, data, key_, answer);
 }
 

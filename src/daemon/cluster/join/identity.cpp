@@ -140,13 +140,13 @@ Result<std::optional<Identity>> look_at_identity(store::Files& files, const fs::
 
 Status restore_identity(store::Files& files, const fs::path& data, const Identity& identity) {
     const auto fresh = data / "node.db-new";
-    if (CMQ_TRY(files.exists(fresh))) CMQ_TRY(files.remove(fresh));
+    CMQ_TRY(files.remove_if_there(fresh));
     {
         auto database = CMQ_TRY(open_database(files, fresh));
         CMQ_TRY(write_identity(database, identity));
     }
     const auto journal = data / "node.db-journal";
-    if (CMQ_TRY(files.exists(journal))) CMQ_TRY(files.remove(journal));
+    CMQ_TRY(files.remove_if_there(journal));
     CMQ_TRY(files.rename(fresh, data / "node.db"));
     return files.sync_directory(data);
 }

@@ -586,11 +586,6 @@ private:
     RepairPlan plan_;
 };
 
-Status remove_if_there(store::Files& files, const fs::path& path) {
-    if (!CMQ_TRY(files.exists(path))) return {};
-    return files.remove(path);
-}
-
 /// SQLite would take a WAL that is left beside the new file for its own.
 Status replace_state(store::Files& files, const fs::path& directory, const FlushJob& job) {
     const auto folder = directory / "state";
@@ -598,7 +593,7 @@ Status replace_state(store::Files& files, const fs::path& directory, const Flush
     const auto fresh = folder / "repaired.db";
     CMQ_TRY(files.make_directory(folder));
     for (const auto* tail : {"", "-wal", "-shm", "-journal"})
-        CMQ_TRY(remove_if_there(files, fresh.string() + tail));
+        CMQ_TRY(files.remove_if_there(fresh.string() + tail));
     {
         auto checkpoint = CMQ_TRY(CheckpointWriter::open(files, fresh));
         CMQ_TRY(checkpoint.write(job));
@@ -609,7 +604,7 @@ Status replace_state(store::Files& files, const fs::path& directory, const Flush
         if (CMQ_TRY(files.exists(file.string() + tail)))
             CMQ_TRY(log::copy_aside(files, {directory / "log"}, file.string() + tail));
     for (const auto* tail : {"-wal", "-shm", "-journal"})
-        CMQ_TRY(remove_if_there(files, file.string() + tail));
+        CMQ_TRY(files.remove_if_there(file.string() + tail));
     CMQ_TRY(files.rename(fresh, file));
     return files.sync_directory(folder);
 }

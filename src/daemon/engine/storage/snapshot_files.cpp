@@ -43,7 +43,7 @@ SnapshotFiles::Outcome SnapshotFiles::on(const ReadCopy& job, CheckpointWriter&)
 }
 
 SnapshotFiles::Outcome SnapshotFiles::on(const DropCopy& job, CheckpointWriter&) {
-    CMQ_TRY(remove(copy_for(job.to)));
+    CMQ_TRY(files_.remove_if_there(copy_for(job.to)));
     return std::nullopt;
 }
 
@@ -74,16 +74,11 @@ std::filesystem::path SnapshotFiles::copy_for(raft::NodeId to) const {
     return folder_ / ("to-" + std::to_string(to.value) + ".db");
 }
 
-Status SnapshotFiles::remove(const std::filesystem::path& file) {
-    if (!CMQ_TRY(files_.exists(file))) return {};
-    return files_.remove(file);
-}
-
 Result<SnapshotCopy> SnapshotFiles::make(raft::NodeId to, CheckpointWriter& checkpoint) {
     const auto file = copy_for(to);
-    CMQ_TRY(remove(file));
+    CMQ_TRY(files_.remove_if_there(file));
     if (const auto copied = checkpoint.copy_to(file); !copied) {
-        CMQ_TRY(remove(file));
+        CMQ_TRY(files_.remove_if_there(file));
         return tl::unexpected(copied.error());
     }
     const auto head = CMQ_TRY(checkpoint.head());
@@ -156,8 +151,8 @@ Status SnapshotFiles::finish() {
 Status SnapshotFiles::drop_incoming() {
     incoming_.reset();
     for (const auto* tail : {"", "-wal", "-shm", "-journal"})
-        CMQ_TRY(remove(incoming_part(folder_).string() + tail));
-    return remove(incoming_snapshot(folder_));
+        CMQ_TRY(files_.remove_if_there(incoming_part(folder_).string() + tail));
+    return files_.remove_if_there(incoming_snapshot(folder_));
 }
 
 Status remove_snapshots(store::Files& files, const std::filesystem::path& state_folder) {

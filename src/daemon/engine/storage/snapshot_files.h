@@ -68,7 +68,6 @@ private:
     Status begin(raft::NodeId from, const SnapshotChunk& chunk);
     Status finish();
     std::filesystem::path copy_for(raft::NodeId to) const;
-    Status remove(const std::filesystem::path& file);
 
     store::Files& files_;
     const std::filesystem::path folder_;

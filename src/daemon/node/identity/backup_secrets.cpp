@@ -19,10 +19,6 @@ fs::path sealed_copy(const fs::path& data, const std::string& name) {
     return data / "identity" / (name + ".sealed");
 }
 
-Status discard_file(store::Files& files, const fs::path& file) {
-    return CMQ_TRY(files.exists(file)) ? files.remove(file) : Status{};
-}
-
 /// Writes the files as a node has them that keeps its secrets in its data directory.
 Status install_secrets(store::Files& files, const fs::path& data, const HeldSecrets& held) {
     const auto folder = data / "identity";
@@ -33,7 +29,8 @@ Status install_secrets(store::Files& files, const fs::path& data, const HeldSecr
     CMQ_TRY(write_whole(files, folder / "ca_key.pem", authority.key));
     CMQ_TRY(write_whole(files, stored_secrets_file(data), secrets_text(held.generations)));
     CMQ_TRY(write_whole(files, secrets_in_use_file(data), in_use_text(held.in_use)));
-    for (const auto* name : client_key_files) CMQ_TRY(discard_file(files, sealed_copy(data, name)));
+    for (const auto* name : client_key_files)
+        CMQ_TRY(files.remove_if_there(sealed_copy(data, name)));
     return files.sync_directory(folder);
 }
 
@@ -56,7 +53,7 @@ Status remove_secrets(store::Files& files, const fs::path& data) {
     held.in_use.active = held.active().id();
     CMQ_TRY(write_whole(files, secrets_in_use_file(data), in_use_text(held.in_use)));
     for (const auto& file : {stored_secrets_file(data), folder / "ca_key.pem"})
-        CMQ_TRY(discard_file(files, file));
+        CMQ_TRY(files.remove_if_there(file));
     return files.sync_directory(folder);
 }
 
@@ -117,7 +114,8 @@ Status share_secrets(store::Files& files, const fs::path& first, const fs::path&
         const auto text = CMQ_TRY(opened->read(0, static_cast<std::size_t>(size)));
         CMQ_TRY(write_whole(files, data / "identity" / file.filename(), text));
     }
-    for (const auto* name : client_key_files) CMQ_TRY(discard_file(files, sealed_copy(data, name)));
+    for (const auto* name : client_key_files)
+        CMQ_TRY(files.remove_if_there(sealed_copy(data, name)));
     return files.sync_directory(data / "identity");
 }
 

@@ -61,11 +61,6 @@ Joined facts_of(const Json& json) {
     return joined;
 }
 
-Status remove_if_there(store::Files& files, const fs::path& file) {
-    if (!CMQ_TRY(files.exists(file))) return {};
-    return files.remove(file);
-}
-
 Status write_identity(store::Files& files, const fs::path& folder, const std::string& key,
                       const cluster::JoinAnswer& answer) {
     CMQ_TRY(write_whole(files, folder / "ca.pem", answer.authority.certificate));
@@ -73,15 +68,15 @@ Status write_identity(store::Files& files, const fs::path& folder, const std::st
     CMQ_TRY(write_whole(files, folder / "node.pem", answer.certificate));
     CMQ_TRY(write_whole(files, folder / "node_key.pem", key));
     // Left by an earlier start, if any, and issued by another CA.
-    CMQ_TRY(remove_if_there(files, folder / "certificate.pem"));
-    return remove_if_there(files, folder / "key.pem");
+    CMQ_TRY(files.remove_if_there(folder / "certificate.pem"));
+    return files.remove_if_there(folder / "key.pem");
 }
 
 Status write_root_keys(store::Files& files, const fs::path& data,
                        const cluster::JoinAnswer& answer) {
     for (const auto& [file, text] : {std::pair{stored_secrets_file(data), answer.root_keys},
                                      std::pair{secrets_in_use_file(data), answer.root_keys_in_use}})
-        CMQ_TRY(text.empty() ? remove_if_there(files, file) : write_whole(files, file, text));
+        CMQ_TRY(text.empty() ? files.remove_if_there(file) : write_whole(files, file, text));
     return {};
 }
 
@@ -130,7 +125,7 @@ Status write_joined(store::Files& files, const fs::path& data, const std::string
     CMQ_TRY(write_identity_folder(files, data, key, answer));
     CMQ_TRY(
         cluster::adopt_identity(files, data, cluster::identity_of(answer.node, answer.cluster)));
-    return remove_if_there(files, folder_of(data) / joining_file);
+    return files.remove_if_there(folder_of(data) / joining_file);
 }
 
 Status write_identity_folder(store::Files& files, const fs::path& data, const std::string& key,

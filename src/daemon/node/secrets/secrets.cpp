@@ -250,8 +250,8 @@ Status Secrets::store(HeldSecrets next) {
     } else {  // a join has left copies
         const auto key_file = own_file.parent_path() / "ca_key.pem";
         const bool has_joined = CMQ_TRY(files_.exists(own_file.parent_path() / "node.pem"));
-        if (has_joined && CMQ_TRY(files_.exists(key_file))) CMQ_TRY(files_.remove(key_file));
-        if (CMQ_TRY(files_.exists(own_file))) CMQ_TRY(files_.remove(own_file));
+        if (has_joined) CMQ_TRY(files_.remove_if_there(key_file));
+        CMQ_TRY(files_.remove_if_there(own_file));
     }
     publish(std::move(next));
     return {};
