@@ -229,9 +229,8 @@ bool is_plain_name(std::string_view name) {
 }
 
 bool is_tag(std::string_view text) {
-    const auto begins_character = [](char byte) { return (byte & 0xc0) != 0x80; };
-    return !text.empty() && std::ranges::count_if(text, begins_character) <= tag_characters_max &&
-           is_utf8(text) && !has_control_characters(text);
+    return !text.empty() && characters_in(text) <= tag_characters_max && is_utf8(text) &&
+           !has_control_characters(text);
 }
 
 std::optional<SubscriptionName> subscription_in(std::string_view queue) {

@@ -15,11 +15,7 @@ constexpr auto reserved_headers = std::to_array<std::string_view>(
      "keep-alive", "te", "traceparent", "tracestate", "trailer", "transfer-encoding", "upgrade",
      "webhook-id", "webhook-signature", "webhook-timestamp"});
 
-bool is_http_token(std::string_view text) {
-    constexpr std::string_view allowed =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$%&'*+-.^_`|~";
-    return !text.empty() && text.find_first_not_of(allowed) == text.npos;
-}
+bool is_http_token(std::string_view text) { return has_only(text, "!#$%&'*+-.^_`|~"); }
 
 bool is_header_value(std::string_view text) {
     return std::ranges::all_of(text, [](char c) { return c == '\t' || (c >= ' ' && c <= '~'); });

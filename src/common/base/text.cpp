@@ -314,6 +314,17 @@ std::string printable(std::string_view text, Layout layout) {
     return out;
 }
 
+std::ptrdiff_t characters_in(std::string_view text) {
+    return std::ranges::count_if(text, [](char byte) { return (byte & 0xc0) != 0x80; });
+}
+
+bool has_only(std::string_view text, std::string_view others) {
+    return !text.empty() && std::ranges::all_of(text, [others](char c) {
+        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+        return is_letter || (c >= '0' && c <= '9') || others.find(c) != others.npos;
+    });
+}
+
 std::vector<std::string_view> split(std::string_view text, char separator) {
     std::vector<std::string_view> parts;
     parts.reserve(8);

@@ -60,6 +60,9 @@ inline std::string_view trimmed(std::string_view text) {
 std::string shell_quoted(std::string_view text);  // in single quotes, as shells take them
 std::string shell_word(std::string_view text);    // the same, but only if it needs them
 
+std::ptrdiff_t characters_in(std::string_view text);  // of UTF-8
+/// Whether it is not empty, and has only ASCII letters, digits and `others`.
+bool has_only(std::string_view text, std::string_view others);
 /// U+0000 to U+001F, U+007F to U+009F.
 bool has_control_characters(std::string_view text);
 
@@ -68,10 +71,10 @@ enum class Layout { one_line, kept };  // line breaks and tabs are escaped, or k
 /// becomes U+FFFD.
 std::string printable(std::string_view text, Layout layout = Layout::one_line);
 
-/// The address of an HTTP server, as people write it.
 /// Returns the parts between separators, also the empty ones.
 std::vector<std::string_view> split(std::string_view text, char separator);
 
+/// The address of an HTTP server, as people write it.
 struct Url {
     bool secure = false;
     std::string host;  // a name or an address; IPv6 without brackets

@@ -328,15 +328,4 @@ Checked<void> check_encryption(const Talk& talk, std::string_view name, std::str
             ": the broker does not encrypt what it stores. Use an encrypted file system.");
 }
 
-std::ptrdiff_t characters_in(std::string_view text) {
-    return std::ranges::count_if(text, [](char byte) { return (byte & 0xc0) != 0x80; });
-}
-
-bool has_only(std::string_view text, std::string_view others) {
-    return !text.empty() && std::ranges::all_of(text, [others](char c) {
-        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-        return is_letter || (c >= '0' && c <= '9') || others.find(c) != others.npos;
-    });
-}
-
 }  // namespace cmq::amazon

@@ -179,10 +179,6 @@ Checked<Json> object_in(std::string_view name, std::string_view value);
 /// Nothing is encrypted, so only a broker in development accepts the attributes that ask for it.
 Checked<void> check_encryption(const Talk& talk, std::string_view name, std::string_view value);
 
-std::ptrdiff_t characters_in(std::string_view text);  // of UTF-8
-/// Whether it is not empty, and has only ASCII letters, digits and `others`.
-bool has_only(std::string_view text, std::string_view others);
-
 struct Action {
     std::string_view name;
     Next (*begin)(Talk&);

@@ -11,6 +11,7 @@
 
 #include "amazon/content.h"
 #include "api/attributes.h"
+#include "base/text.h"
 
 namespace cmq::amazon {
 namespace {

@@ -91,11 +91,7 @@ std::string host_of(std::string_view head) {
     if (at == std::string::npos) return {};
     head.remove_prefix(at + field.size());
     const auto host = trimmed(head.substr(0, head.find("\r\n")));
-    const auto is_usual = [](char c) {
-        return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-               std::string_view(".:-[]").find(c) < 5;
-    };
-    return std::ranges::all_of(host, is_usual) ? std::string(host) : std::string();
+    return has_only(host, ".:-[]") ? std::string(host) : std::string();
 }
 
 /// TLS on the socket itself, without Asio's stream: its buffers and those of its pair of BIOs

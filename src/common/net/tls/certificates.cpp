@@ -258,12 +258,7 @@ bool is_address(const std::string& name) {
 }
 
 /// OpenSSL parses our list: a comma in a name would make two names of it.
-bool is_name(const std::string& name) {
-    return !name.empty() && name.size() <= 253 && std::ranges::all_of(name, [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               std::string_view("-._*").find(c) != std::string_view::npos;
-    });
-}
+bool is_name(const std::string& name) { return name.size() <= 253 && has_only(name, "-._*"); }
 
 std::string alternative_names(const std::vector<std::string>& names) {
     std::string list;

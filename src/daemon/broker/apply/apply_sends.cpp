@@ -56,11 +56,7 @@ AttributeLimits limits_of(const Core& core, const Queue& queue, const Sending& s
 }
 
 bool is_attribute_name(std::string_view name, std::size_t bytes_max) {
-    constexpr std::string_view others = "-_.";
-    return !name.empty() && name.size() <= bytes_max && std::ranges::all_of(name, [&](char c) {
-        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-        return is_letter || (c >= '0' && c <= '9') || others.find(c) != others.npos;
-    });
+    return name.size() <= bytes_max && has_only(name, "-_.");
 }
 
 bool is_attribute_value(std::string_view value, const AttributeLimits& limits) {

@@ -12,16 +12,6 @@ using Words = std::vector<std::string_view>;
 
 constexpr std::string_view one_word = "*", any = "#";
 
-Words words_of(std::string_view key) {
-    Words words;
-    for (std::size_t begin = 0; begin <= key.size();) {
-        const auto end = std::min(key.find('.', begin), key.size());
-        words.push_back(key.substr(begin, end - begin));
-        begin = end + 1;
-    }
-    return words;
-}
-
 /// Moves `#` behind the `*`s beside it, and merges several: equivalent bindings share nodes.
 Words in_order(const Words& binding) {
     Words words;
@@ -48,7 +38,7 @@ void Routes::add(QueueId subscription, const Filter& filter) {
     }
     for (const auto& binding : filter.bindings) {
         auto* node = &bindings_;
-        for (const auto word : in_order(words_of(binding))) {
+        for (const auto word : in_order(split(binding, '.'))) {
             auto& next = node->next[std::string(word)];
             if (!next) next = std::make_unique<Node>();
             next->repeats = word == any;
@@ -67,7 +57,7 @@ void Routes::remove(QueueId subscription, const Filter& filter) {
         if (found->second.empty()) by_tag_.erase(found);
     }
     for (const auto& binding : filter.bindings)
-        (void)remove(bindings_, in_order(words_of(binding)), 0, subscription);
+        (void)remove(bindings_, in_order(split(binding, '.')), 0, subscription);
 }
 
 /// True: nothing is left of the node.
@@ -105,7 +95,7 @@ std::vector<QueueId> Routes::match(const Properties& properties) const {
     }
     Places places, next;
     enter(&bindings_, places);
-    for (const auto word : words_of(properties.routing_key)) {
+    for (const auto word : split(properties.routing_key, '.')) {
         next.clear();
         for (const auto* place : places) follow(*place, word, next);
         std::ranges::sort(next);
