@@ -44,6 +44,18 @@ enum class Retry : std::uint8_t { exponential_decay = 1, backoff = 2 };
 /// Serverless Cloud Functions, with the message's tags in one string (since format version 11).
 enum class Content : std::uint8_t { json = 1, simplified = 2, envelope = 3, scf = 4 };
 
+/// Returns the `notifyStrategy` of a subscription.
+constexpr std::string_view name_of(Retry retry) {
+    return retry == Retry::backoff ? "BACKOFF_RETRY" : "EXPONENTIAL_DECAY_RETRY";
+}
+/// Returns the `notifyContentFormat` of a subscription.
+constexpr std::string_view name_of(Content content) {
+    return content == Content::json       ? "JSON"
+           : content == Content::envelope ? "ENVELOPE"
+           : content == Content::scf      ? "SCF"
+                                          : "SIMPLIFIED";
+}
+
 /// The metadata that is sent and delivered with a message body. It is stored beside the body in the
 /// log, not in the state machine.
 struct Properties {

@@ -22,9 +22,7 @@ struct ActionRow {
 /// number without leading zeros.
 std::uint64_t handle_of(std::string_view text);
 
-std::string_view name_of(broker::Phase phase);      // `phase` of PeekMessage
-std::string_view name_of(broker::Retry retry);      // `notifyStrategy` of a subscription
-std::string_view name_of(broker::Content content);  // `notifyContentFormat`
+std::string_view name_of(broker::Phase phase);  // `phase` of PeekMessage
 std::string_view name_of(broker::Protocol protocol);
 std::string_view name_of(broker::NodeRole role);
 std::string_view name_of(broker::NodeState state);

@@ -165,10 +165,6 @@ Call of_subscription(broker::Namespace space, broker::SetSubscription set) {
 
 }  // namespace
 
-std::string_view name_of(Retry retry) {
-    return retry == Retry::backoff ? "BACKOFF_RETRY" : "EXPONENTIAL_DECAY_RETRY";
-}
-
 std::string_view name_of(Protocol protocol) {
     switch (protocol) {
         case Protocol::pull:
@@ -183,13 +179,6 @@ std::string_view name_of(Protocol protocol) {
             return "cmq";
     }
     return "";
-}
-
-std::string_view name_of(Content content) {
-    return content == Content::json       ? "JSON"
-           : content == Content::envelope ? "ENVELOPE"
-           : content == Content::scf      ? "SCF"
-                                          : "SIMPLIFIED";
 }
 
 namespace decoders {

@@ -65,7 +65,7 @@ constexpr auto table = std::to_array<Row3>({
     {"", "DescribeCmqTopics", {"ListTopic", decoders::describe_topics, encoders::topic_list}},
     {"",
      "DescribeCmqTopicDetail",
-     {"GetTopicAttributes", decoders::describe_topic, encoders::topic}},
+     {"GetTopicAttributes", in::get_topic_attributes, encoders::topic}},
     {"CreateSubscribe",
      "CreateCmqSubscribe",
      {"Subscribe", in::subscribe, encoders::subscription_id}},
@@ -366,9 +366,6 @@ Decoded<Call> find(const Fields& fields, broker::Namespace space, broker::Kind k
 
 Decoded<Call> describe_queue(const Fields& fields, broker::Namespace space) {
     return call_of(space, broker::Question{broker::GetQueue{CMQ_TRY(queue_name(fields))}});
-}
-Decoded<Call> describe_topic(const Fields& fields, broker::Namespace space) {
-    return call_of(space, broker::Question{broker::GetTopic{CMQ_TRY(topic_name(fields))}});
 }
 
 Decoded<Call> describe_queues(const Fields& fields, broker::Namespace space) {

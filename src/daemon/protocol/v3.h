@@ -25,7 +25,7 @@ std::string encode_error(const WireError& error, std::string_view request_id);
 
 namespace decoders {
 using protocol::decoders::Decoder;
-Decoder dead_letter_sources, describe_queue, describe_queues, describe_topic, describe_topics,
+Decoder dead_letter_sources, describe_queue, describe_queues, describe_topics,
     describe_subscriptions;
 // For "cmq", which searches by whole names; "tdmq" by parts of them.
 Decoder find_queues, find_topics, find_subscriptions;

@@ -99,32 +99,21 @@ void note_protocol(AuditDetail& detail, Protocol protocol) {
     if (protocol == Protocol::stream) detail.text("protocol", "cmq");
 }
 
-void note_retry(AuditDetail& detail, Retry retry) {
-    detail.text("notifyStrategy",
-                retry == Retry::backoff ? "BACKOFF_RETRY" : "EXPONENTIAL_DECAY_RETRY");
-}
-
-void note_content(AuditDetail& detail, Content content) {
-    detail.text("notifyContentFormat", content == Content::json       ? "JSON"
-                                       : content == Content::envelope ? "ENVELOPE"
-                                       : content == Content::scf      ? "SCF"
-                                                                      : "SIMPLIFIED");
-}
-
 void note_delivery(AuditDetail& detail, const Subscribe& command) {
     note_protocol(detail, command.to.protocol);
-    if (command.retry != Retry::exponential_decay) note_retry(detail, command.retry);
+    if (command.retry != Retry::exponential_decay)
+        detail.text("notifyStrategy", name_of(command.retry));
     if (command.content !=
         (command.to.protocol == Protocol::queue ? Content::simplified : Content::json))
-        note_content(detail, command.content);
+        detail.text("notifyContentFormat", name_of(command.content));
     if (command.lifetime != 0) detail.value("lifetimeSeconds", command.lifetime);
     if (command.policy_of_body) detail.value("filterBody", true);
 }
 
 void note_delivery(AuditDetail& detail, const SetSubscription& command) {
     if (command.to) note_protocol(detail, command.to->protocol);
-    if (command.retry) note_retry(detail, *command.retry);
-    if (command.content) note_content(detail, *command.content);
+    if (command.retry) detail.text("notifyStrategy", name_of(*command.retry));
+    if (command.content) detail.text("notifyContentFormat", name_of(*command.content));
     detail.if_given("keepOldSecretSeconds", command.keep_old_secret);
     detail.if_given("filterBody", command.policy_of_body);
 }
