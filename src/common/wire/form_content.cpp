@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "api/limits.h"
-#include "base/result.h"
 #include "base/text.h"
 
 namespace cmq::protocol {

@@ -1,5 +1,4 @@
 // AddPermission and RemovePermission, which edit the stored Policy of a queue or topic.
-#include <algorithm>
 
 #include "amazon/kept.h"
 #include "api/attributes.h"

@@ -1,5 +1,4 @@
 #include "amazon/queue_subscriptions.h"
-#include "amazon/envelope.h"
 
 #include <algorithm>
 #include <memory>

@@ -21,7 +21,6 @@
 namespace cmq::node {
 namespace {
 
-namespace fs = std::filesystem;
 using cluster::Bootstrap;
 
 /// How long a member may take to accept a connection, and then to answer.

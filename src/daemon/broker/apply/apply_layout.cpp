@@ -1,7 +1,6 @@
 // The directory of a cluster with shards: its changes in the first shard, and its adoption by the
 // others.
 #include <algorithm>
-#include <array>
 #include <set>
 #include <utility>
 

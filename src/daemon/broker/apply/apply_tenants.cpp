@@ -1,7 +1,6 @@
 #include "broker/apply/apply_tenants.h"
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 
 #include "api/attributes.h"

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "api/limits.h"
 #include "base/text.h"
 
 namespace cmq::broker {

@@ -1,7 +1,5 @@
 #include "broker/queue/dedup.h"
 
-#include <utility>
-
 #include "base/hash.h"
 
 namespace cmq::broker {

@@ -1,9 +1,7 @@
 #include "broker/queue/groups.h"
 
 #include <algorithm>
-#include <bit>
 #include <iterator>
-#include <utility>
 
 #include "base/hash.h"
 #include "base/result.h"

@@ -1,7 +1,5 @@
 #include "engine/core/disk_space.h"
 
-#include <array>
-#include <cstdio>
 #include <utility>
 
 #include "base/log.h"

@@ -1,7 +1,6 @@
 #include "engine/storage/track_files.h"
 
 #include <algorithm>
-#include <set>
 
 #include "base/text.h"
 
