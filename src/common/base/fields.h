@@ -34,9 +34,10 @@
 //     choice(optional)             one byte, which is 0 if the bool or enum is not set
 //     padded(optional)             a flag, then the value, or a default value if it is not set
 //     flags(optionals...)          one byte: a presence bit per optional, plus a value bit per bool
-//     implied(optional)            the value without a flag, because the version says that it is
-//     set assume(field, value)         no bytes; the reader sets the field require(condition) no
-//     bytes; the reader fails unless the condition holds
+//     implied(optional)            the value without a flag, as the version says that it is set
+//     assume(field, value)         no bytes; the reader sets the field
+//     require(condition)           no bytes; the reader fails unless the condition holds
+//     count_max(number)            no bytes; the reader fails if the next vector is longer
 //
 // For anything else, a list tests `reads<decltype(visit)>`, and uses `visit.in` or `visit.out`.
 #pragma once
@@ -149,6 +150,7 @@ public:
         if (value) put(*value);
     }
     void assume(const auto&, const auto&) {}
+    void count_max(std::uint64_t) {}
     void require(bool) {}
 
 private:
@@ -282,6 +284,7 @@ public:
         value = std::make_shared<const T>(std::move(read));
     }
     void assume(auto& field, const auto& value) { field = value; }
+    void count_max(std::uint64_t most) { require(Decoder(in).varint() <= most); }
     void require(bool condition) {
         if (!condition) in.fail();
     }

@@ -40,29 +40,4 @@ void Ledger::add_to_run(Ending reason, std::uint64_t messages, Stamp now) {
     run = {reason, run.messages + messages, now};
 }
 
-/// Leaves out trailing zeros, so a new Ending does not change the rows and digests of others.
-void Ledger::encode(Encoder& out) const {
-    auto used = ending_count;
-    while (used > 0 && ended.at(used - 1) == 0) --used;
-    out.varint(entered).varint(restored).varint(used);
-    for (std::size_t at = 0; at < used; ++at) out.varint(ended.at(at));
-    out.varint(runs.size());
-    for (const auto& [reason, messages, last] : runs)
-        out.u8(static_cast<std::uint8_t>(reason)).varint(messages).zigzag(milliseconds_of(last));
-}
-
-bool Ledger::decode(Decoder& in) {
-    entered = in.varint();
-    restored = in.varint();
-    const auto used = in.varint();
-    if (used > ending_count) return false;
-    for (std::size_t at = 0; at < used; ++at) ended.at(at) = in.varint();
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
-        const auto reason = in.u8();
-        if (reason >= ending_count) return false;
-        runs.push_back({static_cast<Ending>(reason), in.varint(), stamp_of(in.zigzag())});
-    }
-    return in.ok();
-}
-
 }  // namespace cmq::broker

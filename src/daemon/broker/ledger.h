@@ -6,6 +6,7 @@
 // messages (`finish`, `raise_floor` in broker/queue) require a cause, so no removal goes uncounted.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -15,7 +16,7 @@
 
 #include "api/attribute_values.h"
 #include "api/tenants.h"
-#include "base/bytes.h"
+#include "base/fields.h"
 
 namespace cmq::broker {
 
@@ -63,10 +64,21 @@ struct Ledger {
     DropCounts drops() const;
     void add_to_run(Ending reason, std::uint64_t messages, Stamp now);
 
-    void encode(Encoder& out) const;
-    bool decode(Decoder& in);
     friend bool operator==(const Ledger&, const Ledger&) = default;
 };
+
+/// Leaves out trailing zeros, so a new Ending does not change the rows and digests of others.
+void binary_fields(auto& visit, MaybeConst<Ledger> auto& v) {
+    auto used = ending_count;
+    while (used > 0 && v.ended.at(used - 1) == 0) --used;
+    visit(v.entered, v.restored, used);
+    visit.require(used <= ending_count);
+    for (std::size_t at = 0; at < std::min(used, ending_count); ++at) visit(v.ended.at(at));
+    visit.each(v.runs, [&visit](auto& run) {
+        visit(run.reason, run.messages, run.last);
+        visit.require(static_cast<std::size_t>(run.reason) < ending_count);
+    });
+}
 
 struct QueueLedger {
     Namespace space{};  // may be an internal namespace, such as that of subscriptions

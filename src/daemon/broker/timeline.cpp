@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <ranges>
 
-#include "api/limits.h"
-
 namespace cmq::broker {
 
 Stamp Timeline::aged(Stamp born, Span age) const {
@@ -90,31 +88,6 @@ bool Timeline::is_open() const {
 void Timeline::move(Span by, std::optional<bool> still) {
     ahead_ += by;
     is_still_ = still.value_or(is_still_);
-}
-
-void Timeline::encode(Encoder& out, FormatVersion format) const {
-    out.zigzag(ahead_.count()).zigzag(back_.count()).varint(jumps_.size());
-    for (const auto& jump : jumps_) {
-        out.zigzag(milliseconds_of(jump.at)).zigzag(jump.open.count()).zigzag(jump.wrong.count());
-        out.zigzag(jump.ahead.count());
-    }
-    if (format >= clock_format) out.u8(is_still_ ? 1 : 0);
-}
-
-bool Timeline::decode(Decoder& in, FormatVersion format) {
-    ahead_ = Span{in.zigzag()};
-    back_ = Span{in.zigzag()};
-    const auto count = in.varint();
-    if (count > jumps_max) return false;
-    jumps_.resize(count);
-    for (auto& jump : jumps_) {
-        jump.at = stamp_of(in.zigzag());
-        jump.open = Span{in.zigzag()};
-        jump.wrong = Span{in.zigzag()};
-        jump.ahead = Span{in.zigzag()};
-    }
-    if (format >= clock_format) is_still_ = in.u8() != 0;
-    return in.ok();
 }
 
 }  // namespace cmq::broker

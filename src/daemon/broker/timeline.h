@@ -20,7 +20,8 @@
 #include <vector>
 
 #include "api/format_version.h"
-#include "base/bytes.h"
+#include "api/limits.h"
+#include "base/fields.h"
 #include "base/ids.h"
 
 namespace cmq::broker {
@@ -51,8 +52,13 @@ public:
     void move(Span by, std::optional<bool> still);
     bool is_still() const { return is_still_; }  // somebody stopped the clock
 
-    void encode(Encoder& out, FormatVersion format) const;
-    bool decode(Decoder& in, FormatVersion format);
+    friend void binary_fields(auto& visit, MaybeConst<Timeline> auto& v) {
+        visit(v.ahead_, v.back_);
+        visit.count_max(jumps_max);
+        visit.each(v.jumps_,
+                   [&visit](auto& jump) { visit(jump.at, jump.open, jump.wrong, jump.ahead); });
+        visit.since(clock_format, v.is_still_);
+    }
 
 private:
     struct Jump {

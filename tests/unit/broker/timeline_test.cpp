@@ -249,10 +249,10 @@ TEST_SUITE("unit/broker") {
         }
         CHECK(time.aged(born.back().first, 1min) == now);
         std::string bytes;
-        Encoder out(bytes);
-        time.encode(out, latest_format);
+        FieldWriter{Encoder(bytes), latest_format}(time);
         Decoder in(bytes);
-        CHECK(Timeline().decode(in, latest_format));
+        Timeline read;
+        FieldReader{in, latest_format}(read);
         CHECK(in.done());
     }
 

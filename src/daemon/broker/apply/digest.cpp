@@ -30,15 +30,14 @@ void summarize_counters(const Queue& queue, Encoder& out) {
     const auto& [undeleted, leased, delayed, returned, done, retrying] = queue.tally;
     out.varint(undeleted).varint(leased).varint(delayed).varint(returned).varint(done);
     out.varint(queue.next).varint(queue.next_lease).varint(queue.dedup.next);
-    if (queue.ledger) queue.throttle.encode(out);
-    if (queue.ledger) queue.ledger->encode(out);
+    if (queue.ledger) FieldWriter{out}(queue.throttle, *queue.ledger);
     if (queue.role == QueueRole::ticket)
         out.varint(queue.jobs.finished).varint(queue.jobs.succeeded);
     if (queue.jobs.needs_successor_format())
         out.text(queue.jobs.owner)
             .u8(queue.jobs.is_complete ? 1 : 0)
             .varint(queue.jobs.ended_prefix);
-    if (queue.jobs.control != TicketControl{}) queue.jobs.control.encode(out);
+    if (queue.jobs.control != TicketControl{}) FieldWriter{out}(queue.jobs.control);
     if (queue.failed_attempts > 0) out.varint(queue.failed_attempts);
 }
 

@@ -2,8 +2,17 @@
 #include "base/hash.h"
 #include "broker/apply/apply_shards.h"
 #include "broker/apply/core.h"
+#include "broker/rows/row_fields.h"
 
 namespace cmq::broker {
+
+void binary_fields(auto& visit, MaybeConst<Core> auto& v) {
+    auto group = v.shards.group;
+    visit(group, v.clock, v.applied, v.secret, v.next_queue, v.next_message);
+    visit.since(timed_format, v.store.time);
+    visit.require(group == v.shards.group);
+}
+
 namespace {
 
 tl::unexpected<Error> corrupt(std::string_view what, Key key) {
@@ -28,15 +37,9 @@ Status load_state(Core& core) {
     CMQ_TRY(check_format(core.rows, core.newest));
     Decoder in(*bytes);
     core.format.value = in.u8();
-    const auto stored_group = in.varint();
-    core.clock = stamp_of(in.zigzag());
-    core.applied.value = in.varint();
-    core.secret = in.text();
-    core.next_queue = in.varint();
-    core.next_message = in.varint();
-    const bool timed = core.format < timed_format || core.store.time.decode(in, core.format);
+    FieldReader{in, core.format}(core);
     if (core.format >= amazon_format && in.left() > 0) core.store.unsalted_ids = in.varint();
-    if (!timed || !in.done() || stored_group != core.shards.group) return corrupt("state", Key{});
+    if (!in.done()) return corrupt("state", Key{});
     return {};
 }
 
@@ -115,15 +118,8 @@ Status check_format(Rows& rows, FormatVersion newest) {
 }
 
 Row Core::row() const {
-    std::string bytes;
-    Encoder out(bytes);
-    out.u8(byte_of(format))
-        .varint(shards.group)
-        .zigzag(milliseconds_of(clock))
-        .varint(applied.value);
-    out.text(secret).varint(next_queue).varint(next_message);
-    if (format >= timed_format) store.time.encode(out, format);
-    if (store.unsalted_ids > 0) out.varint(store.unsalted_ids);
+    auto bytes = encode_row(format, *this);
+    if (store.unsalted_ids > 0) Encoder(bytes).varint(store.unsalted_ids);
     return Row{Table::state, Key{}, std::move(bytes)};
 }
 

@@ -20,17 +20,4 @@ std::uint64_t Backlog::drop_first(std::uint64_t next) {
     return sections_.empty() ? next : sections_.front().first;
 }
 
-void Backlog::encode(Encoder& out) const {
-    out.varint(sections_.size());
-    for (const auto& [first, bytes] : sections_) out.varint(first).varint(bytes);
-}
-
-void Backlog::decode(Decoder& in) {
-    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
-        const auto first = in.varint();
-        sections_.push_back({first, in.varint()});
-        bytes_ += sections_.back().bytes;
-    }
-}
-
 }  // namespace cmq::broker

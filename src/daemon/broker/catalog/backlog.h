@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/bytes.h"
+#include "base/fields.h"
 
 namespace cmq::broker {
 
@@ -24,8 +24,12 @@ public:
     std::uint64_t bytes() const { return bytes_; }
     bool empty() const { return sections_.empty(); }
 
-    void encode(Encoder& out) const;
-    void decode(Decoder& in);
+    friend void binary_fields(auto& visit, MaybeConst<Backlog> auto& v) {
+        visit.each(v.sections_, [&](auto& section) {
+            visit(section.first, section.bytes);
+            if constexpr (reads<decltype(visit)>) v.bytes_ += section.bytes;
+        });
+    }
 
 private:
     struct Section {

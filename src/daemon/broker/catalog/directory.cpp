@@ -6,12 +6,10 @@
 #include "api/limits.h"
 #include "base/hash.h"
 #include "base/result.h"
+#include "broker/rows/row_fields.h"
 
 namespace cmq::broker {
 namespace {
-
-constexpr std::uint8_t node_row_version = 1;
-constexpr FormatVersion with_key{2};  // a member
 
 // Kinds of rows in the table, by Key::major.
 constexpr std::uint64_t head_part = 0, member_part = 1, token_part = 2;
@@ -24,72 +22,33 @@ std::string token_mark_of(std::string_view key_id) {
     return mark;
 }
 
-std::string Directory::Head::encoded() const {
-    std::string bytes;
-    Encoder(bytes).u8(node_row_version).varint(next_number).varint(next_token);
-    return bytes;
+void binary_fields(auto& visit, MaybeConst<JoiningKey> auto& v) {
+    visit(v.id, v.name, v.series, v.fingerprint, v.created);
 }
 
+std::string Directory::Head::encoded() const { return encode_row(oldest_format, *this); }
+
 bool Directory::Head::decode(std::string_view bytes) {
-    Decoder in(bytes);
-    const auto found = in.u8();
-    next_number = in.varint();
-    next_token = in.varint();
-    return found == node_row_version && in.done() && next_number > 1;
+    return decode_row(bytes, oldest_format, *this) && next_number > 1;
 }
 
 std::string Directory::Member::encoded() const {
-    std::string bytes;
-    Encoder out(bytes);
-    auto version = entry.key.empty() ? FormatVersion{node_row_version} : with_key;
+    auto version = entry.key.empty() ? oldest_format : with_key;
     if (!entry.name.empty()) version = tenant_format;
     if (!joined_with.id.empty()) version = outcome_format;
-    out.u8(byte_of(version)).varint(next_incarnation);
-    out.text(entry.peer_address).text(entry.endpoint).text(entry.zone);
-    if (version >= with_key) out.text(entry.key);
-    if (version >= tenant_format) out.text(entry.name);
-    if (version < outcome_format) return bytes;
-    out.text(joined_with.id).text(joined_with.name).text(joined_with.series);
-    out.text(joined_with.fingerprint).zigzag(milliseconds_of(joined_with.created));
-    return bytes;
+    return encode_row(version, *this);
 }
 
 bool Directory::Member::decode(std::string_view bytes) {
-    Decoder in(bytes);
-    const auto found = in.u8();
     entry.node = NodeId{key.minor};
-    next_incarnation = in.varint();
-    entry.peer_address = in.text();
-    entry.endpoint = in.text();
-    entry.zone = in.text();
-    if (found >= with_key.value) entry.key = in.text();
-    if (found >= tenant_format.value) entry.name = in.text();
-    if (found >= outcome_format.value) {
-        auto& with = joined_with;
-        for (auto* text : {&with.id, &with.name, &with.series, &with.fingerprint})
-            *text = in.text();
-        with.created = stamp_of(in.zigzag());
-    }
-    return can_read_row(found, outcome_format) && in.done() && is_node_id(entry.node) &&
+    return decode_row(bytes, outcome_format, *this) && is_node_id(entry.node) &&
            next_incarnation > incarnation_of(entry.node);
 }
 
-std::string Directory::Token::encoded() const {
-    std::string bytes;
-    Encoder out(bytes);
-    out.u8(node_row_version).text(use.token).zigzag(milliseconds_of(use.expires));
-    out.varint(use.node.value).text(use.key);
-    return bytes;
-}
+std::string Directory::Token::encoded() const { return encode_row(oldest_format, *this); }
 
 bool Directory::Token::decode(std::string_view bytes) {
-    Decoder in(bytes);
-    const auto found = in.u8();
-    use.token = in.text();
-    use.expires = stamp_of(in.zigzag());
-    use.node.value = in.varint();
-    use.key = in.text();
-    return found == node_row_version && in.done();
+    return decode_row(bytes, oldest_format, *this);
 }
 
 std::vector<NodeEntry> Directory::nodes() const {

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/fields.h"
 #include "broker/reply.h"
 #include "broker/rows/flush.h"
 #include "broker/timeline.h"
@@ -74,8 +75,12 @@ private:
         bool decode(std::string_view bytes);
         std::uint64_t next_number = 0;
         std::uint64_t next_token = 1;
+        friend void binary_fields(auto& visit, MaybeConst<Head> auto& v) {
+            visit(v.next_number, v.next_token);
+        }
     };
     struct Member final : Record {
+        static constexpr FormatVersion with_key{2};
         explicit Member(Key key_) : Record(Table::node, key_) {}
         std::string encoded() const override;
         bool decode(std::string_view bytes);
@@ -83,12 +88,21 @@ private:
         JoiningKey joined_with;
         // The same in all members with this node number.
         std::uint64_t next_incarnation = 0;
+        friend void binary_fields(auto& visit, MaybeConst<Member> auto& v) {
+            visit(v.next_incarnation, v.entry.peer_address, v.entry.endpoint, v.entry.zone);
+            visit.since(Member::with_key, v.entry.key);
+            visit.since(tenant_format, v.entry.name);
+            visit.since(outcome_format, v.joined_with);
+        }
     };
     struct Token final : Record {
         explicit Token(Key key_) : Record(Table::node, key_) {}
         std::string encoded() const override;
         bool decode(std::string_view bytes);
         Use use;
+        friend void binary_fields(auto& visit, MaybeConst<Token> auto& v) {
+            visit(v.use.token, v.use.expires, v.use.node, v.use.key);
+        }
     };
 
     Member& make(NodeEntry entry);

@@ -2,42 +2,25 @@
 
 #include <algorithm>
 
-#include "base/bytes.h"
 #include "base/hash.h"
+#include "broker/rows/row_fields.h"
 
 namespace cmq::broker {
 
+void binary_fields(auto& visit, MaybeConst<Schedule> auto& v) {
+    auto& view = v.view;
+    visit(view.space, view.name, view.queue, view.body, view.every, view.cron, view.time_zone);
+    visit(view.next, view.last, view.runs, view.missed, view.failure);
+    visit.since(ledger_format, view.advanced);
+}
+
 std::string Schedule::encoded() const {
-    std::string bytes;
-    Encoder out(bytes);
-    const bool is_advanced = view.advanced.count() != 0;
-    out.u8(byte_of(is_advanced ? ledger_format : topic_format));
-    out.varint(view.space.value).text(view.name).text(view.queue);
-    out.text(view.body).zigzag(view.every).text(view.cron).text(view.time_zone);
-    out.zigzag(milliseconds_of(view.next)).zigzag(milliseconds_of(view.last));
-    out.varint(view.runs).varint(view.missed).text(view.failure);
-    if (is_advanced) out.zigzag(view.advanced.count());
-    return bytes;
+    return encode_row(view.advanced.count() != 0 ? ledger_format : topic_format, *this);
 }
 
 bool Schedule::decode(std::string_view bytes) {
-    Decoder in(bytes);
-    const auto version = in.u8();
     view.id = key.major;
-    view.space.value = in.varint();
-    view.name = in.text();
-    view.queue = in.text();
-    view.body = in.text();
-    view.every = in.zigzag();
-    view.cron = in.text();
-    view.time_zone = in.text();
-    view.next = stamp_of(in.zigzag());
-    view.last = stamp_of(in.zigzag());
-    view.runs = in.varint();
-    view.missed = in.varint();
-    view.failure = in.text();
-    if (version >= byte_of(ledger_format)) view.advanced = std::chrono::milliseconds{in.zigzag()};
-    return can_read_row(version, ledger_format) && in.done();
+    return decode_row(bytes, ledger_format, *this);
 }
 
 Schedule* Schedules::find(Namespace space, std::string_view name) {

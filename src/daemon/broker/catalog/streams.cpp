@@ -1,8 +1,8 @@
 #include "broker/catalog/streams.h"
 
 #include "api/limits.h"
-#include "base/bytes.h"
 #include "base/hash.h"
+#include "broker/rows/row_fields.h"
 
 namespace cmq::broker {
 namespace {
@@ -11,18 +11,12 @@ Key key_of(QueueId queue, std::string_view source) { return {queue.value, xxh3(s
 
 }  // namespace
 
-std::string StreamPosition::encoded() const {
-    std::string bytes;
-    Encoder(bytes).u8(byte_of(topic_format)).varint(last).zigzag(milliseconds_of(used));
-    return bytes;
-}
+void binary_fields(auto& visit, MaybeConst<StreamPosition> auto& v) { visit(v.last, v.used); }
+
+std::string StreamPosition::encoded() const { return encode_row(topic_format, *this); }
 
 bool StreamPosition::decode(std::string_view bytes) {
-    Decoder in(bytes);
-    const auto version = in.u8();
-    last = in.varint();
-    used = stamp_of(in.zigzag());
-    return can_read_row(version, topic_format) && in.done();
+    return decode_row(bytes, topic_format, *this);
 }
 
 std::uint64_t Streams::last(QueueId queue, std::string_view source) const {

@@ -5,25 +5,14 @@
 
 #include "api/attributes.h"
 #include "api/limits.h"
-#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/result.h"
+#include "broker/rows/row_fields.h"
 
 namespace cmq::broker {
 namespace {
 
-void put(Encoder& out, const std::vector<std::string>& texts) {
-    out.varint(texts.size());
-    for (const auto& text : texts) out.text(text);
-}
-
 constexpr unsigned of_body_flag = 1, paths_flag = 2;  // of a policy, in the row of a subscription
-
-std::vector<std::string> get_strings(Decoder& in) {
-    std::vector<std::string> texts;
-    for (auto count = in.varint(); count > 0 && in.ok(); --count) texts.emplace_back(in.text());
-    return texts;
-}
 
 tl::unexpected<Error> corrupt(const char* what, Key key) {
     return fail(Code::corrupt, std::string(what) + " row " + std::to_string(key.major) +
@@ -66,6 +55,24 @@ void Subscription::choose(Filter its_filter) {
         policy = *std::move(parsed);
 }
 
+void binary_fields(auto& visit, MaybeConst<Subscription> auto& v) {
+    visit(v.protocol, v.address, v.secret, v.lifetime);
+    fixed_fields(visit, v.attributes);
+    visit(v.renewed, v.move_at, v.dropped, v.filter.tags, v.filter.bindings, v.retry, v.content);
+    visit(v.failure, v.failed_at, v.backlog);
+    if (visit.version < sqs_format) return;
+    visit(v.filter.policy);
+    auto flags = static_cast<std::uint8_t>((v.filter.policy_of_body ? of_body_flag : 0U) |
+                                           (v.filter.policy_has_paths ? paths_flag : 0U));
+    visit.fixed(flags);
+    visit.assume(v.filter.policy_of_body, (flags & of_body_flag) != 0);
+    visit.assume(v.filter.policy_has_paths, (flags & paths_flag) != 0);
+    visit.since(jobs_format, v.delivered, v.dead_lettered);
+    tagged_fields(visit, subscription_table, v.attributes, visit.version);
+    visit.since(ledger_format, v.old_secret.value, v.old_secret.expires);
+    visit.since(successor_format, v.former_secrets);
+}
+
 std::string Subscription::encoded() const {
     const bool has_policy = !filter.policy.empty() || filter.policy_of_body;
     const bool lacks_limit =
@@ -78,63 +85,13 @@ std::string Subscription::encoded() const {
                                    former_secrets.empty() ? topic_format : successor_format,
                                    filter.policy_has_paths ? amazon_format : topic_format,
                                    content == Content::scf ? push_format : topic_format});
-    std::string bytes;
-    Encoder out(bytes);
-    out.u8(byte_of(version)).u8(static_cast<std::uint8_t>(protocol));
-    out.text(address).text(secret).zigzag(lifetime);
-    fixed_fields(FieldWriter{out}, attributes);
-    out.zigzag(milliseconds_of(renewed)).zigzag(milliseconds_of(move_at)).varint(dropped);
-    put(out, filter.tags);
-    put(out, filter.bindings);
-    out.u8(static_cast<std::uint8_t>(retry)).u8(static_cast<std::uint8_t>(content));
-    out.text(failure).zigzag(milliseconds_of(failed_at));
-    backlog.encode(out);
-    const auto policy_flags = static_cast<std::uint8_t>(
-        (filter.policy_of_body ? of_body_flag : 0U) | (filter.policy_has_paths ? paths_flag : 0U));
-    if (version >= sqs_format) out.text(filter.policy).u8(policy_flags);
-    if (version >= jobs_format) out.varint(delivered).varint(dead_lettered);
-    encode_tagged(subscription_table, attributes, version, out);
-    if (version >= ledger_format)
-        out.text(old_secret.value).zigzag(milliseconds_of(old_secret.expires));
-    if (version >= successor_format) put(out, former_secrets);
-    return bytes;
+    return encode_row(version, *this);
 }
 
 bool Subscription::decode(std::string_view bytes) {
-    Decoder in(bytes);
-    const auto version = in.u8();
-    protocol = static_cast<Protocol>(in.u8());
-    address = in.text();
-    secret = in.text();
-    lifetime = in.zigzag();
-    fixed_fields(FieldReader{in}, attributes);
-    renewed = stamp_of(in.zigzag());
-    move_at = stamp_of(in.zigzag());
-    dropped = in.varint();
-    filter.tags = get_strings(in);
-    filter.bindings = get_strings(in);
-    retry = static_cast<Retry>(in.u8());
-    content = static_cast<Content>(in.u8());
-    failure = in.text();
-    failed_at = stamp_of(in.zigzag());
-    backlog.decode(in);
-    if (version >= sqs_format.value) {
-        filter.policy = in.text();
-        const unsigned policy_flags = in.u8();
-        filter.policy_of_body = (policy_flags & of_body_flag) != 0;
-        filter.policy_has_paths = (policy_flags & paths_flag) != 0;
-        choose(filter);
-    }
-    if (version >= jobs_format.value) {
-        delivered = in.varint();
-        dead_lettered = in.varint();
-    }
-    decode_tagged(subscription_table, attributes, FormatVersion{version}, in);
-    if (version >= ledger_format.value)
-        old_secret = {std::string(in.text()), stamp_of(in.zigzag())};
-    if (version >= successor_format.value) former_secrets = get_strings(in);
-    return can_read_row(version, std::max(format_20, subscription_table.newest())) && in.done() &&
-           policy.has_value() != filter.policy.empty();
+    if (!decode_row(bytes, std::max(format_20, subscription_table.newest()), *this)) return false;
+    choose(filter);
+    return policy.has_value() != filter.policy.empty();
 }
 
 Topic* Topics::find(QueueId topic) {

@@ -4,22 +4,60 @@
 #include <chrono>
 
 #include "base/result.h"
-#include "broker/tenant_fields.h"
+#include "broker/rows/row_fields.h"
 
 namespace cmq::broker {
 namespace {
 constexpr FormatVersion with_first_dedup{2};
 constexpr std::chrono::minutes departure_window{5}, departure_gap_max{60};
-}  // namespace
 
-void binary_fields(auto& visit, MaybeConst<TicketControl> auto& v) {
-    visit(v.halt_after, v.failed, v.cancelled, v.cancel_from, v.last_at_halt, v.is_printed,
-          v.parent);
+/// Encodes or decodes a sequence that may be UINT64_MAX for "none", which then takes one byte.
+void sequence_or_none(auto& visit, auto& sequence) {
+    auto successor = sequence + 1;
+    visit(successor);
+    visit.assume(sequence, successor - 1);
 }
+}  // namespace
 
 void binary_fields(auto& visit, MaybeConst<CancelledRun> auto& v) { visit(v.id, v.next_lease); }
 
-void TicketControl::encode(Encoder& out) const { FieldWriter{out}(*this); }
+void binary_fields(auto& visit, MaybeConst<Restore> auto& v) {
+    visit(v.since, v.rewind_floor, v.deletion_floor, v.epoch, v.next, v.count);
+    sequence_or_none(visit, v.lowest);
+}
+
+void binary_fields(auto& visit, MaybeConst<Queue> auto& v) {
+    visit(v.space, v.name);
+    fixed_fields(visit, v.attributes, oldest_format, oldest_format);
+    visit(v.created, v.modified, v.ended, v.next, v.next_lease, v.dedup.next, v.cursor);
+    visit(v.floors.retention, v.floors.rewind, v.floor_born, v.swept.retention, v.swept.rewind);
+    visit(v.due.sweep, v.due.retention, v.due.rewind, v.rewinds);
+    visit.since(with_first_dedup, v.dedup.first);
+    if (visit.version < topic_format) return;
+    visit(v.in_order);
+    fixed_fields(visit, v.attributes, topic_format, topic_format);
+    sequence_or_none(visit, v.swept.regroup_from);
+    visit(v.swept.settled);
+    sequence_or_none(visit, v.young.from);
+    visit(v.young.since, v.due.age);
+    if (visit.version >= sqs_format) fixed_fields(visit, v.attributes, sqs_format, sqs_format);
+    visit.since(digest_format, v.limit_needs_repair);
+    tagged_fields(visit, queue_table, v.attributes, visit.version);
+    if (visit.version < ledger_format) return;
+    if constexpr (reads<decltype(visit)>) {
+        visit(v.throttle, v.ledger.emplace());
+    } else {
+        visit(v.throttle, v.ledger.value_or(Ledger{}));
+    }
+    visit(v.jobs.finished, v.jobs.succeeded, v.jobs.last);
+    visit.since(successor_format, v.jobs.owner, v.jobs.is_complete, v.jobs.ended_prefix);
+    visit.since(outcome_format, v.jobs.control, v.failed_attempts, v.last_failure, v.failures_from,
+                v.complete_since);
+    visit.since(format_19, v.jobs.control.is_read);
+    if (visit.version < format_20) return;
+    sequence_or_none(visit, v.floors.undated);
+    visit(v.floors.deletion, v.lost_until, v.swept.has_lapsed, v.restore, v.cancelled_runs);
+}
 
 void Departures::add(Stamp born, std::uint64_t next, Stamp now) {
     if (now - latest.start >= departure_window) {
@@ -85,33 +123,11 @@ void Queue::make_young(std::uint64_t from, Stamp now) {
     due.age = std::min(due.age, now);
 }
 
-void Queue::encode_history(Encoder& out) const {
-    out.varint(floors.undated + 1).varint(floors.deletion).varint(lost_until);
-    out.u8(swept.has_lapsed ? 1 : 0).u8(restore ? 1 : 0);
-    if (!restore) return;
-    out.varint(restore->since).varint(restore->rewind_floor).varint(restore->deletion_floor);
-    out.varint(restore->epoch).varint(restore->next).varint(restore->count);
-    out.varint(restore->lowest + 1);
-}
-
-void Queue::decode_history(Decoder& in) {
-    const auto second = [&in] { return static_cast<Second>(in.varint()); };
-    floors.undated = in.varint() - 1;
-    floors.deletion = second();
-    lost_until = second();
-    swept.has_lapsed = in.u8() != 0;
-    if (in.u8() == 0) return;
-    restore = Restore{second(),    in.varint(), second(),       in.varint(),
-                      in.varint(), in.varint(), in.varint() - 1};
-}
-
 void Queue::make_groups() {
     if (attributes.fifo || is_ranked(attributes)) groups = std::make_unique<Groups>(attributes);
 }
 
 std::string Queue::encoded() const {
-    std::string bytes;
-    Encoder out(bytes);
     const bool has_failures =
         failed_attempts > 0 || last_failure != Stamp{} || failures_from != Stamp{};
     const bool is_of_format_20 = dates_deletions() || !cancelled_runs.empty();
@@ -126,39 +142,7 @@ std::string Queue::encoded() const {
                                          : is_new()                        ? topic_format
                                          : dedup.first > 0                 ? with_first_dedup
                                                                            : oldest_format);
-    out.u8(byte_of(version)).varint(space.value).text(name);
-    fixed_fields(FieldWriter{out}, attributes, oldest_format, oldest_format);
-    out.zigzag(milliseconds_of(created)).zigzag(milliseconds_of(modified)).u8(ended ? 1 : 0);
-    out.varint(next).varint(next_lease).varint(dedup.next).varint(cursor);
-    out.varint(floors.retention).varint(floors.rewind).zigzag(milliseconds_of(floor_born));
-    out.varint(swept.retention).varint(swept.rewind).zigzag(milliseconds_of(due.sweep));
-    out.zigzag(milliseconds_of(due.retention)).zigzag(milliseconds_of(due.rewind));
-    rewinds.encode(out);
-    if (version >= with_first_dedup) out.varint(dedup.first);
-    if (version < topic_format) return bytes;
-    out.u8(in_order ? 1 : 0);
-    fixed_fields(FieldWriter{out}, attributes, topic_format, topic_format);
-    out.varint(swept.regroup_from + 1).varint(swept.settled).varint(young.from + 1);
-    out.zigzag(milliseconds_of(young.since)).zigzag(milliseconds_of(due.age));
-    if (version >= sqs_format) fixed_fields(FieldWriter{out}, attributes, sqs_format, sqs_format);
-    if (version >= digest_format) out.u8(limit_needs_repair ? 1 : 0);
-    encode_tagged(queue_table, attributes, version, out);
-    if (version >= ledger_format) throttle.encode(out);
-    if (version >= ledger_format) ledger.value_or(Ledger{}).encode(out);
-    if (version >= ledger_format)
-        out.varint(jobs.finished).varint(jobs.succeeded).varint(jobs.last);
-    if (version >= successor_format)
-        out.text(jobs.owner).u8(jobs.is_complete ? 1 : 0).varint(jobs.ended_prefix);
-    if (version >= outcome_format) jobs.control.encode(out);
-    if (version >= outcome_format)
-        out.varint(failed_attempts)
-            .zigzag(milliseconds_of(last_failure))
-            .zigzag(milliseconds_of(failures_from));
-    if (version >= outcome_format) FieldWriter{out}(complete_since);
-    if (version >= format_19) out.u8(jobs.control.is_read ? 1 : 0);
-    if (version >= format_20) encode_history(out);
-    if (version >= format_20) FieldWriter{out}(cancelled_runs);
-    return bytes;
+    return encode_row(version, *this);
 }
 
 bool Queue::is_new() const {
@@ -168,62 +152,12 @@ bool Queue::is_new() const {
 }
 
 bool Queue::decode(std::string_view bytes) {
-    Decoder in(bytes);
-    const auto version = in.u8();
-    space.value = in.varint();
-    set_name(space, in.text());
     attributes = {};
-    fixed_fields(FieldReader{in}, attributes, oldest_format, oldest_format);
-    created = stamp_of(in.zigzag());
-    modified = stamp_of(in.zigzag());
-    ended = in.u8() != 0;
-    next = in.varint();
-    first_recorded_lease = next_lease = in.varint();
-    dedup.next = in.varint();
-    cursor = in.varint();
-    floors.retention = in.varint();
-    floors.rewind = in.varint();
-    floor_born = stamp_of(in.zigzag());
-    swept.retention = in.varint();
-    swept.rewind = in.varint();
-    due.sweep = stamp_of(in.zigzag());
-    due.retention = stamp_of(in.zigzag());
-    due.rewind = stamp_of(in.zigzag());
-    if (!rewinds.decode(in)) return false;
-    if (version >= with_first_dedup.value) dedup.first = in.varint();
-    if (version >= topic_format.value) {
-        in_order = in.u8() != 0;
-        fixed_fields(FieldReader{in}, attributes, topic_format, topic_format);
-        swept.regroup_from = in.varint() - 1;
-        swept.settled = in.varint();
-        young.from = in.varint() - 1;
-        young.since = stamp_of(in.zigzag());
-        due.age = stamp_of(in.zigzag());
-    }
-    if (version >= sqs_format.value)
-        fixed_fields(FieldReader{in}, attributes, sqs_format, sqs_format);
-    if (version >= digest_format.value) limit_needs_repair = in.u8() != 0;
-    decode_tagged(queue_table, attributes, FormatVersion{version}, in);
-    if (version >= ledger_format.value) throttle.decode(in);
-    if (version >= ledger_format.value && !ledger.emplace().decode(in)) return false;
-    if (version >= ledger_format.value) jobs = {in.varint(), in.varint(), in.varint()};
-    if (version >= successor_format.value) {
-        jobs.owner = in.text();
-        jobs.is_complete = in.u8() != 0;
-        jobs.ended_prefix = in.varint();
-    }
-    if (version >= outcome_format.value) FieldReader{in}(jobs.control);
-    if (version >= outcome_format.value) {
-        failed_attempts = in.varint();
-        last_failure = stamp_of(in.zigzag());
-        failures_from = stamp_of(in.zigzag());
-    }
-    if (version >= outcome_format.value) FieldReader{in}(complete_since);
-    if (version >= format_19.value) jobs.control.is_read = in.u8() != 0;
-    if (version >= format_20.value) decode_history(in);
-    if (version >= format_20.value) FieldReader{in}(cancelled_runs);
+    const bool is_valid = decode_row(bytes, std::max(format_20, queue_table.newest()), *this);
+    role = queue_role_of(space, name);
+    first_recorded_lease = next_lease;
     make_groups();
-    return can_read_row(version, std::max(format_20, queue_table.newest())) && in.done();
+    return is_valid;
 }
 
 }  // namespace cmq::broker

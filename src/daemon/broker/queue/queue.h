@@ -115,9 +115,13 @@ struct TicketControl {
     bool is_read = false;  // as in TicketCounts; since version 19
 
     bool is_halted() const { return halt_after > 0 && failed >= halt_after; }
-    void encode(Encoder& out) const;
     friend bool operator==(const TicketControl&, const TicketControl&) = default;
 };
+
+void binary_fields(auto& visit, MaybeConst<TicketControl> auto& v) {
+    visit(v.halt_after, v.failed, v.cancelled, v.cancel_from, v.last_at_halt, v.is_printed,
+          v.parent);
+}
 
 /// What a ticket knows of its jobs (apply/apply_results.h). Since version 16.
 struct TicketJobs {
@@ -224,10 +228,6 @@ public:
     std::unique_ptr<Groups> groups;  // null: the queue is neither FIFO nor ranked
     std::optional<HandleKey> handles;
     Totals& totals;
-
-private:
-    void encode_history(Encoder& out) const;
-    void decode_history(Decoder& in);
 };
 
 }  // namespace cmq::broker

@@ -28,21 +28,4 @@ void Rewinds::forget_below(std::uint64_t settled) {
     while (pairs_.size() > 1 && pairs_[1].from <= settled) pairs_.erase(pairs_.begin());
 }
 
-void Rewinds::encode(Encoder& out) const {
-    out.varint(epoch_).varint(pairs_.size());
-    for (const auto& pair : pairs_) out.varint(pair.from).varint(pair.epoch);
-}
-
-bool Rewinds::decode(Decoder& in) {
-    epoch_ = in.varint();
-    const auto count = in.varint();
-    if (count > static_cast<std::uint64_t>(rewinds_max)) return false;
-    pairs_.clear();
-    for (std::uint64_t i = 0; i < count; ++i) {
-        const auto from = in.varint();
-        pairs_.push_back(Pair{from, in.varint()});
-    }
-    return in.ok();
-}
-
 }  // namespace cmq::broker

@@ -14,7 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/bytes.h"
+#include "api/limits.h"
+#include "base/fields.h"
 #include "base/ids.h"
 #include "broker/options.h"
 
@@ -62,8 +63,11 @@ public:
     /// Forgets rewinds that only blocks below `settled` needed: those are up to date.
     void forget_below(std::uint64_t settled);
 
-    void encode(Encoder& out) const;
-    bool decode(Decoder& in);
+    friend void binary_fields(auto& visit, MaybeConst<Rewinds> auto& v) {
+        visit(v.epoch_);
+        visit.count_max(rewinds_max);
+        visit.each(v.pairs_, [&visit](auto& pair) { visit(pair.from, pair.epoch); });
+    }
 
 private:
     struct Pair {

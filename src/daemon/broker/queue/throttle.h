@@ -10,7 +10,7 @@
 
 #include "api/attribute_values.h"
 #include "api/limits.h"
-#include "base/bytes.h"
+#include "base/fields.h"
 #include "base/ids.h"
 
 namespace cmq::broker {
@@ -66,17 +66,10 @@ struct Throttle {
         return std::chrono::ceil<std::chrono::seconds>(std::max(paused_until, now) - now).count();
     }
 
-    void encode(Encoder& out) const {
-        const bool is_used = *this != Throttle{};
-        out.u8(is_used ? 1 : 0);
-        if (!is_used) return;
-        out.zigzag(used);
-        for (const auto time : {paused_until, used_at, opens}) out.zigzag(milliseconds_of(time));
-    }
-    void decode(Decoder& in) {
-        if (in.u8() == 0) return;
-        used = in.zigzag();
-        for (auto* time : {&paused_until, &used_at, &opens}) *time = stamp_of(in.zigzag());
+    friend void binary_fields(auto& visit, MaybeConst<Throttle> auto& v) {
+        bool is_used = v != Throttle{};
+        visit(is_used);
+        if (is_used) visit(v.used, v.paused_until, v.used_at, v.opens);
     }
     friend bool operator==(const Throttle&, const Throttle&) = default;
 

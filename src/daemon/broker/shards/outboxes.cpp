@@ -1,27 +1,18 @@
 #include "broker/shards/outboxes.h"
 
-#include "base/bytes.h"
 #include "base/hash.h"
+#include "broker/rows/row_fields.h"
 
 namespace cmq::broker {
 
-std::string OutboxPosition::encoded() const {
-    std::string bytes;
-    Encoder out(bytes);
-    out.u8(byte_of(shard_format)).varint(space.value).text(target).varint(last);
-    out.zigzag(milliseconds_of(used)).u8(has_ended ? 1 : 0);
-    return bytes;
+void binary_fields(auto& visit, MaybeConst<OutboxPosition> auto& v) {
+    visit(v.space, v.target, v.last, v.used, v.has_ended);
 }
 
+std::string OutboxPosition::encoded() const { return encode_row(shard_format, *this); }
+
 bool OutboxPosition::decode(std::string_view bytes) {
-    Decoder in(bytes);
-    const auto version = in.u8();
-    space.value = in.varint();
-    target = in.text();
-    last = in.varint();
-    used = stamp_of(in.zigzag());
-    has_ended = in.u8() != 0;
-    return can_read_row(version, shard_format) && in.done();
+    return decode_row(bytes, shard_format, *this);
 }
 
 void Outboxes::add(Namespace space, const std::string& name, QueueId id) {

@@ -4,50 +4,26 @@
 #include <iterator>
 #include <utility>
 
-#include "base/bytes.h"
 #include "base/hash.h"
+#include "broker/rows/row_fields.h"
 
 namespace cmq::broker {
 
-std::string AuditLog::Head::encoded() const {
-    std::string bytes;
-    Encoder out(bytes);
-    out.u8(byte_of(tenant_format)).zigzag(limits.retention).zigzag(limits.records_max).varint(next);
-    return bytes;
-}
+std::string AuditLog::Head::encoded() const { return encode_row(tenant_format, *this); }
 
 bool AuditLog::Head::decode(std::string_view bytes) {
-    Decoder in(bytes);
-    const auto version = in.u8();
-    limits.retention = in.zigzag();
-    limits.records_max = in.zigzag();
-    next = in.varint();
-    return can_read_row(version, tenant_format) && in.done() && next > 0 &&
+    return decode_row(bytes, tenant_format, *this) && next > 0 &&
            audit_retention.holds(limits.retention) && audit_records.holds(limits.records_max);
 }
 
 std::string AuditLog::Entry::encoded() const {
-    std::string bytes;
-    Encoder out(bytes);
-    out.u8(byte_of(record.parent_key.empty() ? tenant_format : ledger_format));
-    out.zigzag(milliseconds_of(record.at)).text(record.namespace_name);
-    out.text(record.key).text(record.client);
-    out.text(record.action).text(record.target).text(record.detail);
-    if (!record.parent_key.empty()) out.text(record.parent_key);
-    return bytes;
+    return encode_row(record.parent_key.empty() ? tenant_format : ledger_format, *this);
 }
 
 bool AuditLog::Entry::decode(std::string_view bytes) {
-    Decoder in(bytes);
-    const auto version = in.u8();
     record.space.value = key.major;
     record.number = key.minor;
-    record.at = stamp_of(in.zigzag());
-    for (auto* text : {&record.namespace_name, &record.key, &record.client, &record.action,
-                       &record.target, &record.detail})
-        *text = in.text();
-    if (version >= byte_of(ledger_format)) record.parent_key = in.text();
-    return can_read_row(version, ledger_format) && in.done() && record.number > 0;
+    return decode_row(bytes, ledger_format, *this) && record.number > 0;
 }
 
 std::uint64_t AuditLog::Entry::hash() const { return xxh3(encoded(), KeyHash{}(key)); }

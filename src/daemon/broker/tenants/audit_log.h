@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/fields.h"
 #include "broker/rows/flush.h"
 #include "broker/tenant_commands.h"
 
@@ -49,6 +50,9 @@ private:
 
         AuditLimits limits;
         std::uint64_t next = 1;
+        friend void binary_fields(auto& visit, MaybeConst<Head> auto& v) {
+            visit(v.limits.retention, v.limits.records_max, v.next);
+        }
     };
     struct Entry final : Record {
         explicit Entry(Key place) : Record(Table::audit, place) {}
@@ -57,6 +61,11 @@ private:
         std::uint64_t hash() const;
 
         AuditRecord record;
+        friend void binary_fields(auto& visit, MaybeConst<Entry> auto& v) {
+            visit(v.record.at, v.record.namespace_name, v.record.key, v.record.client);
+            visit(v.record.action, v.record.target, v.record.detail);
+            visit.since(ledger_format, v.record.parent_key);
+        }
     };
 
     Head& changed_head();
