@@ -2,23 +2,13 @@
 
 #include <algorithm>
 
+#include "base/fields.h"
 #include "base/hash.h"
 
 namespace cmq::raft {
 namespace {
 
 constexpr std::uint8_t plain_version = 1, sharded_version = 2;
-
-void put(Encoder& out, const std::vector<NodeId>& nodes) {
-    out.varint(nodes.size());
-    for (const auto node : nodes) out.varint(node.value);
-}
-
-std::vector<NodeId> nodes_in(Decoder& in) {
-    std::vector<NodeId> nodes;
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) nodes.push_back({in.varint()});
-    return nodes;
-}
 
 bool rising(const std::vector<NodeId>& nodes) {
     return std::ranges::adjacent_find(nodes, std::greater_equal<>{}) == nodes.end();
@@ -72,15 +62,15 @@ Status check(const Configuration& configuration) {
     return {};
 }
 
+void binary_fields(auto& visit, MaybeConst<Configuration> auto& v) {
+    visit(v.voters, v.learners);
+    visit.since(sharded_version, v.incoming, v.shard, v.epoch);
+}
+
 std::string encode(const Configuration& configuration) {
+    const auto version = is_plain(configuration) ? plain_version : sharded_version;
     std::string payload;
-    Encoder out(payload);
-    out.u8(is_plain(configuration) ? plain_version : sharded_version);
-    put(out, configuration.voters);
-    put(out, configuration.learners);
-    if (is_plain(configuration)) return payload;
-    put(out, configuration.incoming);
-    out.varint(configuration.shard.value).varint(configuration.epoch.value);
+    FieldWriter{Encoder(payload).u8(version), version}(configuration);
     return payload;
 }
 
@@ -90,15 +80,9 @@ Result<Configuration> decode_configuration(std::string_view payload) {
     if (version != plain_version && version != sharded_version)
         return fail(Code::corrupt, "configuration: written by another version");
     Configuration configuration;
-    configuration.voters = nodes_in(in);
-    configuration.learners = nodes_in(in);
-    if (version == sharded_version) {
-        configuration.incoming = nodes_in(in);
-        configuration.shard.value = in.varint();
-        configuration.epoch.value = in.varint();
-        if (is_plain(configuration))
-            return fail(Code::corrupt, "configuration: written by another version");
-    }
+    FieldReader{in, version}(configuration);
+    if (version == sharded_version && is_plain(configuration))
+        return fail(Code::corrupt, "configuration: written by another version");
     if (!in.done()) return fail(Code::corrupt, "configuration: does not end where it should");
     if (const auto good = check(configuration); !good)
         return fail(Code::corrupt, "configuration: " + good.error().message);

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "api/limits.h"
-#include "base/bytes.h"
+#include "base/fields.h"
 #include "base/text.h"
 
 namespace cmq::cluster {
@@ -21,36 +21,23 @@ void append_listed(std::string& list, std::string_view item) {
 
 }  // namespace
 
-std::string encode(const Greeting& greeting) {
-    std::string bytes;
-    Encoder out(bytes);
-    out.u8(greeting_version).u64(greeting.process).text(greeting.name);
-    out.varint(greeting.seeds.size());
-    for (const auto& seed : greeting.seeds) out.text(seed);
-    out.u8(static_cast<std::uint8_t>(greeting.standing));
-    out.text(greeting.cluster).text(greeting.peer_address);
-    out.u8(greeting.has_replica ? 1 : 0).u8(greeting.is_formed ? 1 : 0);
-    return bytes;
+void binary_fields(auto& visit, MaybeConst<Greeting> auto& v) {
+    auto version = greeting_version;
+    visit.fixed(version);
+    visit.fixed(v.process);
+    visit(v.name);
+    visit.count_max(seeds_max);
+    visit(v.seeds, v.standing, v.cluster, v.peer_address, v.has_replica, v.is_formed);
+    visit.require(version == greeting_version && v.standing <= Standing::member);
 }
+
+std::string encode(const Greeting& greeting) { return encode_fields(greeting); }
 
 Result<Greeting> decode_greeting(std::string_view bytes) {
     Decoder in(bytes);
-    const auto version = in.u8();
     Greeting greeting;
-    greeting.process = in.u64();
-    greeting.name = in.text();
-    const auto seeds = in.varint();
-    if (seeds > seeds_max) return fail(Code::corrupt, "a greeting with too many seeds");
-    for (auto left = seeds; left > 0; --left) greeting.seeds.emplace_back(in.text());
-    const auto standing = in.u8();
-    greeting.cluster = in.text();
-    greeting.peer_address = in.text();
-    greeting.has_replica = in.u8() != 0;
-    greeting.is_formed = in.u8() != 0;
-    if (!in.ok() || version != greeting_version ||
-        standing > static_cast<std::uint8_t>(Standing::member))
-        return fail(Code::corrupt, "not a greeting");
-    greeting.standing = static_cast<Standing>(standing);
+    FieldReader{in}(greeting);
+    if (!in.ok()) return fail(Code::corrupt, "not a greeting");
     return greeting;
 }
 

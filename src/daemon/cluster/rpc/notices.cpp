@@ -1,24 +1,17 @@
 #include "cluster/rpc/notices.h"
 
-#include "base/bytes.h"
+#include "base/fields.h"
 
 namespace cmq::cluster {
 
 std::string encode(const engine::GiveBack& given) {
-    std::string bytes;
-    Encoder out(bytes);
-    out.varint(given.space.value).text(given.queue).varint(given.handles.size());
-    for (const auto handle : given.handles) out.varint(handle);
-    return bytes;
+    return encode_fields(given.space, given.queue, given.handles);
 }
 
 Result<engine::GiveBack> decode_given(std::string_view bytes) {
-    Decoder in(bytes);
     engine::GiveBack given;
-    given.space.value = in.varint();
-    given.queue = in.text();
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) given.handles.push_back(in.varint());
-    if (!in.done()) return fail(Code::corrupt, "not what was given");
+    if (!decode_fields(bytes, given.space, given.queue, given.handles))
+        return fail(Code::corrupt, "not what was given");
     return given;
 }
 

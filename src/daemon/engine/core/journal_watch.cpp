@@ -2,39 +2,35 @@
 
 #include <algorithm>
 
+#include "base/fields.h"
+
 namespace cmq::engine {
 
 void make_room_for_label(JournalNote& note) {
     note.format = std::max(note.format, broker::shard_format);
 }
 
+void binary_fields(auto& visit, MaybeConst<JournalNote> auto& v) {
+    visit.fixed(v.life);
+    visit(v.start, v.now);
+    visit.fixed(v.your_life);
+    visit(v.yours);
+    visit.since(broker::shard_format, v.label.shard, v.label.epoch);
+    visit.since(broker::ledger_format, v.disk, v.stored_bytes);
+    visit.since(broker::format_20, v.nears_reserve);
+}
+
 void encode(const JournalNote& note, Encoder& out) {
     out.u8(broker::byte_of(note.knows)).u8(broker::byte_of(note.format));
-    out.u64(note.life).varint(note.start.value).varint(note.now.value);
-    out.u64(note.your_life).varint(note.yours.value);
-    if (note.format >= broker::shard_format)
-        out.varint(note.label.shard.value).varint(note.label.epoch.value);
-    if (note.format >= broker::ledger_format)
-        out.u8(static_cast<std::uint8_t>(note.disk)).varint(note.stored_bytes);
-    if (note.format >= broker::format_20) out.u8(note.nears_reserve ? 1 : 0);
+    FieldWriter{out, note.format}(note);
 }
 
 JournalNote decode_journal_note(Decoder& in) {
     JournalNote note;
     note.knows.value = in.u8();
     note.format.value = in.u8();
-    note.life = in.u64();
-    note.start.value = in.varint();
-    note.now.value = in.varint();
-    note.your_life = in.u64();
-    note.yours.value = in.varint();
-    if (note.format < broker::shard_format) return note;
-    note.label.shard.value = in.varint();
-    note.label.epoch.value = in.varint();
-    if (note.format < broker::ledger_format) return note;
-    note.disk = std::min(static_cast<DiskLevel>(in.u8()), DiskLevel::full);
-    note.stored_bytes = in.varint();
-    if (note.format >= broker::format_20) note.nears_reserve = in.u8() != 0;
+    FieldReader{in, note.format}(note);
+    note.disk = std::min(note.disk, DiskLevel::full);
     return note;
 }
 

@@ -4,49 +4,52 @@
 #include <memory>
 #include <utility>
 
-#include "base/bytes.h"
+#include "base/fields.h"
 #include "cluster/rpc/notices.h"
+
+namespace cmq::broker {
+namespace {
+
+/// Encodes or decodes the part of a refusal that all lists have.
+void refusal_fields(auto& visit, MaybeConst<RecentRefusal> auto& v) {
+    visit(v.space, v.reason, v.is_quota, v.is_topic, v.name, v.size);
+}
+
+}  // namespace
+
+void binary_fields(auto& visit, MaybeConst<RecentRefusal> auto& v) {
+    refusal_fields(visit, v);
+    visit(v.is_receive, v.code, v.detail, v.count, v.total, v.ago);
+}
+
+void binary_fields(auto& visit, MaybeConst<PeerLink> auto& v) {
+    visit(v.from, v.to, v.is_up, v.age);
+}
+
+void binary_fields(auto& visit, MaybeConst<NodeHealth> auto& v) {
+    auto expires = v.certificate_expires.value_or(Stamp{});
+    visit(v.disk_free_bytes, v.disk_reserve_bytes, v.is_disk_low, expires);
+    if (expires != Stamp{}) visit.assume(v.certificate_expires, expires);
+    visit(v.is_clock_stopped, v.lacks_files, v.pending_faults);
+    std::vector<RecentRefusal> unused;  // A node of 0.6.0 sends some of its refusals twice.
+    visit.each(unused, [&visit](auto& refusal) { refusal_fields(visit, refusal); });
+    visit(v.seed_conflicts, v.settings, v.refusals);
+    visit.each(v.refused_deletes, [&visit](auto& refusal) {
+        refusal_fields(visit, refusal);
+        visit(refusal.code, refusal.detail, refusal.total);
+        visit.assume(refusal.is_delete, true);
+    });
+    auto checked_ago = v.files_checked_ago.value_or(std::chrono::milliseconds::max());
+    visit(v.certificate_names, v.cluster_mismatch, v.cluster_record, v.missing_files, checked_ago);
+    visit.assume(v.files_checked_ago, checked_ago);
+    visit(v.backup_state, v.backup_lag, v.refused_keys, v.wrong_signatures, v.links,
+          v.failed_lookups);
+}
+
+}  // namespace cmq::broker
 
 namespace cmq::node {
 namespace {
-
-// These read and write the part of a refusal that all lists have.
-broker::RecentRefusal read_refusal(Decoder& in) {
-    return {in.varint(),
-            static_cast<broker::Reason>(in.u8()),
-            in.u8() != 0,
-            in.u8() != 0,
-            std::string(in.text()),
-            in.varint()};
-}
-
-void write_refusal(Encoder& out, const broker::RecentRefusal& one) {
-    out.varint(one.space).u8(static_cast<std::uint8_t>(one.reason)).u8(one.is_quota ? 1 : 0);
-    out.u8(one.is_topic ? 1 : 0).text(one.name).varint(one.size);
-}
-
-std::vector<broker::RecentRefusal> read_refusals(Decoder& in) {
-    std::vector<broker::RecentRefusal> all;
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
-        auto& one = all.emplace_back(read_refusal(in));
-        one.is_receive = in.u8() != 0;
-        one.code = in.text();
-        one.detail = in.text();
-        one.count = in.varint();
-        one.total = in.varint();
-        one.ago = std::chrono::seconds{in.zigzag()};
-    }
-    return all;
-}
-
-void write_refusals(Encoder& out, const std::vector<broker::RecentRefusal>& all) {
-    out.varint(all.size());
-    for (const auto& one : all) {
-        write_refusal(out, one);
-        out.u8(one.is_receive ? 1 : 0).text(one.code).text(one.detail);
-        out.varint(one.count).varint(one.total).zigzag(one.ago.count());
-    }
-}
 
 /// Each question writes to its own node of the view, and the last one to end passes the view on.
 struct HealthSurvey {
@@ -84,82 +87,12 @@ void survey_health(broker::ClusterView view, const broker::NodeHealth& own, clus
 
 bool is_health_question(std::string_view request) { return request == cluster::health_mark; }
 
-std::string health_answer(const broker::NodeHealth& own) {
-    std::string answer;
-    Encoder out(answer);
-    out.varint(own.disk_free_bytes).varint(own.disk_reserve_bytes).u8(own.is_disk_low ? 1 : 0);
-    out.zigzag(milliseconds_of(own.certificate_expires.value_or(Stamp{})));
-    out.u8(own.is_clock_stopped ? 1 : 0).u8(own.lacks_files ? 1 : 0).varint(own.pending_faults);
-    out.varint(0);  // the length of a list that no node uses
-    out.varint(own.seed_conflicts.size());
-    for (const auto& conflict : own.seed_conflicts) out.text(conflict);
-    out.varint(own.settings.size());
-    for (const auto& [key, value] : own.settings) out.text(key).text(value);
-    write_refusals(out, own.refusals);
-    out.varint(own.refused_deletes.size());
-    for (const auto& one : own.refused_deletes) {
-        write_refusal(out, one);
-        out.text(one.code).text(one.detail).varint(one.total);
-    }
-    out.varint(own.certificate_names.size());
-    for (const auto& name : own.certificate_names) out.text(name);
-    out.text(own.cluster_mismatch).text(own.cluster_record);
-    out.text(own.missing_files)
-        .zigzag(own.files_checked_ago.value_or(std::chrono::milliseconds::max()).count());
-    out.text(own.backup_state).u8(own.backup_lag ? 1 : 0);
-    if (own.backup_lag) out.zigzag(own.backup_lag->count());
-    write_refusals(out, own.refused_keys);
-    write_refusals(out, own.wrong_signatures);
-    out.varint(own.links.size());
-    for (const auto& link : own.links) {
-        out.varint(link.from.value).varint(link.to.value);
-        out.u8(link.is_up ? 1 : 0).zigzag(link.age.count());
-    }
-    write_refusals(out, own.failed_lookups);
-    return answer;
-}
+std::string health_answer(const broker::NodeHealth& own) { return encode_fields(own); }
 
 std::optional<broker::NodeHealth> health_in(std::string_view answer) {
     Decoder in(answer);
     broker::NodeHealth health;
-    health.disk_free_bytes = in.varint();
-    health.disk_reserve_bytes = in.varint();
-    health.is_disk_low = in.u8() != 0;
-    if (const auto expires = in.zigzag(); expires != 0)
-        health.certificate_expires = stamp_of(expires);
-    health.is_clock_stopped = in.u8() != 0;
-    health.lacks_files = in.u8() != 0;
-    health.pending_faults = in.varint();
-    // A node of 0.6.0 sends some of its refusals twice.
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) read_refusal(in);
-    for (auto left = in.varint(); left > 0 && in.ok(); --left)
-        health.seed_conflicts.emplace_back(in.text());
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
-        const std::string key(in.text());
-        health.settings[key] = in.text();
-    }
-    health.refusals = read_refusals(in);
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) {
-        auto& one = health.refused_deletes.emplace_back(read_refusal(in));
-        one.is_delete = true;
-        one.code = in.text();
-        one.detail = in.text();
-        one.total = in.varint();
-    }
-    for (auto left = in.varint(); left > 0 && in.ok(); --left)
-        health.certificate_names.emplace_back(in.text());
-    health.cluster_mismatch = in.text();
-    health.cluster_record = in.text();
-    health.missing_files = in.text();
-    health.files_checked_ago = std::chrono::milliseconds{in.zigzag()};
-    health.backup_state = in.text();
-    if (in.u8() != 0) health.backup_lag = std::chrono::milliseconds{in.zigzag()};
-    health.refused_keys = read_refusals(in);
-    health.wrong_signatures = read_refusals(in);
-    for (auto left = in.varint(); left > 0 && in.ok(); --left)
-        health.links.push_back({NodeId{in.varint()}, NodeId{in.varint()}, in.u8() != 0,
-                                std::chrono::seconds{in.zigzag()}});
-    health.failed_lookups = read_refusals(in);
+    FieldReader{in}(health);
     return in.ok() ? std::optional(health) : std::nullopt;
 }
 

@@ -2,7 +2,7 @@
 // disk space, when its certificates expire, and the requests that it has refused.
 //
 // The request is a fixed marker. The reply has the fields of broker::NodeHealth, encoded as in
-// base/bytes.h; `health_answer` defines their order. It begins with the disk space and the expiry
+// base/fields.h; health_survey.cpp lists their order. It begins with the disk space and the expiry
 // time, and each later release may append fields.
 //
 // A node whose release does not know the request fails the call, and is shown without its health.
