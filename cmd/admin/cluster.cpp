@@ -1,4 +1,5 @@
 // `cmq cluster ...`: the nodes of a cluster. New ones join by recovery/joining.cpp.
+#include <unistd.h>
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

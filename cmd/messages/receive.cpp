@@ -16,6 +16,7 @@
 #include "flow/process/process_tree.h"
 #include "flow/receive/consumer.h"
 #include "flow/receive/printer.h"
+#include "flow/send/outgoing.h"
 
 namespace cmq::cmd {
 namespace {

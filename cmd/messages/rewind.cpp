@@ -1,6 +1,7 @@
 // `cmq rewind` brings deleted messages back.
 #include "api/attributes.h"
 #include "api/errors.h"
+#include "base/clock.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/print.h"

@@ -14,6 +14,7 @@
 #include "cli/consent.h"
 #include "cli/description.h"
 #include "cli/errors.h"
+#include "cli/print.h"
 #include "cli/text.h"
 #include "client/answer.h"
 #include "cmd/admin/remaining_access.h"

@@ -16,6 +16,7 @@
 #include "client/discovery.h"
 #include "cmd/commands.h"
 #include "cmd/server/doctor_checks.h"
+#include "config/contexts.h"
 #include "launch/restart_advice.h"
 
 namespace cmq::cmd {

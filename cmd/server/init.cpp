@@ -12,6 +12,7 @@
 #include "config/files.h"
 #include "config/yaml.h"
 #include "net/addresses.h"
+#include "net/tls/certificates.h"
 #include "node/config/server.h"
 #include "node/identity/cluster_record.h"
 #include "node/identity/place.h"

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "broker/rows/record.h"
 #include "cli/interrupt.h"
 #include "cli/progress.h"
 #include "client/client.h"

@@ -13,6 +13,7 @@
 #include "config/yaml.h"
 #include "net/addresses.h"
 #include "net/serve/server.h"
+#include "net/tls/tls.h"
 #include "node/config/server.h"
 #include "node/config/shared_settings.h"
 #include "node/identity/joined.h"

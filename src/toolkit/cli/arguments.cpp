@@ -1,6 +1,7 @@
 #include "cli/arguments.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <sstream>
 
 #include "base/text.h"

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "cli/errors.h"
+#include "cli/print.h"
 #include "cli/text.h"
 
 namespace cmq::cmd {

@@ -4,6 +4,7 @@
 #include <deque>
 #include <nlohmann/json.hpp>
 
+#include "api/attributes.h"
 #include "api/cluster.h"
 #include "api/limits.h"
 #include "base/text.h"

@@ -16,6 +16,8 @@
 namespace cmq::broker {
 namespace {
 
+using std::chrono::seconds;
+
 constexpr std::size_t secret_bytes = 32;
 constexpr std::int64_t sqs_retention_max = 1'209'600;  // s
 

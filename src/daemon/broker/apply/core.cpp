@@ -7,6 +7,7 @@
 
 #include "api/limits.h"
 #include "api/quotas.h"
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_results.h"
 #include "broker/apply/quotas.h"
 #include "broker/apply/steering.h"

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/limits.h"
 #include "base/text.h"
 
 namespace cmq::broker {

@@ -1,5 +1,7 @@
 #include "broker/queue/dedup.h"
 
+#include <utility>
+
 #include "base/hash.h"
 
 namespace cmq::broker {

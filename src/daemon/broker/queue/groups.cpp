@@ -1,7 +1,9 @@
 #include "broker/queue/groups.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
+#include <utility>
 
 #include "base/hash.h"
 #include "base/result.h"

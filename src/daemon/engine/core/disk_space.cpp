@@ -1,5 +1,7 @@
 #include "engine/core/disk_space.h"
 
+#include <array>
+#include <cstdio>
 #include <utility>
 
 #include "base/log.h"

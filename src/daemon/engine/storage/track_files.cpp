@@ -1,6 +1,7 @@
 #include "engine/storage/track_files.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/text.h"
 
