@@ -92,6 +92,7 @@
 //         a dead letter keeps its first receive, and its receives in earlier queues
 //         long_batch; Send::follows_group
 //         a duplicate is compared without its envelope
+//         a webhook's secret does not become the key of a stream
 //         the messages in flight of a subscription that stops pushing follow to its new target
 //         a development broker traces every queue; a publish that stores nothing is traced
 //

@@ -214,6 +214,23 @@ TEST_SUITE("unit/broker") {
         set.attributes.parallel = 1;
         CHECK(broker.apply(set));
     }
+
+    SCENARIO("the secret of a webhook never becomes the key of another cluster") {
+        for (const auto& between : {web, to_queue}) {
+            Changing broker;
+            const Endpoint hook{Protocol::http, "http://web/", "hunter2"};
+            REQUIRE(broker.apply(Subscribe{.topic = "news", .name = "s", .to = hook}));
+            REQUIRE(broker.send_to(between));
+            SetSubscription set{"news", "s"};
+            set.to = Endpoint{Protocol::stream, "https://far/q", {}};
+            set.attributes.parallel = 1;
+            REQUIRE(broker.apply(set));
+            CHECK(broker.state->take_push_changes(true).at(0).secret.empty());
+            set.secret = "id:key";
+            REQUIRE(broker.apply(set));
+            CHECK(broker.state->take_push_changes(true).at(0).secret == "id:key");
+        }
+    }
 }
 
 }  // namespace cmq::broker::test

@@ -327,6 +327,10 @@ void store_settings(Core& core, Subscription& subscription, const SetSubscriptio
     const bool ends_stream =
         subscription.protocol == Protocol::stream && protocol != Protocol::stream;
     if (ends_stream && core.format >= jobs_format) subscription.secret.clear();
+    // A stream would send a webhook's secret to the other cluster, as the id of a key.
+    const bool begins_stream =
+        subscription.protocol != Protocol::stream && protocol == Protocol::stream;
+    if (begins_stream && core.format >= format_20) subscription.secret.clear();
     if (to) set(core, subscription, *to);
     subscription.secret = command.secret.value_or(subscription.secret);
     subscription.old_secret = old_secret;
