@@ -78,6 +78,9 @@ void binary_fields(auto& visit, MaybeConst<Ledger> auto& v) {
         visit(run.reason, run.messages, run.last);
         visit.require(static_cast<std::size_t>(run.reason) < ending_count);
     });
+    // A repair writes back what it could read of a damaged row, and that must be valid.
+    if constexpr (reads<decltype(visit)>)
+        if (!visit.in.ok()) v.runs.clear();
 }
 
 struct QueueLedger {

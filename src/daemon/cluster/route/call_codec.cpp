@@ -240,7 +240,8 @@ void call_fields(auto& visit, MaybeConst<broker::SubscriptionAttributes> auto& v
     tagged_fields(visit, broker::subscription_table, v, broker::format_max);
 }
 
-// Unlike their stored forms, these structs have their newer fields last, and no marks.
+// Unlike their stored forms, these structs have their newer fields last, and no marks. The
+// fields that format 18 added to JobResult stay at the leader.
 void call_fields(auto& visit, MaybeConst<broker::Quotas> auto& v) {
     visit(v.queues, v.topics, v.keys, v.stored_bytes, v.messages_per_second, v.control_per_second,
           v.subscriptions, v.schedules, v.delayed, v.scope, v.suspended);

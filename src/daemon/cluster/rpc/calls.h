@@ -1,7 +1,7 @@
 // cluster/rpc/calls.h: calls that wait for their answers. Inside of links.
 //
 // Taking a call out of the table ends it, so each call ends exactly once: by its answer, its
-// deadline, a cancel, or the end of its stream. Any thread may do that.
+// deadline, or the end of its stream. Any thread may do that.
 #pragma once
 
 #include <compare>
