@@ -2,15 +2,7 @@
 // tables drive the rows of the state, the commands, the answers between nodes, the CMQ API, the
 // client, the options, `show`, and the files of `cmq apply`.
 //
-// To add an attribute:
-//   1. Add an optional field to AttributeChanges or SubscriptionChanges (attribute_values.h),
-//      and a field to Attributes or SubscriptionAttributes, initialised to its default. Rows leave
-//      out defaults, so a default never changes.
-//   2. Add its row here, with an unused tag and a format version that no release has had
-//      (format_version.h). Its range or size goes into limits.h. A field without a row does not
-//      compile. For a topic, name the row in the topic's table as well.
-//   3. Use it. Rules that involve other attributes go into `changed` (attributes.cpp). If a change
-//      of it can drop stored messages, count them in broker/apply/loss_check.cpp.
+// A recipe in src/README.md says how to add an attribute.
 #pragma once
 
 #include <algorithm>

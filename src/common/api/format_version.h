@@ -100,14 +100,7 @@
 // command without new fields is encoded as before, and the previous release can read it; and the
 // first byte tells a leader whether it may write the command yet.
 //
-// To add a field: end the command's list in broker/command_fields.h with a `since` of the new
-// version, which its `traits()` in command.h must return when the field is set. Give the field a
-// default that means "as before". A row reads and writes a new field last, only in the new version,
-// and may have it only once that version is in force: apply looks at Core::format.
-//
-// To add a command: name its version here; declare it with its `traits()` in command.h, and list it
-// last in `AnyAction`; give it a list in command_fields.h and a tag in codec.cpp; declare its `on`
-// in apply/core.h, and define that in one of apply/apply*.cpp.
+// The recipes in src/README.md say how to add a field, a command or a query.
 #pragma once
 
 #include "base/ids.h"

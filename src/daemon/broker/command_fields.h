@@ -1,8 +1,7 @@
 // broker/command_fields.h: the fields of commands, in the order in which the log keeps them.
 //
-// base/fields.h explains the notation, and tenant_fields.h lists the other commands. To add a
-// field, append `visit.since(N, field)` to its command's list, and make the command's `traits()`
-// return format version N if the field is set.
+// base/fields.h explains the notation, and tenant_fields.h lists the other commands. A recipe in
+// src/README.md says how to add a field.
 #pragma once
 
 #include "api/attributes.h"
