@@ -115,7 +115,7 @@ def test_an_export_keeps_the_credentials_that_it_cannot_carry(cmq: Command, webh
 
 @pytest.mark.parametrize("first", [HOOK + "/a", "function:" + HOOK + "/a"])
 @pytest.mark.parametrize("to", [{"to": "queue:q"}, {}], ids=["queue", "consumers"])
-def test_the_signing_secret_outlasts_another_target(cmq: Command, webhook: None, first: str, to: dict[str, str]) -> None:
+def test_the_signing_secret_outlasts_the_target(cmq: Command, webhook: None, first: str, to: dict[str, str]) -> None:
     cmq("subscription", "set", "t.s", "--to", first)
     assert cmq.json("subscription", "show", "t.s", "--reveal")["secret"] == "hunter2"
     file = json.dumps({"queues": {"q": {}}, "topics": {"t": {"subscriptions": {"s": to}}}})
