@@ -54,7 +54,7 @@ struct Diagnosis {
 struct CollectFacts {
     std::uint64_t from = 0;  // the queue id at which the page starts
 
-    QueryTraits traits() const { return operator_query(oldest_served_format, Scope::first_shard); }
+    QueryTraits traits() const { return operator_query(oldest_served_format, Scope::first); }
 };
 
 struct RecentDrop {

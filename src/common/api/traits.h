@@ -151,7 +151,7 @@ enum class QueryCost : std::uint8_t {
 
 /// The shards that answer a query (cluster/route/fan_out.h), unless the asking node names one.
 enum class Scope : std::uint8_t {
-    first_shard,
+    first,            // the first shard
     queue,            // the owner of the target, which lies in the space of the query
     queue_and_links,  // the same, and other shards add what refers to the target
     topic,            // the owner of the target, which is a topic

@@ -885,7 +885,7 @@ struct PeekLongestRunning {
 };
 /// Ours: the directory of nodes.
 struct ListNodes {
-    QueryTraits traits() const { return operator_query(format_19, Scope::first_shard); }
+    QueryTraits traits() const { return operator_query(format_19, Scope::first); }
 };
 /// Ours: recurring messages; in namespace 0 those of all namespaces.
 struct ListSchedules {
@@ -1022,8 +1022,8 @@ struct FindSubscriptions {
 template <int index>
 struct RetiredQuestion {
     QueryTraits traits() const {
-        return QueryTraits(format_19, QueryCost::control, Scope::first_shard, CallerKey::admitted,
-                           {}, any_key);
+        return QueryTraits(format_19, QueryCost::control, Scope::first, CallerKey::admitted, {},
+                           any_key);
     }
 };
 using AnyQuestion =

@@ -374,7 +374,7 @@ struct ConfirmOutbox {
 struct ReadOutbox {
     std::uint64_t outbox = 0;
 
-    QueryTraits traits() const { return operator_query(format_19, Scope::first_shard); }
+    QueryTraits traits() const { return operator_query(format_19, Scope::first); }
 };
 
 struct OutboxView {
@@ -399,14 +399,14 @@ struct ListKeyLinks {
     std::string key{};
     bool is_operator = false;  // `key` is an operator key, so the list covers all namespaces
 
-    QueryTraits traits() const { return operator_query(format_19, Scope::first_shard); }
+    QueryTraits traits() const { return operator_query(format_19, Scope::first); }
 };
 
 /// Asks a shard two things about each of `queues`: is it missing, and is it a dead-letter target?
 struct ProbeTargets {
     std::vector<std::string> queues{};
 
-    QueryTraits traits() const { return operator_query(format_19, Scope::first_shard); }
+    QueryTraits traits() const { return operator_query(format_19, Scope::first); }
 };
 struct TargetsProbed {
     std::vector<std::string> missing{};  // queues that would be in this shard, but do not exist

@@ -121,7 +121,7 @@ struct ListKeys {
     std::uint64_t limit = tenant_page_max;
 
     QueryTraits traits() const {
-        return QueryTraits(format_19, QueryCost::reserve, Scope::first_shard, CallerKey::stored, {},
+        return QueryTraits(format_19, QueryCost::reserve, Scope::first, CallerKey::stored, {},
                            any_key);
     }
 };

@@ -55,7 +55,7 @@ struct WithHistory : Broker {
     }
     Outcome restore(Stamp since) { return apply(RestoreMessages{"q", since}); }
     RewindPeeked preview(Stamp since) {
-        RewindPeeked all{.next = 0};
+        RewindPeeked all{.to = {}, .next = 0};
         while (all.next) {
             const auto answer = state->ask(Query{space, PeekRestore{"q", since, *all.next}}, now);
             REQUIRE(answer);

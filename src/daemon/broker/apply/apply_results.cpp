@@ -168,8 +168,8 @@ Queue& make_ticket(Core& core, const Context& context, const Queue& queue, std::
     return ticket;
 }
 
-Stamp ticket_expiry(const Core& core, const Queue& ticket, std::int64_t retention) {
-    const auto kept_for = ticket_retention(core, ticket, retention);
+Stamp ticket_expiry(const Core& core, const Queue& ticket, std::int64_t period) {
+    const auto kept_for = ticket_retention(core, ticket, period);
     if (kept_for == forever && core.format >= format_20) return never;
     return core.store.time.aged(ticket.modified, std::chrono::seconds(kept_for));
 }
@@ -561,8 +561,8 @@ void recheck_tickets(Core& core, const Queue& queue) {
 
 void expire_ticket(Core& core, Queue& ticket, Stamp now) {
     auto* queue = queue_of_ticket(core, ticket);
-    const auto retention = queue != nullptr ? queue->attributes.retention : result_retention;
-    const auto expiry = [&] { return ticket_expiry(core, ticket, retention); };
+    const auto period = queue != nullptr ? queue->attributes.retention : result_retention;
+    const auto expiry = [&] { return ticket_expiry(core, ticket, period); };
     if (expiry() <= now && keeps_inputs(ticket)) {
         if (ticket.jobs.finished >= count_jobs(ticket) || !may_have_jobs(core, queue, ticket))
             return end_ticket(core, ticket, Ending::deleted);

@@ -40,8 +40,8 @@ tl::expected<void, Refusal> check_new_ticket(Core& core, const Queue& queue, std
 tl::unexpected<Refusal> refuse_position(std::uint64_t jobs);
 Queue& make_ticket(Core& core, const Context& context, const Queue& queue, std::string_view name);
 /// Returns when the job batch `ticket` expires unless it changes, if its queue has this
-/// `retention`.
-Stamp ticket_expiry(const Core& core, const Queue& ticket, std::int64_t retention);
+/// retention `period`.
+Stamp ticket_expiry(const Core& core, const Queue& ticket, std::int64_t period);
 /// Postpones the expiry of the job batch `ticket`. Call it before the batch changes.
 void renew_ticket(Core& core, Queue& ticket);
 /// Sets a job batch's failure limit and failure count; `ticket` stores the batch's results. The

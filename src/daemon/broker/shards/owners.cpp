@@ -204,7 +204,7 @@ std::optional<OwnedName> owned_name_of(const Query& query) {
         case Scope::schedules:
             if (query.space == Namespace{}) break;  // A leader asks for those of its shard.
             return rest_of(query.space);
-        case Scope::first_shard:
+        case Scope::first:
         case Scope::merged:
         case Scope::all_shards:
             break;

@@ -595,7 +595,7 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
     RepairPlan plan;
     plan.goes_on_alone = goes_on_alone;
     plan.was_leaving = CMQ_TRY(files.exists(leaving_file(data)));
-    if (const auto group = report.log.states.find(engine::first_group);
+    if (const auto group = report.log.states.find(log::first_group);
         group != report.log.states.end())
         plan.last_entry = group->second.last;
     if (report.sound() && !goes_on_alone) return plan;
