@@ -53,7 +53,11 @@ public:
 
     /// `node` is the value of `parent_key`, or an item of that value.
     Status fill(Yaml& node, std::string_view parent_key = {}) {
+        const bool has_tag = parent_key == "tag" && !node.text.empty();
         node.text = CMQ_TRY(filled(node.text, node.place, node.spelling, parent_key));
+        // An empty tag selects every message, which a missing value must not bring about.
+        if (has_tag && node.text.empty())
+            return wrong(node.place, "the variable of this tag is empty; give it a value");
         std::set<std::string_view> known;
         for (auto& key : node.keys) {
             key.name = CMQ_TRY(filled(key.name, key.place, {Spelling::Style::quoted}, {}));

@@ -146,6 +146,13 @@ TEST_SUITE("cli") {
         check_warning(applied(queue + "echo $HOME, ${1} # a job\n", {"--diff"}), "");
     }
 
+    SCENARIO("an empty variable does not take a subscription's tag away") {
+        good(applied(filtered("kept", "tag: ${T}"), {"--var=T=paid"}));
+        for (const auto* filter : {"tag: ${T}", "tag: '${T}'", "tag: ['${T}']", "tag: ${T:-}"})
+            CHECK(applied(filtered("kept", filter), {"--var=T="}).status == 2);
+        good(applied(filtered("kept", "tag: paid"), {"--diff"}));
+    }
+
     SCENARIO("lookalikes: cmq with shows the warnings of its seed") {
         const TemporaryDirectory files;
         const auto seed = files.write("seed.yaml", filtered("t", "tag: ${REGION}")).string();
