@@ -184,7 +184,7 @@ export const fullRunOnly = {
     await tab.shows(tab.main, "Messages were dropped");
     await tab.checkAccessibility();
     await broker.cmq("clock", "advance", "1h");
-    await tab.shows(tab.main, "Nothing needs attention");
+    await tab.shows(tab.main, "A delivery failed"); // The webhook has not succeeded since.
     await tab.showsRow("Subscriptions", { Subscription: "events.hook", Dropped: "3" });
   },
 
