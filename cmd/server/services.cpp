@@ -20,7 +20,8 @@ namespace {
 template <class Address>
 bool accepts_connection(int family, const Address& address) {
     const Descriptor probe(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    const timeval timeout{1, 0};  // It expires only if a listener's backlog is full.
+    if (!probe.is_open()) return false;  // such as on a machine without IPv6
+    const timeval timeout{1, 0};         // It expires only if a listener's backlog is full.
     ::setsockopt(probe.get(), SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
     const auto* generic = reinterpret_cast<const sockaddr*>(&address);
     return ::connect(probe.get(), generic, sizeof address) == 0 || errno == EINPROGRESS;
