@@ -18,7 +18,7 @@ from waiting import TIMEOUT, wait_until
 TCP_PORT, HOOK_PORT, UNUSED_PORT, PUSH_PORT = 7802, 7898, 7899, 8000
 HOUR = 3600
 TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, JOBS_FORMAT, TENANT_FORMAT, SHARD_FORMAT = 3, 7, 9, 12, 14, 15
-LEDGER_FORMAT, SUCCESSOR_FORMAT, OUTCOME_FORMAT, FORMAT_19 = 16, 17, 18, 19
+LEDGER_FORMAT, SUCCESSOR_FORMAT, OUTCOME_FORMAT, FORMAT_19, FORMAT_20 = 16, 17, 18, 19, 20
 FOREVER = 2 ** 31 - 1
 TICKET, SECOND_TICKET, CLOSED_TICKET = "0123456789abcdef" * 2, "2" * 32, "c" * 32
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
@@ -607,6 +607,73 @@ def fill_followers(api, name):
     api("ReceiveMessage", queueName=queue, pollingWaitSeconds=30, workerId=1)
 
 
+def fill_unlimited(api, name):
+    """Leaves a backlog with history and an undecided transaction, both without a named limit."""
+    topic, queue = f"{name}-unlimited", f"{name}-patient"
+    api("CreateTopic", topicName=topic)
+    api("Subscribe", topicName=topic, subscriptionName="kept", protocol="pull", maxMsgHeapNum=0, maxMsgHeapBytes=0,
+        msgRetentionSeconds=FOREVER, rewindSeconds=12 * HOUR)
+    api("BatchPublishMessage", topicName=topic, msgBody=["deleted", "waiting"])
+    api("DeleteMessage", queueName=f"{topic}.kept", receiptHandle=receive(api, f"{topic}.kept")["receiptHandle"])
+    api("SnsPublishMessage", topicName=topic, msgBody="compared", dedupId="news-2", compareContent="true")
+    api("SetSubscriptionAttributes", topicName=topic, subscriptionName="kept", rewindSeconds=24 * HOUR, refuseLoss="true")
+    api("CreateQueue", queueName=queue, transaction=1, anyRange="true", maxQueryCount=0, msgRetentionSeconds=FOREVER)
+    api("SendMessage", queueName=queue, msgBody="undecided", transaction=1, firstQueryInterval=HOUR)
+    api("SetQueueAttributes", queueName=queue, msgRetentionSeconds=1296000, refuseLoss="true")  # stays forever
+
+
+def fill_history(api, name):
+    """Deletes a long batch, restores it, and deletes a part again. A FIFO send follows one of another group."""
+    queue, chained = f"{name}-restored", f"{name}-chained"
+    long = {"queueName": queue, "anyRange": "true"}
+
+    def delete(count):
+        messages = api("BatchReceiveMessage", numOfMsg=count, **long)["msgInfoList"]
+        api("BatchDeleteMessage", receiptHandle=[one["receiptHandle"] for one in messages], **long)
+
+    api("CreateQueue", queueName=queue, rewindSeconds=12 * HOUR)
+    api("BatchSendMessage", msgBody=[f"row {at}" for at in range(70)], **long)
+    delete(68)
+    api("RestoreMessages", queueName=queue, oldest="true")
+    delete(66)
+    api("CreateQueue", queueName=chained, fifo="true")
+    api("SendMessage", queueName=chained, msgBody="first", msgGroup="a", dedupId="1")
+    api("SendMessage", queueName=chained, msgBody="second", msgGroup="b", dedupId="2", follows="1", followsGroup="a")
+
+
+def fill_stopped_jobs(api, name):
+    """Reruns a ticket. Of its jobs one succeeds, one fails for good, one is stopped, and one runs a second time."""
+    queue = f"{name}-stopped-jobs"
+    ticket = {"queueName": queue, "ticket": "rerun"}
+    api("CreateQueue", queueName=queue, results="true", visibilityTimeout=12 * HOUR, rewindSeconds=12 * HOUR,
+        anyRange="true", msgRetentionSeconds=FOREVER)
+    api("SendMessage", firstJob=1, msgBody="of the first run", **ticket)
+    api("DeleteMessage", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"], exitStatus=0)
+    api("ChangeTicket", operation="endInput", afterJob=1, **ticket)
+    api("ChangeTicket", operation="rerun", **ticket)
+    api("BatchSendMessage", firstJob=1, maxAttempts=3, msgBody=["succeeded", "failed", "stopped", "again"], **ticket)
+    succeeded, failed, stopped = (receive(api, queue) for _ in range(3))
+    api("DeleteMessage", queueName=queue, receiptHandle=succeeded["receiptHandle"], exitStatus=0)
+    api("ChangeMessageVisibility", queueName=queue, receiptHandle=failed["receiptHandle"], visibilityTimeout=0,
+        deadLetter="true", exitStatus=3)
+    api("CancelMessage", queueName=queue, msgId=stopped["msgId"], running="true")
+    fail_next(api, queue)
+    receive(api, queue)
+    return {"stopped job": {key: [stopped[key]] for key in ("msgId", "receiptHandle")}}
+
+
+def fill_dead_twice(api, name):
+    """Leaves a dead letter of a dead-letter queue, which knows its receives in the first queue."""
+    first, second, last = (f"{name}-dying-{number}" for number in (1, 2, 3))
+    api("CreateQueue", queueName=last)
+    for queue, dead in ((second, last), (first, second)):
+        api("CreateQueue", queueName=queue, anyRange="true", deadLetterQueueName=dead, maxReceiveCount=1)
+    api("SendMessage", queueName=first, msgBody="dead twice")
+    fail_next(api, first)
+    fail_next(api, second)
+    wait_until("a dead letter", lambda: count_ready(api, last) == 1)
+
+
 def far_queues(name):
     """The names that must belong to another shard than the rest."""
     return [f"{name}-{suffix}" for suffix in ("far", "far-full", "far-missing")]
@@ -696,6 +763,11 @@ def fill(api, other, name, version):
         fill_read_tickets(api, name)
         fill_early_subscriptions(api, name)
         fill_followers(api, name)
+    if version >= FORMAT_20:
+        fill_unlimited(api, name)
+        fill_history(api, name)
+        kept |= fill_stopped_jobs(api, name)
+        fill_dead_twice(api, name)
     if version >= TENANT_FORMAT:
         fill_amazon_policies(api, name)
         kept |= fill_tenants(api, name, version)
@@ -762,6 +834,22 @@ def show_outcomes(api, name, its):
     return answers
 
 
+def queues_with_history(name):
+    return [f"{name}-{suffix}" for suffix in ("unlimited.kept", "restored", "stopped-jobs")]
+
+
+def show_history(api, name, its):
+    """Shows what format 20 adds, except for the members of queues, subscriptions and messages."""
+    answers = Answers()
+    for queue in queues_with_history(name):
+        answers.ask(api, "PeekRestore", queueName=queue, oldest="true")
+    answers[f"rerun tickets {name}"] = read_tickets(api, f"{name}-stopped-jobs")
+    answers.ask(api, "CheckCancelled", queueName=f"{name}-stopped-jobs", **its["stopped job"])
+    answers.ask(api, "GetQueueAttributes", queueName=f"{name}-patient", anyRange="true")
+    answers.ask(api, "ListTransactions", queueName=f"{name}-patient")
+    return answers
+
+
 def show(api, other, cmq, kept, version):
     """Changes nothing."""
     answers = Answers()
@@ -814,6 +902,9 @@ def show(api, other, cmq, kept, version):
     if version >= FORMAT_19:
         for name in kept:
             answers[f"read tickets {name}"] = read_tickets(api, f"{name}-reading")
+    if version >= FORMAT_20:
+        for name, its in kept.items():
+            answers |= show_history(api, name, its)
     return answers
 
 
@@ -827,6 +918,9 @@ def repeat(api, kept, version):
                         dedupId="news-1")
             answers.ask(api, "SendMessage", queueName=f"{name}-streamed", msgBody="eighth", streamId="far",
                         streamPosition=[8])
+        if version >= FORMAT_20:
+            answers.ask(api, "SnsPublishMessage", topicName=f"{name}-unlimited", msgBody="compared", dedupId="news-2",
+                        compareContent="true")
     return answers
 
 
@@ -943,6 +1037,10 @@ def resume(api, kept, version):
             answers[f"halts {name}"] = resume_halts(api, name, its)
         if version >= FORMAT_19:
             answers[f"early {name}"] = resume_early(api, name)
+        if version >= FORMAT_20:
+            for queue in queues_with_history(name):
+                api("RestoreMessages", queueName=queue, oldest="true")
+                answers[f"restored {queue}"] = drain(api, queue)
     far = [far_queues(name)[1:] for name, its in kept.items() if "in outboxes" in its]
     for full, missing in far:  # All at once, because each outbox notices it only at its next attempt.
         api("SetQueueAttributes", queueName=full, maxMsgHeapNum=1000000)

@@ -7,6 +7,7 @@ each shard alone, and in the restored backup. Later formats add steps:
     from 16  lifts pauses, finishes jobs and makes room for waiting messages, in the cluster and in the backup
     from 17  retries named tickets, and uses up bursts
     from 18  retries halted tickets, and upgrades while a continuous backup is away
+    from 20  restores deleted messages
 
 Messages and certificates expire, so the wall clock is set to when the archive was written. The nodes keep their ports,
 7800 to 7899, and push to port 8000. run.py gives this file a network of its own; so does support/own_network.sh.
@@ -304,7 +305,7 @@ def check(cmq, archive, steps):
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_what_a_release_stored_opens_whole(cmq, release):
-    assert len(RELEASES) >= 7
+    assert len(RELEASES) >= 8
     need(Path("/usr/share/zoneinfo/Europe").exists(), "tzdata")
     check(cmq, release, [compare_nodes, compare_backup, compare_alone])
 
