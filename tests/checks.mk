@@ -1,6 +1,6 @@
 # The checks and benchmarks that are not for every day. `make help` says what each does.
 .PHONY: test-long test-programs test-upgrade test-amazon-tools test-package test-chart test-dockerfile test-arm64 asan tsan \
-        soak analyse check-openssl check-unit-links fuzz bench bench-shards bench-catch-up bench-cost bench-commands bench-peers parts
+        soak analyse check-openssl check-unit-links fuzz bench bench-shards bench-catch-up bench-cost bench-commands bench-peers
 test-long: deps
 	+@$(PYTHON) -B tests/long.py tests/long.txt build/long $(PARTS)
 long-%:
@@ -68,13 +68,11 @@ bench-cost: $(BUILD)/cmq $(if $(filter --check,$(ARGS))$(wildcard build/sources/
 bench-commands: $(BUILD)/cmq build/peers
 	+@$(PYTHON) -B tests/bench/commands.py $^
 	+@$(PYTHON) -B tests/bench/growth.py $<
-bench-peers: $(BUILD)/cmq $(addprefix $(BUILD)/bench/,peer_load sqs_load bare_log) build/peers
+peer_programs := $(addprefix $(BUILD)/bench/,peer_load sqs_load bare_log)
+bench-peers: $(BUILD)/cmq $(peer_programs) build/peers
 	+@tests/bench/peers.sh $^
 build/peers: third_party/peers.sh
 	+@$<
-# What a part costs by itself: `make parts`, then build/release/bench/log_commits DIRECTORY.
-parts := $(patsubst tests/bench/%.cpp,$(BUILD)/bench/%,$(wildcard tests/bench/*.cpp))
-parts: $(parts)
-$(parts): $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o $(SRC)
+$(peer_programs): $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o $(SRC)
 	@mkdir -p $(@D)
 	$(link_all)
