@@ -4,9 +4,11 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <thread>
+#include <utility>
 
 #include "tests/support/sanitized.h"
 
@@ -23,19 +25,33 @@ struct AwaitOptions {
     std::chrono::milliseconds pause_max{250};
 };
 
+/// While `await` calls its condition in this thread: the last program that failed unnoticed there.
+inline thread_local std::optional<std::string> failed_while_polling;
+
 /// Calls `holds` until it returns true, with pauses that grow with the time waited. Throws if a
 /// call that began after the timeout returns false. `what` completes "timed out waiting for".
-/// It is inline because benchmarks do not link the test framework.
+/// A call does not count if one of its programs has failed, and it has not read that ExitStatus.
 inline void await(const std::string& what, const std::function<bool()>& holds,
                   const AwaitOptions& options = {}) {
     constexpr std::chrono::microseconds pause_min{200};
     constexpr int waited_per_pause = 4;
     const auto begin = std::chrono::steady_clock::now();
     std::chrono::nanoseconds waited{0};
-    while (!holds()) {
+    std::string failure;
+    const auto is_met = [&] {
+        struct Polling {
+            std::optional<std::string> outer = std::exchange(failed_while_polling, "");
+            ~Polling() { failed_while_polling = std::move(outer); }
+        } const polling;
+        const bool has_held = holds();
+        failure = failed_while_polling.value_or("");
+        return has_held && failure.empty();
+    };
+    while (!is_met()) {
         if (waited >= options.timeout)
             throw std::runtime_error("timed out waiting for " + what +
-                                     (options.seen ? "; saw: " + options.seen() : ""));
+                                     (options.seen ? "; saw: " + options.seen() : "") +
+                                     (failure.empty() ? "" : "; " + failure));
         std::this_thread::sleep_for(std::min<std::chrono::nanoseconds>(
             pause_min + waited / waited_per_pause, options.pause_max));
         waited = std::chrono::steady_clock::now() - begin;

@@ -10,8 +10,9 @@ Command::Command() : options_{.environment = {{"HOME", directory()}}, .directory
 
 Command::Command(ProcessOptions options) : options_(std::move(options)) {}
 
-Outcome Command::cmq(const Words& words, const std::string& input) const {
-    return start_cmq(words)->finish(input);
+Outcome Command::cmq(Words words, const std::string& input, std::source_location place) const {
+    words.insert(words.begin(), cmq_binary());
+    return run(words, options_, input, place);
 }
 
 std::unique_ptr<Process> Command::start_cmq(Words words) const {
@@ -33,8 +34,9 @@ nlohmann::json Command::json(Words words, const std::string& input) const {
     return nlohmann::json::parse(out(words, input));
 }
 
-Outcome Command::shell(const std::string& script) const {
-    return run({"/bin/sh", "-ec", "cmq() { \"$0\" \"$@\"; }\n" + script, cmq_binary()}, options_);
+Outcome Command::shell(const std::string& script, std::source_location place) const {
+    return run({"/bin/sh", "-ec", "cmq() { \"$0\" \"$@\"; }\n" + script, cmq_binary()}, options_,
+               {}, place);
 }
 
 Command Command::with(const Environment& variables) const {

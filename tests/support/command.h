@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json_fwd.hpp>
+#include <source_location>
 #include <string>
 #include <vector>
 
@@ -24,8 +25,9 @@ public:
     /// Its commands get exactly these options.
     explicit Command(ProcessOptions options);
 
-    /// Runs `cmq` with these words to its end.
-    Outcome cmq(const Words& words, const std::string& input = {}) const;
+    /// Runs `cmq` with these words to its end. Its status must be 0, unless the test reads it.
+    Outcome cmq(Words words, const std::string& input = {},
+                std::source_location place = std::source_location::current()) const;
     /// The same, still running.
     std::unique_ptr<Process> start_cmq(Words words) const;
     /// Returns the output of a command that must succeed; throws if it fails.
@@ -33,7 +35,8 @@ public:
     /// The same with `-o json`, parsed.
     nlohmann::json json(Words words, const std::string& input = {}) const;
     /// Runs a script with `sh -e`, in which `cmq` and `$0` are the program under test.
-    Outcome shell(const std::string& script) const;
+    Outcome shell(const std::string& script,
+                  std::source_location place = std::source_location::current()) const;
 
     /// Returns a copy in which these variables are set: `with({{"CMQ_ENDPOINT", url}}).cmq(...)`.
     Command with(const Environment& variables) const;

@@ -1,5 +1,6 @@
 #include "tests/support/process.h"
 
+#include <doctest/doctest.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
@@ -203,9 +204,48 @@ Outcome Process::finish(const std::string& input) {
     return outcome;
 }
 
+struct ExitStatus::Unread {
+    std::string failure;  // empty once the status was read
+    std::source_location place;
+
+    ~Unread() {
+        if (failure.empty() || std::uncaught_exceptions() > 0) return;
+        if (failed_while_polling) {
+            failed_while_polling = failure;
+        } else {
+            ADD_FAIL_CHECK_AT(place.file_name(), static_cast<int>(place.line()), failure);
+        }
+    }
+};
+
+ExitStatus::operator int() const {
+    if (unread_) unread_->failure.clear();
+    return number_;
+}
+
+void ExitStatus::require_reading(std::string failure, const std::source_location& place) {
+    unread_ = std::make_shared<Unread>();
+    unread_->failure = std::move(failure);
+    unread_->place = place;
+}
+
+Outcome Outcome::with_status(std::initializer_list<int> expected,
+                             std::source_location place) const {
+    if (std::ranges::count(expected, int{status}) == 0)
+        ADD_FAIL_CHECK_AT(place.file_name(), static_cast<int>(place.line()),
+                          "unexpected exit status " << status << ":\n"
+                                                    << out << err);
+    return *this;
+}
+
 Outcome run(const std::vector<std::string>& words, const ProcessOptions& options,
-            const std::string& input) {
-    return Process(words, options).finish(input);
+            const std::string& input, std::source_location place) {
+    auto outcome = Process(words, options).finish(input);
+    if (outcome.status == 0) return outcome;
+    auto failure = "unchecked exit status " + std::to_string(outcome.status) + " of";
+    for (const auto& word : words) failure += ' ' + word;
+    outcome.status.require_reading(failure + ":\n" + outcome.err, place);
+    return outcome;
 }
 
 namespace {

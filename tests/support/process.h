@@ -6,8 +6,11 @@
 
 #include <csignal>
 #include <filesystem>
+#include <initializer_list>
 #include <map>
+#include <memory>
 #include <optional>
+#include <source_location>
 #include <string>
 #include <vector>
 
@@ -15,10 +18,31 @@ namespace cmq::support {
 
 inline constexpr int killed_status = 128 + SIGKILL;
 
+/// An exit status; 128 + signal if the program was killed.
+///
+/// A status from `run` must be 0 unless the test reads it. So no check of an output can pass
+/// because the program failed. The case fails when the last copy of an unread status is destroyed.
+class ExitStatus {
+public:
+    ExitStatus(int number = -1) : number_(number) {}
+    operator int() const;
+    /// `failure` describes the run, and `place` is where the test started it.
+    void require_reading(std::string failure, const std::source_location& place);
+
+private:
+    struct Unread;
+    int number_;
+    std::shared_ptr<Unread> unread_;
+};
+
 struct Outcome {
-    int status = -1;  // exit status; 128 + signal when it was killed
+    ExitStatus status;
     std::string out;
     std::string err;
+
+    /// Checks that the status is one of `expected`, as in `cmq(words).with_status({3}).err`.
+    Outcome with_status(std::initializer_list<int> expected,
+                        std::source_location place = std::source_location::current()) const;
 };
 
 /// Which of a program's streams are a terminal; the others are pipes. What it prints on a terminal
@@ -60,7 +84,8 @@ private:
 };
 
 Outcome run(const std::vector<std::string>& words, const ProcessOptions& options = {},
-            const std::string& input = {});
+            const std::string& input = {},
+            std::source_location place = std::source_location::current());
 
 /// The program under test: $CMQ_BINARY, else build/release/cmq.
 std::string cmq_binary();
