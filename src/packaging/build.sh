@@ -47,9 +47,6 @@ add_program() {
 # The documents keep their places in the repository, so that the links between them work.
 add_documents() {
     documents=$stage/usr/share/doc/cmq
-    mkdir -p "$documents"
-    find README.md man man/examples man/examples/flow -maxdepth 1 -type f \( -name '*.md' -o -path 'man/examples/*' \) \
-        -exec cp --parents -t "$documents" {} +
     cp -R --parents src/packaging/helm src/packaging/compose "$documents"
     install -Dm644 -t "$stage/usr/share/cmq" man/examples/alerts.yml man/examples/grafana.json
     "$here/copyright.sh" >"$documents/copyright"

@@ -26,6 +26,8 @@ copy() {
     install -Dm644 -t "$prefix/share/doc/cmq" README.md
     find man -maxdepth 1 \( -name '*.md' -o -name '*.png' -o -name '*.svg' \) \
         -exec install -Dm644 -t "$prefix/share/doc/cmq/man" {} +
+    find man/examples man/examples/flow -maxdepth 1 -type f -exec cp --parents -t "$prefix/share/doc/cmq" {} +
+    chmod -R u=rwX,go=rX "$prefix/share/doc/cmq"
     install -Dm644 man/output.schema.json "$prefix/share/cmq/output.schema.json"
     install -Dm644 completions/cmq.bash "$prefix/share/bash-completion/completions/cmq"
     install -Dm644 completions/_cmq "$prefix/share/zsh/site-functions/_cmq"
