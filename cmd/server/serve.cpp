@@ -41,24 +41,36 @@ Context client_of(const Context& context, const Access& access) {
     return client;
 }
 
-/// Signs with the node's first key, or as the owner if a command has revoked or narrowed it.
+/// Signs as the cluster's owner, in the namespace of the node's first key if it has one.
+Context owner_of(const Context& context, const LocalBroker& local) {
+    const auto& access = local.served.access;
+    const auto& keys = local.options.keys;
+    Context client(context.err, context.err, context.in, context.commands);
+    GivenSettings given{
+        {std::string(config::setting::endpoint), access.endpoint},
+        {std::string(config::setting::ca_file), access.ca_file},
+        {std::string(config::setting::secret_id), std::string(broker::owner_key_id)},
+        {std::string(config::setting::secret_key), local.node->owner_secret()}};
+    if (!keys.empty()) given.emplace_back("namespace", std::to_string(keys.front().space.value));
+    client.take(std::move(given));
+    return client;
+}
+
+/// Signs with the node's first key. It signs as the owner if no file has such a key, as on a node
+/// that has joined, or if a command has revoked or narrowed it.
 Result<Words> apply_seed(const Context& context, const LocalBroker& local,
                          const Description& wanted) {
     const auto& access = local.served.access;
-    const auto& options = local.options;
+    auto owner = owner_of(context, local);
+    if (access.secret_key_file.empty()) return apply_file(owner, wanted, Occasion::seed);
     auto client = client_of(context, access);
     auto applied = apply_file(client, wanted, Occasion::seed);
-    if (applied || options.keys.empty() ||
+    if (applied || local.options.keys.empty() ||
         (applied.error().code != Code::unauthenticated && applied.error().code != Code::forbidden))
         return applied;
-    client.take({{std::string(config::setting::endpoint), access.endpoint},
-                 {std::string(config::setting::ca_file), access.ca_file},
-                 {std::string(config::setting::secret_id), std::string(broker::owner_key_id)},
-                 {std::string(config::setting::secret_key), local.node->owner_secret()},
-                 {"namespace", std::to_string(options.keys.front().space.value)}});
-    const auto first = CMQ_TRY(client.connect()).tenants().key_history(access.secret_id);
+    const auto first = CMQ_TRY(owner.connect()).tenants().key_history(access.secret_id);
     if (!first || first->is_from_file) return applied;
-    return apply_file(client, wanted, Occasion::seed);
+    return apply_file(owner, wanted, Occasion::seed);
 }
 
 /// Turns a refusal that only a command can have caused, and no plan foresees, into a conflict.
