@@ -125,3 +125,27 @@ def test_output_that_is_not_stored_is_not_awaited(jobs: Jobs) -> None:
     jobs.cmq("send", jobs.queue, "printed")
     assert jobs.start(script, "--parallel=2").wait(TIMEOUT) == 0
     assert not (jobs.folder / "ended").exists()
+
+
+@pytest.mark.parametrize("options", [[], ["--parallel=2"], ["--keep-together=jobs"]])
+def test_output_and_errors_in_one_pipe_keep_their_order(file_broker: Any, options: list[str]) -> None:
+    cmq, queue = file_broker.cmq, f"jobs{next(NUMBERS)}"
+    cmq("queue", "create", queue)
+    cmq("send", queue, "x")
+    script = "for n in $(seq 50); do echo out $n; echo err $n >&2; done"
+    printed = cmq("receive", queue, *options, "--", "sh", "-c", script, stderr=subprocess.STDOUT)
+    assert printed == "".join(f"out {number}\nerr {number}\n" for number in range(1, 51))
+
+
+@pytest.mark.parametrize("target", ["queue", "ticket", "function"])
+def test_errors_in_one_pipe_with_the_output_are_never_stored_or_parsed(file_broker: Any, target: str) -> None:
+    cmq, queue = file_broker.cmq, f"jobs{next(NUMBERS)}"
+    cmq("queue", "create", queue, f"--results={'on' if target == 'ticket' else 'off'}")
+    cmq("queue", "create", queue + "-next")
+    cmq("send", queue, "x", *(["--ticket=t", "--detach"] if target == "ticket" else []))
+    options = {"queue": ["--output-to", queue + "-next"], "ticket": [], "function": ["--lambda-event"]}[target]
+    script = "cat > /dev/null; echo {}; echo '{not JSON' >&2"
+    (cmq.home / "job.sh").write_text(script)
+    assert "not JSON" in cmq("receive", queue, *options, "--", "sh", "job.sh", stderr=subprocess.STDOUT)
+    if target != "function":
+        assert cmq(*(["receive", queue + "-next"] if target == "queue" else ["results", queue, "t"])) == "{}\n"

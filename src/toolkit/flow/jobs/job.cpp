@@ -226,7 +226,12 @@ OutputReader JobRunner::output_reader(const client::Message& message) {
 
 /// errors  those of start_child and WarmFunction::invoke.
 Status JobRunner::run(ChildOptions child, std::span<const client::Message> messages) {
-    if (!is_shared() || messages.front().wants_report)
+    const auto& rules = options_.rules;
+    const bool wants_report = messages.front().wants_report;
+    // Output that is only relayed keeps its order among the errors if both take the same pipe.
+    child.merges_errors = child.on_output && rules.has_one_output && !wants_report &&
+                          rules.output_to.empty() && !rules.lambda;
+    if (!child.merges_errors && (!is_shared() || wants_report))
         child.on_errors = [this](std::string_view bytes) {
             errors_.add(bytes);
             auto& kept = run_.report.errors.append(bytes);
@@ -240,7 +245,8 @@ Status JobRunner::run(ChildOptions child, std::span<const client::Message> messa
             return false;
         };
     child.adopts_orphans = options_.rules.timeout.has_value();
-    const bool shares_output = !child.on_output, shares_errors = !child.on_errors;
+    const bool shares_output = !child.on_output,
+               shares_errors = !child.on_errors && !child.merges_errors;
     const auto begun = environment_.scheduler.steady();
     const auto ended = function_ != nullptr ? invoke(std::move(child), messages.front())
                                             : execute(child, messages.front());

@@ -48,6 +48,7 @@ struct JobRules {
     /// A message is deleted only after its output was read from cmq's stdout, which is a pipe or a
     /// socket. The program then prints through a pipe of cmq's, which notices a failed write.
     bool awaits_reader = false;
+    bool has_one_output = false;  // cmq's standard output and standard error are the same file.
     /// The most bodies that a plain program gets, as lines or arguments; unset: one, as it is.
     std::optional<std::uint32_t> batch_size{};
 };

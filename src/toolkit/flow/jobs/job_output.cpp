@@ -39,6 +39,13 @@ bool is_broken_pipe(int descriptor) {
            (S_ISFIFO(about.st_mode) || S_ISSOCK(about.st_mode));
 }
 
+bool is_same_file(int descriptor, int other) {
+    struct stat first {
+    }, second{};
+    return ::fstat(descriptor, &first) == 0 && ::fstat(other, &second) == 0 &&
+           first.st_dev == second.st_dev && first.st_ino == second.st_ino;
+}
+
 void OutputRelay::add(std::string_view bytes) {
     if (status_ && !bytes.empty() && waiting_.size() >= waiting_bytes_max) status_ = spill();
     if (!status_) return;

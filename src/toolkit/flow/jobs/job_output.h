@@ -22,6 +22,7 @@ Status write_fully(int descriptor, std::string_view bytes);
 using WriteOutput = std::function<decltype(write_fully)>;
 
 bool is_broken_pipe(int descriptor);
+bool is_same_file(int descriptor, int other);
 
 /// Copies a job's standard output or error to a descriptor: at once, line by line, or when the job
 /// ends. Once the job prints a NUL byte, its lines also wait for its end. Buffered output of more

@@ -353,7 +353,8 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
         if (!watchdog) ::prctl(PR_SET_PDEATHSIG, static_cast<unsigned long>(SIGKILL));
         if (watchdog && !watchdog->enrol()) return false;
         return ::getppid() == parent && redirect(input, STDIN_FILENO) &&
-               redirect(output.writing, STDOUT_FILENO) && redirect(errors.writing, STDERR_FILENO);
+               redirect(output.writing, STDOUT_FILENO) &&
+               redirect((options.merges_errors ? output : errors).writing, STDERR_FILENO);
     };
     auto variables = options.variables;
     variables[run_marks_variable] = marks_with(mark);

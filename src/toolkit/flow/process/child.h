@@ -80,7 +80,8 @@ struct ChildOptions {
     std::map<std::string, std::string> variables{};
     std::string input{};  // standard input; fully written before the program starts
     OutputReader on_output{}, on_errors{};  // empty: the program inherits our stdout or stderr
-    bool shares_input = false;  // The program reads our standard input instead of `input`.
+    bool merges_errors = false;  // Standard error goes to `on_output`, too, through the same pipe.
+    bool shares_input = false;   // The program reads our standard input instead of `input`.
     /// Makes the program a subreaper, so that orphaned descendants can always be found and
     /// signalled. A program that waits for all its children then waits for its daemons, too.
     bool adopts_orphans = false;
