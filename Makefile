@@ -63,7 +63,7 @@ test-rest:
 	    $(run_tests) --without '$(first_files)' tests $(BUILD)/test-rest
 test-flavour: all $(brokers) $(BUILD)/cmq_test
 	+@TEST_TIMEOUT=$${TEST_TIMEOUT:-14400} $(run_tests) tests $(BUILD)/cmq_test
-test-console test-console-short: $(BUILD)/cmq $(BUILD)/cmq_previous
+test-console test-console-short: $(BUILD)/cmq
 	+@CMQ_BINARY=$< $(own_network) node tests/console/run.mjs $(if $(filter %-short,$@),--short) $(ARGS)
 chaos: export CHAOS ?= 100
 chaos: $(BUILD)/cmq_test $(BUILD)/cmq

@@ -39,7 +39,7 @@ Result<bool> add_backups(client::Client& client, const broker::KeyDefinition& ke
         if (!broker::is_following_node(node) || !is_its || (only_revoked && used.revoked.empty()))
             continue;
         has_any = true;
-        if (!used.revoked.empty() && cluster.format_version >= broker::format_20.value) continue;
+        if (!used.revoked.empty()) continue;
         items.push_back({diagnosis::backup_title(node_view(node)) +
                              (used.id.empty() ? " may have joined with it, and" : "") +
                              " goes on copying all messages, keys and cluster secrets",

@@ -398,7 +398,6 @@ struct Cancel final : Command {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         if (const auto parsed = amazon::parse_message_id(id)) id = parsed->digits();
-        if (may_be_running) CMQ_TRY(client.require_format(broker::format_20, "--running"));
         auto done = may_be_running ? client.cancel_running(queue, id)
                                    : client.cancel_message(queue, id, delay);
         if (!done && done.error().cause == Error::Cause::missing)

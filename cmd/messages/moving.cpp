@@ -81,9 +81,7 @@ struct QueueRedrive final : Command {
         const auto details = CMQ_TRY(explain(client, "redrive", queue, client.queue(queue)));
         const Interrupt interrupt([&client] { client.cancel(); });
         const bool is_subscription = broker::subscription_in(queue).has_value();
-        // In format 19, the broker does not skip the transactions that were never committed.
-        const bool selects = is_dry || is_subscription || selection.is_given() ||
-                             CMQ_TRY(client.format()) < broker::format_20;
+        const bool selects = is_dry || is_subscription || selection.is_given();
         Progress progress(context.err, context.progress(), selects ? "checked" : "moved");
         if (selects) {
             SelectionPass pass{

@@ -94,11 +94,10 @@ struct Publish final : Putting {
 
     /// Returns whether a message may reach a subscription with envelopes on a development broker.
     /// A stream asks in advance, so that it keeps its batches if there is no such subscription.
-    /// Before format 20, a publish with an envelope cannot keep our rules for duplicates.
     Result<bool> may_need_envelopes(client::Client& client) const {
         const auto is_development = client.admin().is_development();
         if (!is_development) return false_unless_outage(is_development.error());
-        if (!*is_development || CMQ_TRY(client.format()) < broker::format_20) return false;
+        if (!*is_development) return false;
         if (!is_stream()) return true;
         return has_envelopes(client, client.topics().subscriptions(target));
     }

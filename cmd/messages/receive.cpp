@@ -131,6 +131,7 @@ struct Taking : Command {
             return fail(Code::invalid,
                         "--null separates bodies, and JSON needs no separator: leave out --null");
         rules.together = kept_together();
+        rules.has_one_output = is_same_file(STDOUT_FILENO, STDERR_FILENO);
         CMQ_TRY(check_braces(context));
         reserve_open_files(parallel, rules, context.err);
         auto options = CMQ_TRY(consumer_options(context));
@@ -599,15 +600,13 @@ struct Subscribe : Taking {
         auto client = CMQ_TRY(client::Client::open(connection));
         if (name) {
             options = CMQ_TRY(suited(client, topic, std::move(options)));
-            const auto all = CMQ_TRY(with_subscription_defaults(client, options));
-            const auto subscribed = cmd::subscribe(client, topic, *name, all);
+            const auto subscribed =
+                cmd::subscribe(client, topic, *name, with_subscription_defaults(options));
             if (!subscribed && subscribed.error().code == Code::exists)
                 if (const auto present = client.topics().subscription(topic, *name))
                     return compare(context, client, *present, options);
             if (!subscribed) return subscribed;
             context.out << "subscribed " << topic << '.' << *name << '\n';
-            if (const auto note = note_on_backlog_limits(topic, *name, all); !note.empty())
-                context.err << "cmq: warning: " << note << context.namespace_option() << '\n';
             if (options.to.empty()) warn_of_unfed_queue(context, client, *name);
             return {};
         }

@@ -74,9 +74,6 @@ struct Rewind final : Command {
                                    ", a time ago (10m), Unix seconds, a message id or oldest"));
         auto client = CMQ_TRY(context.connect());
         settings_ = CMQ_TRY(explain(client, "rewind", queue, client.queue(queue))).attributes;
-        if (!is_message_id(to) || broker::subscription_in(queue))
-            CMQ_TRY(
-                client.require_format(broker::format_20, "cmq rewind " + queue + " --to " + to));
         // The start of the rewind period moves on while a request is under way.
         if (ago && *ago != period()) since_ = client.broker_time() - *ago;
         const auto done = is_message_id(to) ? restore_sent(client) : restore_deleted(client);

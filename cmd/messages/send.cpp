@@ -22,7 +22,6 @@ struct Send : Putting {
     bool wants_results = false, reruns = false;
     ResultOptions result_options;
     broker::Attributes settings;  // of the queue, if `pace` could read them
-    bool has_format_20 = false;   // as far as `pace` has found out
 
     using Putting::Putting;
     Send()
@@ -106,9 +105,6 @@ struct Send : Putting {
             return Outbox::Pace::single;
         const auto queue = client.queue(target);  // an error comes again with the first message
         if (queue) settings = queue->attributes;
-        // A refusal tells the format, too. Without an answer, asking would wait once more.
-        if (queue || queue.error().code == Code::forbidden)
-            has_format_20 = client.format().value_or(broker::format_19) >= broker::format_20;
         if (queue) csv.row_bytes_max = static_cast<std::size_t>(settings.max_message_bytes);
         const bool is_fifo = queue && queue->attributes.fifo;
         if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
@@ -166,7 +162,7 @@ struct Send : Putting {
         return {.name = target,
                 .attempt = "send to",
                 .call = call,
-                .batch_max = (has_format_20 ? broker::long_batch : broker::batch).most,
+                .batch_max = broker::long_batch.most,
                 .checks_follows = is_stream()};
     }
 
@@ -231,7 +227,6 @@ private:
         result_options.reader_time = TimeLimit::ReaderTime::excused;
         auto client = CMQ_TRY(connect(context));
         CMQ_TRY(find(client));
-        if (reruns) CMQ_TRY(client.require_format(broker::format_20, "--rerun"));
         const bool is_named = !broker::is_ticket(common.ticket);
         common.halt = is_named ? result_options.halt.value_or(0) : result_options.halt;
         const auto earlier = CMQ_TRY(prepare_ticket(context, client));
@@ -317,7 +312,7 @@ struct Import final : Send {
     Outbox::Pace pace(Context& context, client::Client& client) override {
         const auto of_send = Send::pace(context, client);
         if (of_send != Outbox::Pace::by_group) return of_send;
-        return has_format_20 ? Outbox::Pace::chained : Outbox::Pace::single;
+        return Outbox::Pace::chained;
     }
 
     /// Says how the message will differ from the exported one.

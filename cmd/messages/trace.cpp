@@ -107,11 +107,7 @@ private:
     Result<std::vector<client::TrackEvent>> events_of_id(client::Client& client) const {
         const auto parsed = amazon::parse_message_id(*id);
         std::vector<client::TrackEvent> publishes;
-        if (amazon::is_uuid(*id)) {
-            const auto supported = client.require_format(broker::format_20, "an SNS MessageId");
-            if (!supported && !parsed) return tl::unexpected(supported.error());
-            if (supported) publishes = CMQ_TRY(client.admin().track(*id, {}, {}, most));
-        }
+        if (amazon::is_uuid(*id)) publishes = CMQ_TRY(client.admin().track(*id, {}, {}, most));
         const auto own_id = !publishes.empty() ? publishes.front().id
                             : parsed           ? parsed->digits()
                                                : "";

@@ -47,21 +47,20 @@ client::TopicDetails new_topic() {
     return usual;
 }
 
-Result<client::SubscriptionDetails> new_subscription(client::Client& client,
-                                                     const SubscriptionWish& subscription) {
+client::SubscriptionDetails new_subscription(const SubscriptionWish& subscription) {
     client::SubscriptionDetails usual;
     usual.retry = "decay";
     usual.content = "json";
     if (subscription.has_amazon_rules) return usual;
-    auto defaults = CMQ_TRY(with_subscription_defaults(client, {}));
+    auto defaults = with_subscription_defaults({});
     if (!subscription.given.to.empty()) defaults.attributes.rewind.reset();
     return changed(std::move(usual), defaults);
 }
 
 Defaulted<broker::AttributeChanges> queue_defaults(
     const QueueWish& queue, const broker::AttributeChanges& given,
-    const broker::Attributes& present, const std::optional<broker::TransactionPolicy>& transactions,
-    broker::FormatVersion in_force) {
+    const broker::Attributes& present,
+    const std::optional<broker::TransactionPolicy>& transactions) {
     auto all =
         table_defaults(broker::queue_table, given, present, new_queue(queue, given.retention));
     const auto reset = [&all](const char* key, auto& wanted, const auto& value, auto usual) {
@@ -75,8 +74,7 @@ Defaulted<broker::AttributeChanges> queue_defaults(
     if (!transactions || present.fifo) return all;
     reset("query_interval", its.query_interval, transactions->query_interval,
           broker::query_interval.usual);
-    reset("max_queries", its.max_queries, transactions->max_queries,
-          in_force >= broker::format_20 ? broker::no_query_limit : broker::max_queries.usual);
+    reset("max_queries", its.max_queries, transactions->max_queries, broker::no_query_limit);
     return all;
 }
 

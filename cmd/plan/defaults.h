@@ -29,14 +29,13 @@ struct Defaulted {
 // time of a queue depends on the `retention` that the file names.
 broker::Attributes new_queue(const QueueWish& queue, std::optional<std::int64_t> retention);
 client::TopicDetails new_topic();
-Result<client::SubscriptionDetails> new_subscription(client::Client& client,
-                                                     const SubscriptionWish& subscription);
+client::SubscriptionDetails new_subscription(const SubscriptionWish& subscription);
 
 /// Returns `given` with omitted settings set to their defaults, unless already so in `present`.
 Defaulted<broker::AttributeChanges> queue_defaults(
     const QueueWish& queue, const broker::AttributeChanges& given,
-    const broker::Attributes& present, const std::optional<broker::TransactionPolicy>& transactions,
-    broker::FormatVersion in_force);
+    const broker::Attributes& present,
+    const std::optional<broker::TransactionPolicy>& transactions);
 Defaulted<broker::AttributeChanges> topic_defaults(const broker::AttributeChanges& given,
                                                    const broker::Attributes& present);
 /// Returns `given` with omitted settings set to those of `usual`, unless already so in `present`.

@@ -232,14 +232,12 @@ void sort_sources_first(std::vector<client::QueueDetails>& queues) {
 /// before something changes.
 class Planning {
 public:
-    Planning(const PlanContext& context, client::Client& client, const Resources& wanted,
-             broker::FormatVersion in_force)
+    Planning(const PlanContext& context, client::Client& client, const Resources& wanted)
         : context_(context),
           client_(client),
           wanted_(wanted),
           others_(context.options.others),
           resets_(context.options.omitted == Omitted::reset),
-          format_(in_force),
           err_(context.err) {}
 
     /// A queue is made before, and deleted after, whatever sends messages to it.
@@ -341,8 +339,7 @@ private:
         before.fifo |= broker::is_fifo_name(queue.name);
         CMQ_TRY(check_order(queue, before, is_new));
         const auto policy = present ? present->transactions : std::nullopt;
-        if (resets_ && !is_new)
-            *given = queue_defaults(queue, *given, before, policy, format_).changes;
+        if (resets_ && !is_new) *given = queue_defaults(queue, *given, before, policy).changes;
         *given = with_sizes_for(before, fitted(*given, before));
         const auto shown = settings_of(before, policy);
         before.fifo = queue.fifo.value_or(before.fifo);
@@ -366,18 +363,16 @@ private:
             CMQ_TRY(check_delay(queue, *after));
         if (is_new) given->retention = after->retention;
         auto& step = steps.emplace_back(Step{action, "queue", queue.name, std::move(all)});
-        if (is_new) CMQ_TRY(plan_creation(step, queue, with_queue_defaults(*given)));
+        if (is_new) plan_creation(step, queue, with_queue_defaults(*given));
         if (action == Action::change) CMQ_TRY(plan_change(step, queue, *given));
         require(step, broker::needs_of(*given), queue.name);
-        if (!is_new) step.omitted = queue_defaults(queue, *given, *after, policy, format_).keys;
+        if (!is_new) step.omitted = queue_defaults(queue, *given, *after, policy).keys;
         return sends ? add_messages(queue, *after, steps) : Status();
     }
 
     /// Gives `step` the request that creates the queue.
-    Status plan_creation(Step& step, const QueueWish& queue,
-                         const broker::AttributeChanges& given) const {
-        if (const auto fits = check_format(context_.home, given); !fits)
-            return note_loss(step, queue.place, tl::unexpected(fits.error()));
+    static void plan_creation(Step& step, const QueueWish& queue,
+                              const broker::AttributeChanges& given) {
         step.adds.queues = 1;
         step.call = client::creating_queue(queue.name, given);
         step.run = [&queue, given](client::Client& client) -> Status {
@@ -385,7 +380,6 @@ private:
             if (id) return {};
             return explained(client, "create", queue.name, queue.given, id.error());
         };
-        return {};
     }
 
     /// Gives `step` the request that changes the queue, and its loss.
@@ -683,22 +677,15 @@ private:
     }
 
     /// Gives `step` the request that creates the subscription.
-    Status plan_creation(Step& step, const SubscriptionWish& wish,
-                         client::SubscribeOptions given) const {
-        if (const auto fits = check_format(context_.home, given); !fits)
-            return note_loss(step, wish.place, tl::unexpected(fits.error()));
-        if (!wish.has_amazon_rules) {
-            given = CMQ_TRY(with_subscription_defaults(context_.home, given));
-            step.note = note_on_backlog_limits(wish.topic, wish.name, given);
-        }
+    static void plan_creation(Step& step, const SubscriptionWish& wish,
+                              client::SubscribeOptions given) {
+        if (!wish.has_amazon_rules) given = with_subscription_defaults(std::move(given));
         step.adds.subscriptions = 1;
-        // `subscribe` adapts the request to format 19, and makes up the secret of a function.
-        if (format_ >= broker::format_20 && !given.to.starts_with("function:"))
+        if (!given.to.starts_with("function:"))  // `subscribe` makes up the secret of a function.
             step.call = client::subscribing(wish.topic, wish.name, given);
         step.run = [&wish, given](client::Client& client) {
             return subscribe(client, wish.topic, wish.name, given);
         };
-        return {};
     }
 
     /// Gives `step` the requests that change the subscription, and their loss.
@@ -729,7 +716,7 @@ private:
         const auto present =
             CMQ_TRY(if_there(client_.topics().subscription(wish.topic, wish.name)));
         const bool is_new = !present;
-        const auto usual = CMQ_TRY(new_subscription(context_.home, wish));
+        const auto usual = new_subscription(wish);
         const auto before = present.value_or(usual);
         auto options = checked(wish.given, before.to);
         if (options && resets_)
@@ -777,7 +764,7 @@ private:
                const std::optional<client::SubscriptionDetails>& present,
                const client::SubscribeOptions& named, bool clears_tags) {
         const bool is_new = !present;
-        const auto usual = CMQ_TRY(new_subscription(context_.home, wish));
+        const auto usual = new_subscription(wish);
         auto before = present.value_or(usual);
         auto options = without_masks(wish, before, named);
         const auto& state = before.attributes.confirmation;
@@ -827,7 +814,10 @@ private:
         if (!is_new) require_to_alter(step, wish.topic, before);
         if (is_new || clears_tags || changes_link(options))
             require(step, needs_to_make(after), wish.topic);
-        if (is_new) return plan_creation(step, wish, options);
+        if (is_new) {
+            plan_creation(step, wish, options);
+            return {};
+        }
         if (action == Action::keep && !is_unknown && hidden.empty()) return {};
         return plan_change(step, wish, options, clears_tags);
     }
@@ -969,8 +959,7 @@ private:
     client::Client& client_;
     const Resources& wanted_;
     const Others others_;
-    const bool resets_;                   // omitted settings
-    const broker::FormatVersion format_;  // in force
+    const bool resets_;  // omitted settings
     std::ostream& err_;
     std::map<std::string, broker::Attributes> queues_;  // that the file names, as they will be
     std::map<std::string, bool> topics_;                // the same; whether by routing key
@@ -984,8 +973,7 @@ private:
 
 Result<Steps> plan_resources(const PlanContext& context, client::Client& client,
                              const Resources& wanted) {
-    const auto in_force = CMQ_TRY(context.home.format());
-    return Planning(context, client, wanted, in_force).steps();
+    return Planning(context, client, wanted).steps();
 }
 
 Pairs schedule_settings(const client::Schedule& schedule) {

@@ -33,7 +33,6 @@ struct Step {
     std::string conflict{};              // why the object is skipped; empty if it is not
     bool has_unchecked_secret = false;
     std::string loss{};  // what a change drops (cli/consent.h), or the results that a removal does
-    std::string note{};  // what the user is told after the step has run
     std::shared_ptr<broker::KeyChanged> revoked{};  // the broker's answer, if `run` revokes a key
     std::optional<client::Call> call{};  // the request of `run`, if it may go through a pipeline
 };

@@ -145,7 +145,6 @@ Result<std::vector<Status>> send_together(client::Client& client, std::span<cons
 
 void report(Context& context, const Step& step) {
     context.out << done(step) << '\n';
-    if (!step.note.empty()) context.err << "cmq: warning: " << step.note << '\n';
     if (step.undecided > 0)
         context.err << "cmq: deleted " << counted(step.undecided, "undecided transaction")
                     << " with " << step.name << '\n';

@@ -86,7 +86,6 @@ struct QueueCreate final : Command {
         CMQ_TRY(check_transactions(kind, given));
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        CMQ_TRY(check_format(client, given));
         const auto id = client.create_queue(queue, with_queue_defaults(given));
         if (!id && id.error().code == Code::exists)
             if (const auto present = client.queue(queue))  // none: only the case differs
@@ -645,11 +644,6 @@ struct Export final : Looking {
         arguments.connects_to_namespace();
         arguments.example("cmq export orders > orders.ndjson",
                           "save the queue's messages to a file");
-    }
-
-    /// Leaves out why a dead letter failed: earlier releases refuse to import those keys.
-    Record record_of(const client::PeekedMessage& message, Stamp now) const override {
-        return queue_record(message, now);
     }
 
     static void warn_of_losses(std::ostream& err, const client::QueueDetails& details,

@@ -6,7 +6,7 @@ from urllib.request import urlopen
 import pytest
 
 from api_clients import Key
-from broker import Broker, Cluster
+from broker import Broker
 from process import BINARY, Command
 from waiting import TIMEOUT
 
@@ -21,13 +21,11 @@ def ask(key, action, **given):
 
 
 @pytest.mark.parametrize("binary", [BINARY, PREVIOUS_BINARY], ids=["newest", "previous"])
-def test_answers_and_refusals_state_a_format_above_19(binary):
+def test_answers_and_refusals_state_the_format(binary):
     with Command(binary) as cmq:
         broker = Broker(cmq).ready()
         key = Key(broker.address(), *broker.key)
-        in_force = key.must("DescribeCluster")["format_version"]
-        assert in_force > 19 or binary == PREVIOUS_BINARY
-        stated = str(in_force) if in_force > 19 else None
+        stated = str(key.must("DescribeCluster")["format_version"])
 
         assert ask(key, "CreateQueue", queueName="q") == (None, stated)
         assert ask(key, "ReceiveMessage", queueName="q", pollingWaitSeconds=0) == (10200, stated)
@@ -37,16 +35,3 @@ def test_answers_and_refusals_state_a_format_above_19(binary):
         assert ask(key, "NoSuchAction") == (10430, stated)
         error, header = ask(Key(key.host, key.id, "wrong"), "ListQueue")
         assert error is not None and header == stated
-
-
-def test_a_query_of_format_20_is_not_forwarded_to_a_leader_in_format_19():
-    """The leader may run 0.6.0, which cannot read it."""
-    queries = {"PeekLongestRunning": {}, "PeekRestore": {"oldest": "true"},
-               "CheckCancelled": {"msgId.0": 1, "receiptHandle.0": 1}}
-    with Command(PREVIOUS_BINARY) as cmq:
-        cluster = Cluster(cmq)
-        cmq("queue", "create", "q")
-        follower = Key(cluster.where(role="voter")[0].address(), *cluster.nodes[0].key)
-        assert ask(follower, "GetQueueAttributes", queueName="q") == (None, None)
-        errors = {action: ask(follower, action, queueName="q", **given)[0] for action, given in queries.items()}
-        assert errors == dict.fromkeys(queries, 11032)

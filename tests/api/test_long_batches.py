@@ -1,16 +1,11 @@
 """Batches of up to 128 messages: who may use them, and that the commands do."""
 
-import os
 from typing import Any
-
-import pytest
 
 from api_clients import Key, metric, operator_of
 from broker import Broker
 from process import BINARY, Command
 from waiting import wait_until
-
-PREVIOUS_BINARY = os.environ.get("CMQ_PREVIOUS_BINARY") or BINARY.with_name("cmq_previous")
 
 
 def numbered(name: str, values: Any) -> dict[str, Any]:
@@ -41,37 +36,22 @@ def test_only_any_range_lifts_the_limit(cmq: Command) -> None:
     assert (shown["activeMsgNum"], shown["inactiveMsgNum"]) == (0, 0)
 
 
-@pytest.mark.parametrize("format_version", [19, 20])
-def test_streams_have_long_batches_only_in_format_20(format_version: int) -> None:
+def test_streams_have_long_batches(cmq: Command) -> None:
     count = 6400
     lines = "".join(f"{number}\n" for number in range(count))
-    with Command(BINARY if format_version == 20 else PREVIOUS_BINARY) as host:
-        broker = Broker(host).use()
-        host("queue", "create", "q", "--visibility-timeout", "10m")
-        (host.home / "input").write_text(lines)
-        ids = host.execute("sh", "-c", '"$0" send q --lines < input', BINARY).stdout.split()
-        with open(host.home / "output", "w+") as output:
-            host.execute(BINARY, "receive", "q", "--drain", stdout=output)
-            output.seek(0)
-            assert output.read() == lines
+    broker = Broker(cmq).use()
+    cmq("queue", "create", "q", "--visibility-timeout", "10m")
+    (cmq.home / "input").write_text(lines)
+    ids = cmq.execute("sh", "-c", '"$0" send q --lines < input', BINARY).stdout.split()
+    with open(cmq.home / "output", "w+") as output:
+        cmq("receive", "q", "--drain", stdout=output)
+        output.seek(0)
+        assert output.read() == lines
 
-        def requests(action: str, result: str = ".*") -> float:
-            return metric(broker.address(), f'cmq_requests_total{{action="{action}",result="{result}"}}') or 0
+    def requests(action: str, result: str = ".*") -> float:
+        return metric(broker.address(), f'cmq_requests_total{{action="{action}",result="{result}"}}') or 0
 
-        wait_until("a new metrics page", lambda: requests("BatchDeleteMessage"))
-        sends = requests("BatchSendMessage") + requests("SendMessage")
-        assert sends < count / 32 if format_version == 20 else sends >= count / 16
-        assert not requests("Batch(?:Send|Delete)Message", "error")
-        if format_version == 20:  # A development broker does not trace the batches of a stream.
-            host("trace", ids[count // 2], statuses=[4])
-
-
-def test_format_19_refuses_long_batches_and_imports_in_order() -> None:
-    with Command(PREVIOUS_BINARY) as old:
-        broker = Broker(old).use()
-        api = Key(broker.address(), *broker.key)
-        old("queue", "create", "q", "--fifo", "--dedup-by-group", "on")
-        assert refuses(api, 10370, "BatchSendMessage", queueName="q", anyRange="true", **numbered("msgBody", range(17)))
-        lines = "".join(f'{{"body":"{number}","group":"g{number % 3}"}}\n' for number in range(30))
-        assert not old.execute(BINARY, "import", "q", stdin=lines).stderr
-        assert old("queue", "peek", "q", "--count", "30", "-o", "template={body}").split() == list(map(str, range(30)))
+    wait_until("a new metrics page", lambda: requests("BatchDeleteMessage"))
+    assert requests("BatchSendMessage") + requests("SendMessage") < count / 32
+    assert not requests("Batch(?:Send|Delete)Message", "error")
+    cmq("trace", ids[count // 2], statuses=[4])  # A development broker does not trace the batches of a stream.

@@ -1,26 +1,23 @@
-"""Long lists of SQS and SNS come whole and in pages from every node, also while a cluster serves in format 19."""
+"""Long lists of SQS and SNS come whole and in pages from every node."""
 
-import os
 import re
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import pytest
 
 from api_clients import Key
 from broker import Cluster
-from process import BINARY, Command
+from process import Command
 
-PREVIOUS_BINARY = os.environ.get("CMQ_PREVIOUS_BINARY") or BINARY.with_name("cmq_previous")
 ARN = "arn:aws:{}:eu-west-1:000000000000:{}"
 NAMES = [f"{prefix}{number:03}" for prefix in "cBa" for number in range(70)]  # not in the order of a list
 SUBSCRIBED = {"B000": 1, "a029": 101, "c069": 2}  # The second is the last topic of a page of names.
 
 
-@pytest.fixture(scope="module", params=[BINARY, PREVIOUS_BINARY], ids=["newest", "previous"])
-def nodes(request: pytest.FixtureRequest) -> Iterator[list[Key]]:
+@pytest.fixture(scope="module")
+def nodes() -> Iterator[list[Key]]:
     """A client of each node of a cluster that has a queue and a topic with each of NAMES."""
-    with Command(Path(request.param)) as cmq:
+    with Command() as cmq:
         cluster = Cluster(cmq)
         lines = ["queues:", *(f"  {name}:" for name in NAMES), "topics:"]
         for name in NAMES:

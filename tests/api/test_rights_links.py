@@ -368,8 +368,7 @@ def test_a_parent_key_reaches_the_tickets_of_its_temporary_keys(operator, batch)
     parent, ticket = operator.new_key("send:batch"), {"ticket": "ci", "queueName": "batch"}
     child, sibling = (parent.new_key(ttlSeconds=3600) for _ in range(2))
     assert send_jobs(child, "a", **ticket).error is None
-    for operation in ("markPrinted", "restart", "markRead", "restartIfRead", "rerun"):
-        refused(sibling.cmq("ChangeTicket", operation=operation, **ticket), "manage:batch")
+    refused(sibling.cmq("ChangeTicket", operation="rerun", **ticket), "manage:batch")
     refused(send_jobs(sibling, "a", haltAfter=1, **ticket), "manage:batch")
     assert send_jobs(parent, "ab", **ticket).error is None
     assert send_jobs(parent, "a", ticket="own", queueName="batch").error is None

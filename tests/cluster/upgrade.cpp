@@ -178,48 +178,35 @@ client::SubscriptionDetails subscription_of(const chaos::Nodes& nodes, const std
     return found.value_or(client::SubscriptionDetails{});
 }
 
-void check_backlog_limits(const chaos::Nodes& nodes, const std::string& name, bool has_limits) {
-    CAPTURE(name);
-    const auto its = subscription_of(nodes, name).attributes;
-    const auto none = broker::no_backlog_limit;
-    CHECK(its.max_messages == (has_limits ? broker::backlog_messages.usual : none));
-    CHECK(its.max_bytes == (has_limits ? broker::backlog_bytes.usual : none));
-}
-
 void check_seeded_upgrade(const std::string& old_program) {
     chaos::Nodes nodes(std::vector(3, place_of(old_program)));
     await("the old format is in force", [&] { return in_force(nodes) == older; });
-    restart_seeded(nodes, 0, old_program, "old: {}");
+    restart_seeded(nodes, 0, old_program, "old: {}, hook: {to: 'http://127.0.0.1:1/'}");
     good(nodes.shell("seq 3 | cmq publish news --lines"));
+    await("a push fails", [&] { return !subscription_of(nodes, "hook").failure.empty(); });
 
     // The limit would drop messages, so each start skips it.
     const std::string seeded = "old: {max_messages: 1}, seeded: {}";
-    const Command::Words shorten{"queue", "set", "of-1", "--retention", "1h"},
-        lift{"subscription",   "set",  "news",       "typed",
-             "--max-messages", "none", "--max-size", "none"};
+    const auto status_of_giving_up = [&nodes] {
+        const auto* file = "topics: {news: {subscriptions: {hook: {final_4xx: on}}}}";
+        return int{nodes.cmq({"apply", "-", "--diff", "--refuse-loss"}, file).status};
+    };
     for (chaos::Number node = 0; node < 2; ++node)
         restart_seeded(nodes, node, cmq_binary(), seeded);
-    const auto note = good(nodes.cmq({"subscribe", "news", "typed"})).err;
-    CHECK_MESSAGE(note.find("--max-messages none") != std::string::npos, note);
-    CHECK(nodes.cmq(lift).status == 7);
-    CHECK(nodes.cmq(shorten).status == 7);  // The broker cannot tell yet that it drops nothing.
+    CHECK(status_of_giving_up() == 11);  // All replicas must judge a change alike.
     REQUIRE(in_force(nodes) == older);
 
     restart_seeded(nodes, 2, cmq_binary(), seeded);
     await("the newest format is in force", [&] { return in_force(nodes) == newest; });
-    restart_seeded(nodes, 0, cmq_binary(), seeded + ", late: {}");
-    for (const auto* name : {"old", "seeded", "typed"}) check_backlog_limits(nodes, name, true);
-    check_backlog_limits(nodes, "late", false);
+    CHECK(status_of_giving_up() == 7);
     CHECK(subscription_of(nodes, "seeded").attributes.retention == broker::forever);
+    CHECK(subscription_of(nodes, "old").attributes.max_messages == broker::no_backlog_limit);
     CHECK(subscription_of(nodes, "old").waiting == 3);
 
     auto client = client::Client::open(nodes.broker());
     REQUIRE(client);
     for (const auto* name : {"of-1", "of-2"})
         CHECK(client->queue(name).value().attributes.retention == broker::forever);
-    good(nodes.cmq(shorten));
-    good(nodes.cmq(lift));
-    check_backlog_limits(nodes, "typed", false);
 }
 
 }  // namespace

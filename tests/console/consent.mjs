@@ -128,21 +128,13 @@ export const fullRunOnly = {
     await checkRedrive(await test.lastingConsole(broker), broker);
   },
 
-  async "under format 19, backlogs have limits, and a setting that can drop asks first"(test) {
-    const broker = await test.previousBroker();
-    const tab = await test.lastingConsole(broker);
-    assert.match(await createAll(tab), /19.*1,000,000.*10 GiB/);
-    const backlog = [1_000_000, 10 * 2 ** 30];
-    assert.deepEqual(await limitsOf(tab, broker), { ...defaults, backlog });
-    await submit(tab, "/queues/news.all", "Edit", { "Maximum messages": "none" });
-    await tab.shows(tab.dialog.getByRole("alert"), /\(\d+\)/);
-    await tab.button("Cancel", tab.dialog).click();
-    await saveAnyway(tab, broker, "news.all", { "Maximum messages": "9" }, /Maximum messages.*19/);
-    await saveAnyway(tab, broker, "orders", { Retention: "2h" }, /Retention.*19/);
-    await submit(tab, "/queues/orders", "Edit", { Delay: "1s" });
-    await tab.notice();
-    await checkRedrive(tab, broker);
-    await saveAnyway(tab, broker, "bank", { "Dead-letter queue": "" }, /Dead-letter queue.*19/);
-    assert.ok(tab.calls.every((call) => !call.refuseLoss && !call.deadLetterQueueNameCleared));
+  async "giving up the pushes of a failing webhook asks first"(test) {
+    const broker = await test.broker();
+    await broker.shell(`
+      cmq topic create news; cmq subscribe news hook --to http://127.0.0.1:1/; seq 3 | cmq publish news --lines
+      until cmq subscription show news.hook -o 'template={failure}' | grep -q '[a-z]'; do sleep 0.1; done`);
+    const tab = await test.console(broker);
+    const values = { "Do not retry after a 4xx status": true };
+    await saveAnyway(tab, broker, "news.hook", values, "drop 3 messages");
   },
 };

@@ -24,7 +24,6 @@ const binary = resolve(process.env.CMQ_BINARY ?? "build/release/cmq");
 
 export const options = {
   binary,
-  previousBinary: resolve(process.env.CMQ_PREVIOUS_BINARY ?? `${binary}_previous`),
   isShort: values.short ?? false,
   words: positionals,
   queues: numberOf("queues", 10_000, 130),

@@ -28,18 +28,9 @@ export class Test {
   }
 
   /** Starts a broker; `words` are more options of `cmq serve`. */
-  broker(...words) {
-    return this.#start(words, options.binary);
-  }
-
-  /** Starts a broker that knows only the previous format, as during a rolling upgrade. */
-  previousBroker() {
-    return this.#start([], options.previousBinary);
-  }
-
-  async #start(words, binary) {
+  async broker(...words) {
     const home = join(this.#directory, String(this.#brokers.length + 1));
-    const broker = new Broker(home, words, binary);
+    const broker = new Broker(home, words, options.binary);
     this.#brokers.push(broker);
     await broker.start();
     return broker;

@@ -508,7 +508,12 @@ def fill_undecided(api):
     send_bytes(api, "undecided", b"never decided", undecided_until=lambda: count_ready(api, "undecided-dead"))
 
 
-def fill_halts(api, name):
+def marks(version, operation):
+    """Returns the operation in a list if the release has it. Later ones only replay it."""
+    return [operation] * (version <= FORMAT_20)
+
+
+def fill_halts(api, name, version):
     """Leaves a printed ticket, a halted one whose first job still runs, and one whose failed job was redriven."""
     queue, dead = f"{name}-halting", f"{name}-halting-dead"
     printed, halted, redriven = ({"queueName": queue, "ticket": one} for one in ("printed", "halted", "redriven"))
@@ -522,7 +527,7 @@ def fill_halts(api, name):
         maxReceiveCount=5)
     api("SendMessage", firstJob=1, msgBody="printed", **printed)
     api("DeleteMessage", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"], exitStatus=0)
-    for operation in ("endInput", "markPrinted"):
+    for operation in ("endInput", *marks(version, "markPrinted")):
         api("ChangeTicket", operation=operation, afterJob=1, **printed)
     api("SendMessage", firstJob=1, msgBody="redriven", **redriven)
     api("ChangeTicket", operation="setHalt", haltAfter=2, **redriven)
@@ -563,7 +568,7 @@ def fill_renamed_team(api, name):
     return {"parent": parent}
 
 
-def fill_read_tickets(api, name):
+def fill_read_tickets(api, name, version):
     """Leaves a ticket that was read, and a cancelled one whose job then failed and became a dead letter."""
     queue, dead = f"{name}-reading", f"{name}-reading-dead"
     read, cancelled = ({"queueName": queue, "ticket": one} for one in ("read", "cancelled"))
@@ -572,7 +577,7 @@ def fill_read_tickets(api, name):
         maxReceiveCount=5)
     api("SendMessage", firstJob=1, msgBody="read", **read)
     api("DeleteMessage", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"], exitStatus=0)
-    for operation in ("endInput", "markRead"):
+    for operation in ("endInput", *marks(version, "markRead")):
         api("ChangeTicket", operation=operation, afterJob=1, **read)
     api("SendMessage", firstJob=1, msgBody="failed after the cancel", **cancelled)
     running = receive(api, queue)["receiptHandle"]
@@ -757,10 +762,10 @@ def fill(api, other, name, version):
         fill_changed_messages(api, name)
         fill_settings(api, name)
     if version >= OUTCOME_FORMAT:
-        kept |= fill_halts(api, name) | fill_renamed_team(api, name)
+        kept |= fill_halts(api, name, version) | fill_renamed_team(api, name)
         fill_attempts(api, name)
     if version >= FORMAT_19:
-        fill_read_tickets(api, name)
+        fill_read_tickets(api, name, version)
         fill_early_subscriptions(api, name)
         fill_followers(api, name)
     if version >= FORMAT_20:
@@ -990,25 +995,24 @@ def resume_tickets(api, name, its):
 
 
 def resume_halts(api, name, its):
-    """Restarts the printed ticket, and retries the halted one, which removes its dead letter."""
+    """Reruns the printed ticket, and retries the halted one, which removes its dead letter."""
     queue = f"{name}-halting"
     answers = Answers()
     api("DeleteMessage", queueName=queue, receiptHandle=its["halted job"], exitStatus=0, output="after the halt")
-    for operation, ticket in (("restart", "printed"), ("restart", "halted"), ("retry", "halted")):
-        answers.ask(api, "ChangeTicket", queueName=queue, operation=operation, ticket=ticket)
+    api("ChangeTicket", queueName=queue, operation="rerun", ticket="printed")
+    answers.ask(api, "ChangeTicket", queueName=queue, operation="retry", ticket="halted")
     return answers | {"retried": drain(api, queue), "dead": drain(api, f"{queue}-dead"),
                       "finished": read_tickets(api, queue)}
 
 
 def resume_early(api, name):
-    """Restarts the ticket that was read, and creates the queue that a subscription awaits."""
-    answers = Answers()
-    answers.ask(api, "ChangeTicket", queueName=f"{name}-reading", operation="restartIfRead", ticket="read")
+    """Reruns the ticket that was read, and creates the queue that a subscription awaits."""
+    api("ChangeTicket", queueName=f"{name}-reading", operation="rerun", ticket="read")
     api("CreateQueue", queueName=f"{name}-late")
     api("PublishMessage", topicName=f"{name}-early", msgBody="after the queue")
     late = receive(api, f"{name}-late")
     api("DeleteQueue", queueName=f"{name}-late")
-    return answers | {"late": late["msgBody"], "tickets": read_tickets(api, f"{name}-reading")}
+    return {"late": late["msgBody"], "tickets": read_tickets(api, f"{name}-reading")}
 
 
 def resume(api, kept, version):

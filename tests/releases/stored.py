@@ -36,6 +36,7 @@ import objects  # noqa: E402
 import waiting_messages  # noqa: E402
 from broker import Broker  # noqa: E402
 from brokers import PatientClient, client_for  # noqa: E402
+from needs import need_tools  # noqa: E402
 from process import Command  # noqa: E402
 from waiting import TIMEOUT, wait_until  # noqa: E402
 
@@ -243,6 +244,21 @@ def write_waiting(cmq):
 
 def tar(*words):
     subprocess.run(["tar", *map(str, words)], check=True, timeout=TIMEOUT)
+
+
+def extract(cmq, archive):
+    """Returns what the release recorded."""
+    need_tools("tar", "xz")
+    tar("--extract", "--no-same-owner", "--touch", "--recursive-unlink", "--file", HERE / f"{archive}.tar.xz",
+        "--directory", cmq.home)
+    return json.loads((cmq.home / "expected.json").read_text())
+
+
+def set_clock(cmq, seconds):
+    offset = cmq.home / "clock"
+    offset.unlink(missing_ok=True)
+    offset.symlink_to(str(seconds - int(time.time())))
+    cmq.environment.update(FAKED_CLOCK=str(offset))
 
 
 def record(cmq, version, kept):

@@ -27,12 +27,13 @@ import pytest
 import objects
 import waiting_messages
 from brokers import Client
-from needs import need, need_tools, preloading
-from stored import HERE, NODES, RECORDING, Cluster, check_that_ports_are_free, name_of, nodes_of, port_of, tar
+from needs import need, preloading
+from stored import (HERE, NODES, RECORDING, Cluster, check_that_ports_are_free, extract, name_of, nodes_of, port_of,
+                    set_clock)
 from waiting import wait_until
 
 RELEASES = (HERE / "releases.txt").read_text().split()
-OLDEST_SERVED_FORMAT = 19
+OLDEST_SERVED_FORMAT = 20
 DEFAULT_MAX_QUERIES = 15
 LOSSY_FORMAT = 10  # that of e75e2e40, see `repaired`
 
@@ -41,6 +42,8 @@ VOLATILE = {"requestId", "delay", "failure", "failedAttempts", "nextAttemptTime"
             "inFlightSeconds"}
 # These keys of commands had other names up to 0.6.0.
 RENAMED = {"active": "ready", "inactive": "in_flight", "rewindable": "deleted", "visible": "next_visible"}
+# The marks on tickets, and the requests that they served, have left the API.
+REMOVED = re.compile(r"printed|read|ChangeTicket \S+ restart(IfRead)? \S+")
 
 
 def seconds_of(value):
@@ -68,7 +71,7 @@ def has_failed_again(old, new, path):
 def differences(old, new, path, slack):
     """Yields what `new` lacks or has otherwise. It may have more keys."""
     if isinstance(old, dict) and isinstance(new, dict):
-        for key in old.keys() - VOLATILE:
+        for key in (key for key in old.keys() - VOLATILE if not REMOVED.fullmatch(key)):
             value = new.get(key, new.get(RENAMED.get(key), "<missing>"))
             yield from differences(old[key], value, f"{path}: {key}", slack)
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
@@ -263,21 +266,6 @@ def compare_weights(cmq, _):
     messages = len(cmq("export", "archived-orders").splitlines())
     yield 1024 * max(messages, 1), plan["departing"][0]["bytes"], "the weight of an old backlog"
     cluster.kill()
-
-
-def extract(cmq, archive):
-    """Returns what the release recorded."""
-    need_tools("tar", "xz")
-    tar("--extract", "--no-same-owner", "--touch", "--recursive-unlink", "--file", HERE / f"{archive}.tar.xz",
-        "--directory", cmq.home)
-    return json.loads((cmq.home / "expected.json").read_text())
-
-
-def set_clock(cmq, seconds):
-    offset = cmq.home / "clock"
-    offset.unlink(missing_ok=True)
-    offset.symlink_to(str(seconds - int(time.time())))
-    cmq.environment.update(FAKED_CLOCK=str(offset))
 
 
 def check(cmq, archive, steps):

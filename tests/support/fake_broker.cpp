@@ -8,6 +8,8 @@
 
 #include "tests/support/await.h"
 
+#include "api/format_version.h"
+
 namespace cmq::support {
 
 struct FakeBroker::Parts {
@@ -17,7 +19,8 @@ struct FakeBroker::Parts {
     mutable std::mutex mutex;
     std::map<std::string, Reply> replies;
     std::map<std::string, std::pair<int, std::string>> pages;  // by path: status and body
-    std::map<std::string, std::string> headers;
+    std::map<std::string, std::string> headers{
+        {"X-Cmq-Format", std::to_string(broker::latest_format.value)}};
     std::vector<Form> requests;
     std::set<int> client_ports;
 

@@ -201,7 +201,7 @@ std::map<std::string, unsigned long> formats_in(const Source& source) {
 }
 
 /// Finds the formats that every serving leader has in force, by name or by number. A test for one
-/// of them always has the same result.
+/// of them always has the same result. The console has no constants, so its texts count, too.
 Strings needless_format_gates(const Sources& sources) {
     const auto header = std::ranges::find(sources, std::string(formats_file), &Source::path);
     REQUIRE(header != sources.end());
@@ -211,12 +211,18 @@ Strings needless_format_gates(const Sources& sources) {
     for (const auto& [name, version] : formats)
         if (version <= served && !name.starts_with("oldest_") && name != "latest_format")
             choices += '|' + name + "\\b";
-    const Pattern gate("\\b(" + choices + ')'), fallback(R"(value_or\((broker::)?$)");
+    const Pattern gate("\\b(" + choices + ')'), numbered("[Ff]ormat(\\(\\)|[ (<>=!])*[1-9][0-9]");
     Strings found;
     for (const auto* source : sources) {
         if (source == *header) continue;
-        for (const auto at : gate.find_in(source->syntax))
-            if (!fallback.is_in(statement_before(*source, at))) found.push_back(source->quote(at));
+        if (source->path.ends_with(".js")) {
+            const auto& text = source->text;
+            for (const auto at : numbered.find_in(text))
+                if (std::stoul(text.substr(text.find_first_of("0123456789", at), 3)) <= served)
+                    found.push_back(source->quote(at));
+            continue;
+        }
+        for (const auto at : gate.find_in(source->syntax)) found.push_back(source->quote(at));
     }
     return found;
 }
@@ -324,7 +330,8 @@ TEST_SUITE("tidy") {
     /// So each release deletes the gates of the one before last, when it raises that constant.
     TEST_CASE("only replay and stored data know the formats up to oldest_served_format") {
         const auto scope =
-            product({// Old log entries replay under their own rules.
+            product({"src/daemon/console/*.js",
+                     // Old log entries replay under their own rules.
                      "!src/daemon/broker/*",
                      // These say in which format an attribute or a command is stored.
                      "!src/common/api/attribute*", "!src/common/api/scale_rows.h",
@@ -344,6 +351,18 @@ TEST_SUITE("tidy") {
                     "FormatVersion old_format{2};\nFormatVersion format_3{3};")});
         bad.also("return in_force >= format_3;").also("in_force >= broker::FormatVersion{2}");
         enforce(scope, bad, needless_format_gates);
+        Samples in_console({Source("src/daemon/console/sample.js", "if (api.hasFormat20()) f();"),
+                            Source(formats_file, "FormatVersion oldest_served_format{20};")});
+        in_console.also("return this.#format >= 20;").also("say('Format 19 is in force');");
+        enforce(scope, in_console, needless_format_gates);
+    }
+
+    /// Such a fallback names no format, so the rule above would never ask for its deletion.
+    TEST_CASE("a request that the format in force refuses is not imitated") {
+        forbid(product(),
+               R"((is_refused|api::is)\([^;]*format_too_old|[=!]= *[a-zA-Z:]*format_too_old)",
+               samples("if (is_refused(outcome, broker::Reason::format_too_old)) f();",
+                       "if (refusal.reason == Reason::format_too_old) f();"));
     }
 
     TEST_CASE("functions are small") {

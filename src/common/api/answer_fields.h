@@ -78,7 +78,7 @@ void fields(auto& visit, Extends<QueueView> auto& queue) {
     visit(19, "failureSummary", queue.failures);
     visit(20, "purgedMsgNum", queue.purged);
     visit(21, "allGroupsBlocked", queue.is_blocked);
-    visit({22, Since{19}}, "restoring", queue.is_restoring, Shown::if_set);
+    visit(22, "restoring", queue.is_restoring, Shown::if_set);
     if (visit.has("undecidedMsgNum", queue.transactions.has_value()))
         visit(13, "undecidedMsgNum", queue.undecided);
     visit(12, "transactionPolicy", queue.transactions);
@@ -271,7 +271,7 @@ void fields(auto& visit, Extends<Withholding> auto& withholding) {
 void fields(auto& visit, Extends<ConsumerList> auto& list) {
     visit(1, "consumerList", list.consumers);
     visit(2, "unattributedMsgNum", list.unattributed);
-    visit(3, "tracksWorkers", list.tracks_workers, Shown::if_set);
+    visit(3, list.retired);
     visit(4, "healthyWorkerList", list.healthy_workers, Shown::if_set);
     visit(5, "withholdingList", list.withholdings, Shown::if_set);
 }
@@ -280,7 +280,7 @@ void fields(auto& visit, Extends<ConsumerList> auto& list) {
 void peeked_fields(auto& visit, auto& message) {
     visit(11, "blocked", message.is_blocked, Shown::if_set);
     visit(13, "holder", message.holder, Shown::brief);
-    visit({16, Since{19}}, "inFlightSeconds", message.in_flight_for);
+    visit(16, "inFlightSeconds", message.in_flight_for);
 }
 
 void fields(auto& visit, Extends<CancelledHandles> auto& cancelled) {
@@ -301,9 +301,9 @@ void fields(auto& visit, Extends<TicketCounts> auto& counts) {
     visit(11, "failedJobNum", counts.failed, Shown::if_set);
     visit(12, "cancelledJobNum", counts.cancelled, Shown::if_set);
     visit(13, "halted", counts.is_halted, Shown::if_set);
-    visit(14, "printed", counts.is_printed, Shown::if_set);
+    visit(14, counts.is_printed);
     visit(15, "unchangedSeconds", counts.unchanged_for);
-    visit(16, "read", counts.is_read);
+    visit(16, counts.is_read);
 }
 
 void fields(auto& visit, Extends<TicketList> auto& list) {
@@ -328,14 +328,14 @@ void fields(auto& visit, Extends<Moved> auto& moved) {
     visit(5, "uncommittedMsgNum", moved.uncommitted, Shown::if_set);
     visit(6, "removedDeadLetterNum", moved.removed_dead_letters, Shown::if_set);
     visit(7, "remainingDeadLetterList", moved.remaining, Shown::if_set);
-    visit({8, Since{19}}, "skippedTransactionNum", moved.skipped_transactions, Shown::if_set);
+    visit(8, "skippedTransactionNum", moved.skipped_transactions, Shown::if_set);
 }
 
 void fields(auto& visit, Extends<RewindPeeked> auto& peeked) {
     visit(1, "startConsumeTime", peeked.to);
     visit(2, "rewindMsgNum", peeked.count);
     visit(3, "completeSinceTime", peeked.complete_since);
-    visit({4, Since{19}}, "nextSequence", peeked.next);
+    visit(4, "nextSequence", peeked.next);
 }
 
 void fields(auto& visit, Extends<TraceEntry> auto& entry) {
@@ -440,7 +440,7 @@ void fields(auto& visit, Extends<ClusterView> auto& cluster) {
         visit(7, "shards", cluster.shards);
         visit(8, "settings", cluster.settings);
     }
-    visit({9, Since{19}}, cluster.lost_backups);
+    visit(9, cluster.lost_backups);
 }
 
 void fields(auto& visit, Extends<ShardName> auto& departing) {

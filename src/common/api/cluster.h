@@ -142,7 +142,6 @@ struct RecentRefusal {
     bool is_quota = false, is_topic = false;
     std::string name{};      // empty: the requests had none
     std::uint64_t size = 0;  // the bytes or messages that did not fit, or the quota of a rate
-    // A node of 0.3.0 does not report the rest.
     bool is_receive = false;
     std::string code{};    // of the error; empty: it is not a refused send, publish or receive
     std::string detail{};  // the text of the last error
@@ -178,21 +177,20 @@ struct NodeHealth {
     std::uint64_t pending_faults = 0;
     std::vector<RecentRefusal> refusals{};
     std::vector<std::string> seed_conflicts{};  // entries of --seed that its start skipped
-    /// See node/config/shared_settings.h. Empty if the node runs 0.3.0 or older.
+    /// See node/config/shared_settings.h.
     std::map<std::string, std::string> settings{};
-    std::vector<RecentRefusal> refused_deletes{};  // only for DescribeFlow
-    // Empty if the node runs 0.4.0 or older:
+    std::vector<RecentRefusal> refused_deletes{};      // only for DescribeFlow
     std::vector<std::string> certificate_names{};      // of its listeners for clients
     std::string cluster_mismatch{}, cluster_record{};  // see node/identity/cluster_record.h
     std::string missing_files{};  // begins with files_missing_note; empty: none is known to be
-    /// How long ago the last check for them began. Nothing if the node runs 0.4.0 or older.
+    /// How long ago the last check for them began.
     std::optional<std::chrono::milliseconds> files_checked_ago{};
     /// By key, whose id is the `name` (server/key_refusals.h).
     std::vector<RecentRefusal> refused_keys{}, wrong_signatures{};
     // Only of a node of `cmq backup --follow`:
     std::string backup_state{};                             // "copying", "paused" or "following"
     std::optional<std::chrono::milliseconds> backup_lag{};  // nothing: it has no complete copy
-    /// To each other node, except backups. Empty if the node runs 0.5.0 or older.
+    /// To each other node, except backups.
     std::vector<PeerLink> links{};
     std::vector<RecentRefusal> failed_lookups{};  // of missing queues; only for DescribeFlow
 };
@@ -209,8 +207,8 @@ bool is_following_node(const auto& node) {
     return is_backup_node(node) && node.zone == following_zone;
 }
 
-/// The client key with which such a node joined. Since `format_20`, the first shard's leader
-/// removes the node once the key is revoked.
+/// The client key with which such a node joined. The first shard's leader removes the node once
+/// the key is revoked.
 struct BackupKey {
     std::string id{};      // empty: it is not known
     std::string name{};    // when the node joined

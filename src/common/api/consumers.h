@@ -79,7 +79,7 @@ struct Withholding {
 struct ConsumerList {
     std::vector<ConsumerView> consumers{};  // sorted by messages in flight, the most first
     std::uint64_t unattributed = 0;         // messages in flight that no listed consumer holds
-    bool tracks_workers = false;            // The broker tracks failed jobs (format version 18).
+    bool retired = false;  // Holds the place of a byte that nodes of 0.7.0 send and expect.
     std::vector<HealthyWorker> healthy_workers{};
     /// The unreliable workers from which ready messages are held back. Since format version 19.
     std::vector<Withholding> withholdings{};

@@ -135,7 +135,7 @@ struct QueueFacts {
     std::optional<std::chrono::seconds> failing_for{};
     std::optional<std::uint64_t> body_bytes{};  // for a schedule: the size of the body it sends
     bool delay_fits = false;                    // The delivery delay is below the retention.
-    bool retired = false;       // Holds the place of a fact that nodes of 0.6.0 send and expect.
+    bool retired = false;       // Holds the place of a fact that nodes of 0.7.0 send and expect.
     std::uint64_t tickets = 0;  // batches of jobs whose results it stores. Since format version 20
 };
 

@@ -126,11 +126,7 @@ bool says_majority_lost(std::string_view answer) { return says(answer, broker::m
 
 bool says_console_off(std::string_view answer) { return says(answer, "the console is turned off"); }
 
-/// An older release counts the mark of a Base64 body as one of at most ten attributes.
-bool says_bad_value(std::string_view message) {
-    return has_number(message, Row::wrong_type) ||
-           (has_number(message, Row::out_of_range) && says(message, "msgAttribute"));
-}
+bool says_bad_value(std::string_view message) { return has_number(message, Row::wrong_type); }
 
 Obstacle obstacle_in(std::string_view failure) {
     constexpr auto causes = std::to_array<std::pair<std::string_view, Cause>>({

@@ -95,6 +95,7 @@
 //         a webhook's secret does not become the key of a stream
 //         the messages in flight of a subscription that stops pushing follow to its new target
 //         a development broker traces every queue; a publish that stores nothing is traced
+//     21  format_21: the loss check counts the backlog of failing pushes that a change gives up
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -112,9 +113,9 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{20};
+inline constexpr FormatVersion latest_format{21};
 /// Clients are served only in this version and the next. Older ones are replayed, and then raised.
-inline constexpr FormatVersion oldest_served_format{19};
+inline constexpr FormatVersion oldest_served_format{20};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
@@ -137,6 +138,7 @@ inline constexpr FormatVersion successor_format{17};
 inline constexpr FormatVersion outcome_format{18};
 inline constexpr FormatVersion format_19{19};
 inline constexpr FormatVersion format_20{20};
+inline constexpr FormatVersion format_21{21};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).

@@ -90,9 +90,7 @@ bool would_run_now(const Report& report, const QueueFacts& schedule, const Queue
                    Error::Cause cause) {
     if (!schedule.body_bytes) return false;
     if (cause == Error::Cause::delay) return target && target->delay_fits;
-    if (cause == Error::Cause::message_size)
-        return target && (report.facts.cluster.format >= broker::format_20 ||
-                          *schedule.body_bytes <= target->message_bytes_max);
+    if (cause == Error::Cause::message_size) return target != nullptr;
     const auto has_room = [&](const broker::NamespaceView& view) {
         const auto& [quotas, used] = std::tie(view.quotas, view.usage);
         if (cause == Error::Cause::rate_quota) return !quotas.messages_per_second;

@@ -10,14 +10,6 @@
 namespace cmq::protocol {
 namespace {
 
-/// In a form, '+' takes three bytes, so a large body could exceed form_bytes_max.
-/// Smaller bodies keep the standard alphabet, because an older broker stores them undecoded.
-bool needs_url_alphabet(std::span<const std::string_view> bodies) {
-    std::size_t encoded_bytes = 0;
-    for (const auto body : bodies) encoded_bytes += (body.size() + 2) / 3 * 4;
-    return encoded_bytes > static_cast<std::size_t>(broker::batch_bytes_max);
-}
-
 /// With percent-encoding, the largest SNS envelopes could exceed form_bytes_max.
 bool needs_base64(std::string_view body) {
     return !is_utf8(body) || (std::ssize(body) > broker::max_message_bytes.most &&
@@ -33,13 +25,11 @@ bool is_body_parameter(std::string_view name) {
 void add_content(auth::Parameters& form, BodyNames names, std::span<const std::string_view> bodies,
                  std::span<const AttributeView> attributes) {
     const bool is_encoded = std::ranges::any_of(bodies, needs_base64);
-    // An older broker ignores this parameter, but would refuse a second mark as a duplicate.
     if (!is_encoded && std::ranges::find(attributes, base64_mark) != attributes.end())
         form.emplace_back("literalBody", "true");
-    const bool is_url_safe = is_encoded && needs_url_alphabet(bodies);
     for (std::size_t at = 0; at < bodies.size(); ++at) {
         auto text = is_encoded ? base64_encode(bodies[at]) : std::string(bodies[at]);
-        if (is_url_safe) {
+        if (is_encoded) {  // In a form, '+' takes three bytes, which could exceed form_bytes_max.
             std::ranges::replace(text, '+', '-');
             std::ranges::replace(text, '/', '_');
         }

@@ -42,24 +42,6 @@ Checked<std::vector<const FlatJson::Value*>> members_in(const FlatJson::Value* a
                                 Json(each).type_name() + 's');
 }
 
-/// Answers ListNames from all names, for a leader in format 19.
-Step ask_for_all_names(broker::Namespace space, broker::ListNames wanted, std::uint64_t offset,
-                       std::set<std::string> found,
-                       std::function<Next(std::vector<std::string>)> then) {
-    const broker::CountQueues page{wanted.prefix, offset, broker::queue_counts_max};
-    return ask<broker::QueuesCounted>(
-        broker::Query{space, page}, [=](const auto& counted) mutable -> Next {
-            for (const auto& queue : counted.queues)
-                if (queue.name.starts_with(wanted.prefix) && queue.name >= wanted.from)
-                    found.insert(queue.name);
-            while (found.size() > wanted.limit) found.erase(std::prev(found.end()));
-            const auto next = offset + counted.queues.size();
-            if (next < counted.total)
-                return ask_for_all_names(space, wanted, next, std::move(found), then);
-            return then({found.begin(), found.end()});
-        });
-}
-
 }  // namespace
 
 const FlatJson::Value* Input::find(std::string_view name) const {
@@ -228,13 +210,9 @@ Step after_removing(std::vector<Call> calls, Step step) {
 Step ask_for_names(broker::Namespace space, broker::ListNames page,
                    std::function<Next(std::vector<std::string>)> then) {
     page.prefix = page.prefix.substr(0, broker::name_bytes_max + 1);
-    return attempt(broker::Query{space, page}, [=](const broker::Outcome& outcome) -> Next {
-        if (is_refused(outcome, broker::Reason::format_too_old))
-            return ask_for_all_names(space, page, 0, {}, then);
-        if (!outcome) return refuse(outcome.error());
+    return ask<broker::QueueList>(broker::Query{space, page}, [=](const auto& list) -> Next {
         std::vector<std::string> names;
-        for (const auto& [id, name] : std::get<broker::QueueList>(*outcome).queues)
-            names.push_back(name);
+        for (const auto& [id, name] : list.queues) names.push_back(name);
         return then(std::move(names));
     });
 }

@@ -125,10 +125,6 @@ private:
     Step on_moved(const broker::Outcome& outcome) {
         if (is_refused(outcome, broker::Reason::unknown_outcome) && may_try_again(outcome.error()))
             return count_again();
-        if (is_refused(outcome, broker::Reason::format_too_old) && move_.is_redrive) {
-            move_.is_redrive = false;  // Format 19 cannot skip transactions.
-            return move_some();
-        }
         if (!outcome) return may_try_again(outcome.error()) ? report(1s) : give_up(outcome.error());
         const auto& moved = std::get<broker::Moved>(*outcome);
         failures_ = 0;

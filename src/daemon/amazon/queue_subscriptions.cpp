@@ -16,8 +16,6 @@ struct QueueSubscribing {
     broker::Subscribe command;
     broker::SetSubscription given;
     CompareSubscription compare;
-    std::optional<std::uint64_t> offset{};  // of the next page
-    std::optional<broker::SubscriptionView> to_take_over{};
 };
 
 /// Makes a Subscribe or SetSubscription.
@@ -63,38 +61,23 @@ bool can_be_taken_over(const broker::SubscriptionView& view) {
     return view.tags.empty() && view.bindings.empty() && view.lifetime == 0;
 }
 
-/// Goes on with the subscriptions that the request may mean. A leader in format 19 gives all, in
-/// pages.
+/// Goes on with the subscriptions that the request may mean.
 Step look_for_queue_subscription(Talk& talk, const std::shared_ptr<QueueSubscribing>& request) {
     const auto& command = request->command;
-    broker::Question question =
-        broker::FindSubscriptions{command.topic, command.name, command.to.address};
-    if (const auto offset = request->offset)
-        question = broker::Describe{broker::Kind::subscription,   command.topic, {}, {}, *offset,
-                                    broker::subscription_page_max};
-    const auto look = [&talk, request, &command](const broker::Outcome& outcome) -> Next {
-        if (is_refused(outcome, broker::Reason::format_too_old) && !request->offset) {
-            request->offset = 0;
-            return look_for_queue_subscription(talk, request);
-        }
-        if (!outcome) return refuse(outcome.error());
-        const auto& found = std::get<broker::Described>(*outcome);
+    const auto look = [&talk, request, &command](const broker::Described& found) -> Next {
+        const broker::SubscriptionView* to_take_over = nullptr;
         for (const auto& one : found.subscriptions) {
             const bool delivers_there =
                 one.protocol == broker::Protocol::queue && one.address == command.to.address;
             if (one.name == command.name || (delivers_there && one.attributes.sns_rules))
                 return request->compare(one);
-            if (delivers_there && can_be_taken_over(one) && !request->to_take_over)
-                request->to_take_over = one;
+            if (delivers_there && can_be_taken_over(one) && !to_take_over) to_take_over = &one;
         }
-        request->offset = request->offset.value_or(0) + found.subscriptions.size();
-        if (!found.subscriptions.empty() && request->offset < found.total)
-            return look_for_queue_subscription(talk, request);
-        if (const auto& present = request->to_take_over)
-            return take_over_subscription(talk, *request, *present);
+        if (to_take_over) return take_over_subscription(talk, *request, *to_take_over);
         return add_queue_subscription(talk, request);
     };
-    return attempt(broker::Query{talk.space, question}, look);
+    const broker::FindSubscriptions question{command.topic, command.name, command.to.address};
+    return ask<broker::Described>(broker::Query{talk.space, question}, look);
 }
 
 Step end_by_queue(Talk& talk, broker::SubscriptionName named, std::uint64_t offset) {

@@ -314,6 +314,10 @@ enum class TicketOperation : std::uint8_t {
 inline constexpr auto ticket_operation_names = std::to_array<std::string_view>(
     {"endInput", "retry", "cancel", "delete", "setHalt", "markPrinted", "restart", "markRead",
      "restartIfRead", "rerun"});
+/// Returns whether `rerun` has replaced the operation, so that no client can ask for it.
+constexpr bool is_only_replayed(TicketOperation operation) {
+    return TicketOperation::mark_printed <= operation && operation < TicketOperation::rerun;
+}
 /// Ours: acts on a bounded number of a ticket's jobs. The reply is Moved. Since version 17.
 struct ChangeTicket {
     std::string_view queue{}, ticket{};

@@ -67,7 +67,7 @@ void fields(auto& visit, Extends<Peeked> auto& page) {
     visit(2, "nextSequence", page.next);
     visit(3, page.ticket);
     visit(4, page.lost_jobs);
-    visit({5, Since{19}}, page.hides_bodies);
+    visit(5, page.hides_bodies);
 }
 
 }  // namespace cmq::broker

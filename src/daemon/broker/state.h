@@ -232,6 +232,13 @@ public:
     /// call it for each command.
     Overview overview(std::size_t most, Stamp now);
 
+    /// The numbers of objects with a limit that was the default of commands up to 0.6.0.
+    struct OldLimits {
+        std::uint64_t queues = 0, topics = 0, subscriptions = 0;
+    };
+    /// Looks at every queue, too.
+    OldLimits count_old_limits() const;
+
 private:
     struct Parts;
     std::unique_ptr<Parts> parts_;

@@ -165,7 +165,6 @@ void Group::handle(Event event) {
         [this](const MetFormat& one) {
             if (const auto newest = context_.options.newest_format; one.format > newest)
                 context_.ports.fatal(broker::too_new(one.format, newest));
-            context_.cluster_format = std::max(context_.cluster_format, one.format);
         },
         [this](const HandOver& one) { consensus_.step(raft::Transfer{one.to}); },
         [this](const Leave&) { administration_.leave(); },

@@ -483,6 +483,7 @@ Decoded<Call> change_ticket(const Fields& fields, broker::Namespace space) {
     const auto* name = std::ranges::find(names, operation);
     if (name == names.end()) return refuse(Row::out_of_range, "operation");
     command.operation = static_cast<broker::TicketOperation>(name - names.begin());
+    if (broker::is_only_replayed(command.operation)) return refuse(Row::out_of_range, "operation");
     if (operation == "setHalt") CMQ_TRY(fields.required("haltAfter"));
     command.halt_after = CMQ_TRY(halt_after_of(fields));
     return call_of(space, broker::Action{command});

@@ -31,14 +31,12 @@ std::string_view host_of(std::string_view header) {
     return colon == header.npos || header.ends_with(']') ? header : header.substr(0, colon);
 }
 
-/// Tells the client which features it can use. A broker of 0.6.0 has format 19 and no such header,
-/// so the header's absence means 19.
+/// Tells the client which features it can use.
 void state_format(net::Response& response, broker::FormatVersion in_force) {
-    constexpr std::uint64_t unstated = 19;
     static const auto fields = [] {
         std::array<std::string, broker::latest_format.value + 1> all;
         for (std::size_t version = 0; version < all.size(); ++version)
-            if (version != unstated) all[version] = "\r\nX-Cmq-Format: " + std::to_string(version);
+            all[version] = "\r\nX-Cmq-Format: " + std::to_string(version);
         return all;
     }();
     response.static_fields = fields.at(in_force.value);
@@ -166,11 +164,8 @@ private:
                                                    service.clock.wall()},
                                                   texts_);
         if (refusal) return tl::unexpected(protocol::wire_error(*refusal));
-        if (parsed.fields->find("compareContent") != "true") return call;
-        if (service.router.format() < broker::format_20)
-            return tl::unexpected(
-                protocol::wire_error(broker::Refusal{broker::Reason::format_too_old, {}}));
-        if (publish.dedup_by == broker::DedupBy::id)
+        if (parsed.fields->find("compareContent") == "true" &&
+            publish.dedup_by == broker::DedupBy::id)
             publish.dedup_by = broker::DedupBy::id_and_content;
         return call;
     }

@@ -539,48 +539,13 @@ broker::AttributeChanges with_topic_defaults(broker::AttributeChanges given) {
     return given;
 }
 
-Result<client::SubscribeOptions> with_subscription_defaults(client::Client& client,
-                                                            client::SubscribeOptions given) {
-    CMQ_TRY(check_format(client, given));
+client::SubscribeOptions with_subscription_defaults(client::SubscribeOptions given) {
     auto& attributes = given.attributes;
     if (!attributes.retention) attributes.retention = broker::new_retention;
-    if (CMQ_TRY(client.format()) < broker::format_20) return given;
     if (!attributes.max_messages) attributes.max_messages = broker::no_backlog_limit;
     if (!attributes.max_bytes) attributes.max_bytes = broker::no_backlog_limit;
     if (!attributes.rewind && given.to.empty()) attributes.rewind = broker::usual_rewind;
     return given;
-}
-
-std::string note_on_backlog_limits(const std::string& topic, const std::string& name,
-                                   const client::SubscribeOptions& sent) {
-    Words limits;
-    std::string options;
-    if (!sent.attributes.max_messages) {
-        limits.push_back(std::to_string(broker::backlog_messages.usual) + " messages");
-        options += " --max-messages none";
-    }
-    if (!sent.attributes.max_bytes) {
-        limits.push_back(text_of(broker::backlog_bytes.usual, broker::Unit::bytes));
-        options += " --max-size none";
-    }
-    if (limits.empty()) return {};
-    return "format 19 is in force, so " + in_quotes(topic + '.' + name) +
-           " drops its oldest messages beyond " + joined(limits, " or ") +
-           "; after upgrading all nodes: cmq subscription set " + topic + ' ' + name + options;
-}
-
-Status check_format(client::Client& client, const client::SubscribeOptions& options) {
-    if (options.attributes.max_messages == broker::no_backlog_limit)
-        return client.require_format(broker::format_20, "--max-messages none");
-    if (options.attributes.max_bytes == broker::no_backlog_limit)
-        return client.require_format(broker::format_20, "--max-size none");
-    if (options.attributes.rewind > 0) return client.require_format(broker::format_20, "--rewind");
-    return {};
-}
-
-Status check_format(client::Client& client, const broker::AttributeChanges& changes) {
-    if (changes.max_queries != broker::no_query_limit) return {};
-    return client.require_format(broker::format_20, "--max-queries none");
 }
 
 std::int64_t new_rewind(std::int64_t retention) {

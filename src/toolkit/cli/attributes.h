@@ -210,17 +210,8 @@ Status check_transactions(const broker::Attributes& queue, const broker::Attribu
 // broker's own defaults are those of the CMQ API.
 broker::AttributeChanges with_queue_defaults(broker::AttributeChanges given);
 broker::AttributeChanges with_topic_defaults(broker::AttributeChanges given);
-/// For a durable subscription. While format 19 is in force, backlog limits that are not given stay
-/// unset. errors  those of `check_format`.
-Result<client::SubscribeOptions> with_subscription_defaults(client::Client& client,
-                                                            client::SubscribeOptions given);
-/// Returns what to tell the user about a subscription that was made with the result of
-/// `with_subscription_defaults`: that it got the broker's backlog limits. Empty: it did not.
-std::string note_on_backlog_limits(const std::string& topic, const std::string& name,
-                                   const client::SubscribeOptions& sent);
-/// errors  exists: a limit is `none`, which the format in force does not have.
-Status check_format(client::Client& client, const client::SubscribeOptions& options);
-Status check_format(client::Client& client, const broker::AttributeChanges& changes);
+/// For a durable subscription.
+client::SubscribeOptions with_subscription_defaults(client::SubscribeOptions given);
 
 /// The default --rewind of a new queue, in seconds.
 std::int64_t new_rewind(std::int64_t retention);

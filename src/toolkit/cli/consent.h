@@ -1,8 +1,7 @@
 // cli/consent.h: changes of settings that drop stored messages, and the user's consent to them.
 //
 // A loss is a clause such as "the change would drop 3 messages"; an empty one means that nothing is
-// dropped. The broker counts it. While format 19 is in force it cannot, and the loss names the
-// setting that can drop. Errors are those of the change itself, and are not explained.
+// dropped. The broker counts it. Errors are those of the change itself, and are not explained.
 #pragma once
 
 #include <string>

@@ -50,7 +50,7 @@ struct SendOptions {
     friend bool operator==(const SendOptions&, const SendOptions&) = default;
 };
 
-/// 1 to 16 bodies of any bytes, or up to 128 in format 20. errors  invalid: one is empty.
+/// 1 to 128 bodies of any bytes. errors  invalid: one is empty.
 Result<Call> sending(std::string_view queue, std::span<const std::string> bodies,
                      const SendOptions& options);
 /// As sending, but up to 16 bodies. errors  invalid: also if there is a delay.
@@ -60,7 +60,7 @@ Result<Call> publishing(std::string_view topic, std::span<const std::string> bod
 Call receiving(std::string_view queue, std::uint32_t count);
 /// Hides a received message for `hide_for` from now; 0 makes it visible at once.
 Call hiding(std::string_view queue, std::string_view handle, std::chrono::seconds hide_for);
-/// 1 to 16 handles, or up to 128 in format 20.
+/// 1 to 128 handles.
 Call deleting(std::string_view queue, std::span<const std::string> handles);
 
 auth::Parameters of_queue(std::string_view queue);

@@ -101,13 +101,8 @@ Status Client::set_queue(std::string_view queue, const broker::AttributeChanges&
     const bool unbinds = changes.dead_letters == "";  // the API treats an empty value as absent
     if (unbinds) others.dead_letters.reset();
     auto parameters = with_attributes(queue, others);
-    if (unbinds && check != broker::LossCheck::none) {
-        add_choice(parameters, "deadLetterQueueNameCleared", true);
-    } else if (unbinds) {  // Format 19 has only this way.
-        const auto unbound = CMQ_TRY(session_->call("UnbindDeadLetter", of_queue(queue)));
-        CMQ_TRY(decode_done(unbound));
-        if (parameters == of_queue(queue)) return {};
-    }
+    if (unbinds) add_choice(parameters, "deadLetterQueueNameCleared", true);
+    if (check != broker::LossCheck::none) CMQ_TRY(format());  // An old broker would ignore it.
     add_check(parameters, check);
     const auto repeat = check == broker::LossCheck::dry_run ? Repeat::elsewhere : Repeat::never;
     return decode_done(CMQ_TRY(session_->call("SetQueueAttributes", parameters, repeat)));
@@ -165,7 +160,7 @@ Result<QueueDetails> Client::queue(std::string_view queue) {
     const auto answer =
         CMQ_TRY(session_->call("GetQueueAttributes", parameters, Repeat::elsewhere));
     auto details = CMQ_TRY(decode_queue_details(answer));
-    details.format = CMQ_TRY(format());
+    CMQ_TRY(format());  // Most commands begin here, and so refuse a broker that is too old.
     return details;
 }
 
@@ -285,7 +280,6 @@ Status Client::cancel_running(std::string_view queue, const std::string& id) {
 Result<std::vector<std::string>> Client::cancelled_handles(std::string_view queue,
                                                            std::span<const Receipt> receipts) {
     std::vector<std::string> all;
-    if (CMQ_TRY(format()) < broker::format_20) return all;
     while (!receipts.empty()) {
         const auto page =
             receipts.first(std::min<std::size_t>(receipts.size(), broker::selected_max));
@@ -304,7 +298,6 @@ Result<std::vector<std::string>> Client::cancelled_handles(std::string_view queu
 }
 
 Result<std::optional<RunningJob>> Client::longest_running(std::string_view queue) {
-    if (CMQ_TRY(format()) < broker::format_20) return std::optional<RunningJob>();
     return decode_running(
         CMQ_TRY(session_->call("PeekLongestRunning", of_queue(queue), Repeat::elsewhere)));
 }

@@ -37,7 +37,7 @@ namespace cmq::client {
 class Session;
 
 struct ReceiveOptions {
-    std::uint32_t count = 1;  // 1 to 16, or to 128 in format 20
+    std::uint32_t count = 1;  // 1 to 128
     /// How long the broker may hold the request, up to 30 s; nothing: the queue's setting. The
     /// protocol has whole seconds; for a fraction the client closes the connection. With several
     /// endpoints it is at most 5 s, so that a node that has gone silent is noticed.
@@ -100,7 +100,6 @@ public:
 
     /// Returns the queue's id. errors  exists; invalid: an attribute is out of range.
     Result<std::string> create_queue(std::string_view queue, const broker::AttributeChanges& with);
-    /// Any `check` needs format 20, as an older broker ignores it and makes the change.
     /// errors  exists: Reason::would_drop.
     Status set_queue(std::string_view queue, const broker::AttributeChanges& changes,
                      broker::LossCheck check = broker::LossCheck::none);
@@ -112,7 +111,7 @@ public:
     /// errors  invalid: not within the queue's rewind period; not_found: no such message is kept.
     Result<RewindPeeked> peek_rewind(std::string_view queue, const std::string& id);
     /// Begins to restore the messages that were deleted since a time, or all that are kept. It is
-    /// over once the queue no longer `is_restoring`. Needs format 20.
+    /// over once the queue no longer `is_restoring`.
     /// errors  invalid: not within the queue's rewind period, or an earlier call is not over.
     Status restore_messages(std::string_view queue, std::optional<Stamp> since);
     /// Returns what `restore_messages` would restore, from all pages.
@@ -153,8 +152,8 @@ public:
                                     std::chrono::seconds hide_for);
     /// Makes a received message visible again after `delay`; nothing: after the queue's retry
     /// delay. The outcome is empty if the broker's answer was lost.
-    /// errors  invalid: `failure.dead_letter`, but the queue has no dead-letter queue. In format 20
-    ///         a job with a result needs none, and fails for good.
+    /// errors  invalid: `failure.dead_letter`, but the queue has no dead-letter queue. A job
+    ///         with a result needs none, and fails for good.
     Result<LeaseOutcome> release(std::string_view queue, std::string_view handle,
                                  std::optional<std::chrono::seconds> delay,
                                  const Failure& failure = {});
@@ -166,14 +165,12 @@ public:
     Status cancel_message(std::string_view queue, const std::string& id,
                           std::optional<std::chrono::seconds> delay);
     /// Deletes a message even if it was received; its consumer learns of it from
-    /// `cancelled_handles`. Needs format 20.
+    /// `cancelled_handles`.
     Status cancel_running(std::string_view queue, const std::string& id);
-    /// Returns the handles of those `receipts` whose messages `cancel_running` has deleted. Before
-    /// format 20 there are none, and the broker is not asked.
+    /// Returns the handles of those `receipts` whose messages `cancel_running` has deleted.
     Result<std::vector<std::string>> cancelled_handles(std::string_view queue,
                                                        std::span<const Receipt> receipts);
-    /// Returns the message that has been in flight longest; nothing if none is, and before
-    /// format 20.
+    /// Returns the message that has been in flight longest; nothing if none is.
     Result<std::optional<RunningJob>> longest_running(std::string_view queue);
     enum class Decision { commit = 1, roll_back = 2 };
     /// 1 to 16 ids of messages that were sent in transactions. Returns those that do not wait for a
@@ -221,8 +218,9 @@ public:
     Result<Watched> watch(std::string_view queue, const WatchOptions& options);
     Status unwatch(std::string_view queue, const std::string& cursor);
 
-    /// Returns the format in force, as the latest answer states it; one that states none means
-    /// format 19. Sends a request, which any key may make, only if no answer has told it yet.
+    /// Returns the format in force, as the latest answer states it. Sends a request, which any key
+    /// may make, only if no answer has told it yet.
+    /// errors  exists: the broker is older than commands need.
     Result<broker::FormatVersion> format();
     /// Checks that `needed` is in force. Call it before any change that needs it, as a broker
     /// ignores the parameters that it does not know.
@@ -293,7 +291,7 @@ public:
     Status end_input(std::uint64_t jobs);
     /// Queues some of the jobs behind `after` again that have ended without success.
     Result<Moved> retry(std::uint64_t after, std::int64_t halt);
-    /// Deletes the ticket if it has ended (TicketCounts::has_ended). Needs format 20.
+    /// Deletes the ticket if it has ended (TicketCounts::has_ended).
     Status rerun();
 
     // For both kinds.

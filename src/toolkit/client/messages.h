@@ -68,7 +68,7 @@ struct Message : KnownMessage {
     std::uint64_t attempts_max = 0;      // then it fails for good; 0: its queue decides
     std::uint64_t job = 0;               // its position under its ticket, from 1; 0: not known
     bool is_redriven = false;  // It has rejoined its ticket, for which no sender may be waiting.
-    broker::DeliveryAttempt attempt{};  // A broker of 0.6.0 sets none of its flags.
+    broker::DeliveryAttempt attempt{};
 };
 
 /// A message in flight, as a queue's senders may see it.
@@ -128,7 +128,6 @@ struct QueueList {
 struct QueueDetails : broker::QueueView {
     std::string id;
     std::vector<std::string> dead_letter_sources;  // the names of `sources`
-    broker::FormatVersion format{};                // in force when the broker answered
 };
 
 /// A message that recurs.

@@ -412,7 +412,7 @@ Result<std::string> NetworkSession::ask_current(const Question& question, Search
         if (answer->date) ahead_ = ahead_of(*answer->date, clock_.wall());
         if (error && may_pass(*error)) return tl::unexpected(*error);
         // A refusal without a format may come from a part of the broker that never states it.
-        if (answer->format || !error) format_ = answer->format.value_or(broker::format_19);
+        if (answer->format || !error) format_ = answer->format.value_or(broker::FormatVersion{});
         return std::move(answer->body);
     }
 }
@@ -678,12 +678,18 @@ Status NetworkSession::ready() {
 /// Asks what any key may ask, and what only the first shard answers, so that the outage of another
 /// does not matter. The request waits for a leader: a node that starts does not know the format.
 Result<broker::FormatVersion> NetworkSession::format() {
-    if (format_) return *format_;
-    const auth::Parameters parameters{{"limit", "1"}, {"skipFaults", "true"}};
-    const Question question{"ListKeys", parameters, Repeat::elsewhere, options_.deadline};
-    const auto answer = CMQ_TRY(answer_to(question));
-    if (!format_) CMQ_TRY(decode_done(answer));
-    return format_.value_or(broker::format_19);
+    if (!format_) {
+        const auth::Parameters parameters{{"limit", "1"}, {"skipFaults", "true"}};
+        const Question question{"ListKeys", parameters, Repeat::elsewhere, options_.deadline};
+        const auto answer = CMQ_TRY(answer_to(question));
+        if (!format_) CMQ_TRY(decode_done(answer));
+    }
+    const auto in_force = format_.value_or(broker::FormatVersion{});
+    if (in_force >= broker::oldest_served_format) return in_force;
+    return fail(
+        Code::exists,
+        "this command needs cmq 0.7.0 or later on all nodes of the broker; if they have it, "
+        "let the proxy pass on the response header X-Cmq-Format");
 }
 
 }  // namespace cmq::client

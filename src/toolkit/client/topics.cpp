@@ -29,13 +29,6 @@ void add_target(auth::Parameters& parameters, const std::string& to) {
     if (!to.empty()) parameters.emplace_back("endpoint", is_named ? to.substr(colon + 1) : to);
 }
 
-/// Below format 20, rewind is off for every subscription, and the setting cannot be named.
-Result<SubscribeOptions> for_format(Session& session, SubscribeOptions options) {
-    if (options.attributes.rewind == 0 && CMQ_TRY(session.format()) < broker::format_20)
-        options.attributes.rewind.reset();
-    return options;
-}
-
 auth::Parameters of_subscription(std::string_view topic, std::string_view name,
                                  const SubscribeOptions& options = {}) {
     auto parameters = of_topic(topic);
@@ -123,15 +116,14 @@ Call subscribing(std::string_view topic, std::string_view name, const SubscribeO
 
 Status Topics::subscribe(std::string_view topic, std::string_view name,
                          const SubscribeOptions& options) {
-    const auto suited = CMQ_TRY(for_format(session_, options));
-    const auto call = subscribing(topic, name, suited);
+    const auto call = subscribing(topic, name, options);
     return decode_done(CMQ_TRY(session_.call(call.action, call.parameters)));
 }
 
 Status Topics::set_subscription(std::string_view topic, std::string_view name,
                                 const SubscribeOptions& options, broker::LossCheck check) {
-    const auto sent = CMQ_TRY(for_format(session_, options));
-    auto parameters = of_subscription(topic, name, sent);
+    if (check != broker::LossCheck::none) CMQ_TRY(session_.format());  // as in Client::set_queue
+    auto parameters = of_subscription(topic, name, options);
     if (!options.to.empty() || options.removes_target) add_target(parameters, options.to);
     if (const auto& kept = options.keep_old_secret)
         parameters.emplace_back("keepOldSecretSeconds", std::to_string(kept->count()));

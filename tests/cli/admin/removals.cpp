@@ -50,14 +50,6 @@ TEST_SUITE("cli") {
         own.check("cmq receive q --namespace team", 0, "hello\n");
     }
 
-    SCENARIO("format 19 refuses to cancel a running job, and removes nothing") {
-        const Broker old({}, {}, cmq_previous_binary());
-        const OnCall person{old.options()};
-        good(person.shell("cmq queue create q"));
-        CHECK(person.shell("cmq cancel --running q $(cmq send q x)").status == 7);
-        CHECK(good(person.shell("cmq receive q")).out == "x\n");
-    }
-
     SCENARIO("whatever removes the messages, jobs or schedule that it names reports them") {
         const Removing own;
         own.prepare("cmq queue create q --results on; cmq schedule add tick --to q x --every 1h");

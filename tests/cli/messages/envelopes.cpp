@@ -207,22 +207,6 @@ TEST_SUITE("cli") {
             pay.is_met_silently({"--exactly", "3", "--match", R"(/Message == "same")"}, "in.fifo"));
     }
 
-    SCENARIO("format 19 implies no --sns, and trace refuses an SNS MessageId") {
-        const Broker old({}, {}, cmq_previous_binary());
-        const auto made = old.shell(R"("$0" topic create t && "$0" queue create q &&
-            "$0" subscribe t s --to queue:q --content envelope && "$0" publish t C --dedup-id 1)");
-        REQUIRE_MESSAGE(made.status == 0, made.err);
-        CHECK(old.cmq({"publish", "t", "D", "--dedup-id", "1"}).status == 7);
-        CHECK(old.cmq({"receive", "q", "--drain"}).out == "C\n");
-
-        REQUIRE(old.cmq({"publish", "t", "--sns", "E"}).status == 0);
-        const auto envelope = nlohmann::json::parse(old.cmq({"receive", "q"}).out);
-        const auto traced = old.cmq({"trace", envelope.at("MessageId").get<std::string>()});
-        CHECK(traced.status == 7);
-        CHECK_MESSAGE(has(traced.err, "format 20"), traced.err);
-        CHECK(traced.out == "");
-    }
-
     SCENARIO("a body that was sent to the queue is not blamed on envelopes that are gone") {
         const Payments pay;
         pay.good({"publish", "pay", "--sns", "a"});

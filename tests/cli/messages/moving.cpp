@@ -184,10 +184,7 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("a redrive skips transactions that were never committed, unless --id names them") {
-        std::string binary;
-        SUBCASE("in the latest format") { binary = cmq_binary(); }
-        SUBCASE("in format 19") { binary = cmq_previous_binary(); }
-        const Broker broker({}, {}, binary);
+        const Broker broker;
         good(broker, {"queue", "create", "d"});
         good(broker,
              {"queue", "create", "q", "--dead-letter=d", "--max-receives=1", "--retention=1d"});

@@ -396,13 +396,6 @@ TEST_SUITE("cli") {
         CHECK(good({"results", "unended", "-o", "template={done} {waiting}"}).out == "1 1\n");
     }
 
-    TEST_CASE("--rerun is refused in format 19, before a job is sent") {
-        const Broker old({}, {}, cmq_previous_binary());
-        good(old.cmq({"queue", "create", "q", "--results=on"}));
-        CHECK(old.cmq({"send", "q", "x", "--ticket=n", "--rerun", "--detach"}).status == 7);
-        CHECK(good(old.cmq({"results", "q"})).out.empty());
-    }
-
     TEST_CASE("--ticket, --halt and --attempts imply --results") {
         create("implied");
         const auto worker = broker().start_cmq({"receive", "implied", "--follow", "--", "cat"});

@@ -125,17 +125,6 @@ TEST_SUITE("cli") {
         CHECK(own.cmq({"subscribe", "t", "--rewind", "1h"}).status == 2);
     }
 
-    SCENARIO("rewind: format 19 has only the rewind to a message id") {
-        const Broker old({}, {}, support::cmq_previous_binary());
-        play(old, "cmq queue create q; cmq topic create t; cmq subscribe t s");
-        const auto id = output_of(old, "printf %s $(cmq send q one); cmq receive q > /dev/null");
-        for (const auto* to : {"10m", "oldest"})
-            CHECK(old.cmq({"rewind", "q", "--to", to}).status == 7);
-        CHECK(old.json({"rewind", "q", "--to", id})["messages"] == 1);
-        CHECK(old.cmq({"subscription", "set", "t", "s", "--rewind", "1h"}).status == 7);
-        play(old, "cmq apply --export > all.yaml; cmq subscription delete t.s; cmq apply all.yaml");
-    }
-
     SCENARIO("rewind: a receive that is cut short prints the command that undoes it") {
         const Broker own;
         play(own, R"(cmq queue create q; use 2; cmq send q kept; cmq clock advance 10m)");

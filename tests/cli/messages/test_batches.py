@@ -1,7 +1,6 @@
 """Workers with batches, cancelled jobs, jobs that kill them, timeouts and rewinds."""
 
 import itertools
-import os
 import re
 import subprocess
 from pathlib import Path
@@ -9,11 +8,8 @@ from typing import Any
 
 import pytest
 
-from broker import Broker
-from process import BINARY, Command
 from waiting import TIMEOUT, wait_until
 
-PREVIOUS_BINARY = os.environ.get("CMQ_PREVIOUS_BINARY") or BINARY.with_name("cmq_previous")
 NUMBERS = itertools.count()
 
 
@@ -117,17 +113,6 @@ def test_batches_keep_the_order_of_a_fifo_queue(queue: Queue) -> None:
         assert [line for line in queue.lines() if line[0] == group] == [f"{group}{n}" for n in range(20)]
     assert 1 < max(map(int, queue.lines("sizes"))) <= 5
     assert queue.counts() == [0, 0]
-
-
-@pytest.mark.parametrize("option", ["--batch-size=2", "--dead-letter-exit=65"])
-def test_format_19_refuses_before_a_job_runs(cmq: Any, option: str) -> None:
-    with Command(PREVIOUS_BINARY) as old:
-        Broker(old).use()
-        old("queue", "create", "q", "--results=on")
-        old("send", "q", "x")
-        old.execute(cmq.binary, "receive", "q", option, "--", "touch", "ran", statuses=[7])
-        assert not (old.home / "ran").exists()
-        assert old("queue", "peek", "q", "-o", "template={phase} {receives}") == "ready 0\n"
 
 
 def test_a_timeout_counts_the_runs_that_end_after_it(queue: Queue) -> None:

@@ -183,20 +183,6 @@ topics: {t: {subscriptions: {s: {retention: 1h, dead_letter: dead, max_receives:
         CHECK(run.finish().status == conflict);
         CHECK(limits_of(broker) == new_defaults);
     }
-
-    SCENARIO("apply: under format 19, backlogs get the old limits, and lower ones need --yes") {
-        const Broker old({}, {}, support::cmq_previous_binary());
-        CHECK(has(good(apply_text(old, bare)).err, "--max-messages none"));
-        CHECK(limits_of(old) == "forever 1048576\n1048576\nforever 1000000 10737418240\n");
-        CHECK(good(apply_text(old, bare, {"--defaults", "--diff"})).err.empty());
-        for (const auto* file :
-             {shorter, "queues: {a: {}}\ntopics: {t: {subscriptions: {s: {max_size: none}}}}",
-              "queues: {a: {}}\ntopics: {t: {subscriptions: {new: {max_size: none}}}}"})
-            CHECK(apply_text(old, file).status == conflict);
-        CHECK(old.out({"queue", "list", "-o", "plain"}) == "q\n");
-        good(apply_text(old, shorter, {"--yes"}));
-        CHECK(limits_of(old) == "1h 1048576\n1048576\n1h 1000000 10737418240\n");
-    }
 }
 
 }  // namespace cmq::apply_loss_tests

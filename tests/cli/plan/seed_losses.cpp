@@ -95,26 +95,6 @@ TEST_SUITE("cli") {
         CHECK(own.shown("q", "{delayed} {retention}") == "1 forever\n");
     }
 
-    SCENARIO("under format 19, a seed skips what can drop, and what that format lacks") {
-        const RestartedBroker own("queues: {}");
-        own.stop();
-        own.out("'" + cmq_previous_binary() + "' serve --dev --background --port 0 --data old");
-        own.out("cmq queue create q");
-        own.seed(R"(
-            queues: {q: {retention: 1h, delay: 1s}, fresh: {max_queries: none}}
-            topics: {t: {subscriptions: {s: {max_messages: none, rate: 9/s}}}})");
-        const auto log = own.out(R"(
-            trap 'cmq stop --data old' EXIT
-            cmq serve --dev --background --if-not-running --data old --seed seed.yaml 2>&1
-            cmq queue show q -o 'template=q: {retention} {delay}'
-            cmq queue show fresh -o 'template=fresh: {retention}'
-            cmq subscription show t.s -o 'template=s: {max_messages} {rate}')");
-        for (const auto* part : {"setting retention of queue", "setting max_queries of queue",
-                                 "setting max_messages of subscription", "--max-size none",
-                                 "q: forever 1s\nfresh: forever\ns: 1000000 9/s\n"})
-            CHECK_MESSAGE(has(log, part), log);
-    }
-
     SCENARIO("a seed spares tickets, and backlogs that two of its settings would drop") {
         const RestartedBroker own(R"(
             namespaces:

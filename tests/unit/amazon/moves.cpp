@@ -58,8 +58,8 @@ private:
 
 /// Queue q takes the dead letters of "source", and has six messages. A task moves four a second.
 struct DeadLetters : Broker {
-    explicit DeadLetters(broker::FormatVersion format = broker::latest_format) {
-        REQUIRE(apply(broker::RaiseFormat{format, {}}));
+    DeadLetters() {
+        REQUIRE(apply(broker::RaiseFormat{broker::latest_format, {}}));
         REQUIRE(create());
         broker::AttributeChanges attributes;
         attributes.dead_letters = "q";
@@ -100,16 +100,6 @@ TEST_SUITE("unit/amazon") {
                 CHECK(broker.latest_task()["ApproximateNumberOfMessagesMoved"] == 6);
                 CHECK(broker.view().ready == 1);
             }
-    }
-
-    SCENARIO("a task runs while format 19 is in force") {
-        DeadLetters broker(broker::format_19);
-        Visit visit(broker, "StartMessageMoveTask", broker.task);
-        visit.run_to_move();
-        visit.go_on(refusal(broker::Reason::format_too_old));
-        visit.finish();
-        CHECK(broker.latest_task()["Status"] == "COMPLETED");
-        CHECK(broker.view().ready == 0);
     }
 
     SCENARIO("messages that somebody received meanwhile do not count as moved") {

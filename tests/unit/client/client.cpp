@@ -343,40 +343,52 @@ TEST_SUITE("unit/client") {
     TEST_CASE("the latest answer tells the format in force, without a request of its own") {
         FakeBroker fake;
         fake.on("DeleteQueue", [](const auto&) { return done; });
+        fake.set_header("X-Cmq-Format", "20");
         auto client = connect(fake.url());
         REQUIRE(client.delete_queue("q"));
-        CHECK(client.format() == broker::format_19);
-        CHECK(client.require_format(broker::format_19, "--old"));
-        const auto refused = client.require_format(broker::format_20, "--new");
+        CHECK(client.format() == broker::format_20);
+        CHECK(client.require_format(broker::format_20, "--old"));
+        const auto refused = client.require_format(broker::format_21, "--new");
         REQUIRE_FALSE(refused);
         CHECK(refused.error().code == Code::exists);
         CHECK(refused.error().message.starts_with("--new "));
 
-        fake.set_header("X-Cmq-Format", "20");
+        fake.set_header("X-Cmq-Format", "21");
         REQUIRE(client.delete_queue("q"));
-        CHECK(client.format() == broker::format_20);
-        CHECK(client.require_format(broker::format_20, "--new"));
+        CHECK(client.format() == broker::format_21);
+        CHECK(client.require_format(broker::format_21, "--new"));
         CHECK(fake.requests().size() == 2);
     }
 
     TEST_CASE("before the first answer, the format costs one request") {
         FakeBroker fake;
-        auto expected = broker::format_20;
-        fake.on("ListKeys", [](const auto&) { return done; });
-        SUBCASE("without the header") { expected = broker::format_19; }
-        SUBCASE("with the header") { fake.set_header("X-Cmq-Format", "20"); }
-        SUBCASE("with the header on a refusal") {
-            fake.set_header("X-Cmq-Format", "20");
+        SUBCASE("on an answer") {
+            fake.on("ListKeys", [](const auto&) { return done; });
+        }
+        SUBCASE("on a refusal") {
             fake.on("ListKeys", [](const auto&) { return forbidden; });
         }
         auto client = connect(fake.url());
-        CHECK(client.format() == expected);
-        CHECK(client.require_format(expected, "--option"));
+        CHECK(client.format() == broker::latest_format);
+        CHECK(client.require_format(broker::latest_format, "--option"));
         CHECK(fake.requests().size() == 1);
     }
 
-    TEST_CASE("a format that no answer tells is an error, and is not taken for 19") {
+    TEST_CASE("a broker before 0.7.0 is refused, and gets no change whose check it would ignore") {
         FakeBroker fake;
+        SUBCASE("without a format") { fake.set_header("X-Cmq-Format", ""); }
+        SUBCASE("in format 19") { fake.set_header("X-Cmq-Format", "19"); }
+        fake.on("ListKeys", [](const auto&) { return done; });
+        auto client = connect(fake.url());
+        const auto check = broker::LossCheck::refuse;
+        CHECK(client.set_queue("q", {.retention = 60}, check).error().code == Code::exists);
+        CHECK(client.topics().set_subscription("t", "s", {}, check).error().code == Code::exists);
+        CHECK(fake.requests().size() == 1);
+    }
+
+    TEST_CASE("a format that no answer tells leaves the refusal as the error") {
+        FakeBroker fake;
+        fake.set_header("X-Cmq-Format", "");
         fake.on("ListKeys", [](const auto&) { return forbidden; });
         const auto refused = connect(fake.url()).require_format(broker::format_20, "--new");
         REQUIRE_FALSE(refused);

@@ -1,10 +1,9 @@
-// What each query needs, where it is served, and what it costs.
+// Where each query is served, and how it is limited.
 
 #include <doctest/doctest.h>
 
 #include <set>
 #include <string_view>
-#include <tuple>
 #include <type_traits>
 #include <vector>
 
@@ -47,81 +46,71 @@ enum class Rate { limited, no_quota, reserve, free };
 
 struct Row {
     Question question;
-    Needs needs;
-    std::string_view target;
     Owner owner;
     Spread spread = Spread::never;
     Rate rate = Rate::limited;
-    FormatVersion format = format_19;
-    bool awaits_keys = false;
 };
 
 std::vector<Row> rows_of_queues() {
-    using enum Verb;
-    const auto ticket_needs = Needs(send).or_else(manage);
     return {
-        {GetQueue{"q"}, inspect, "q", Owner::queue, Spread::links, Rate::no_quota},
-        {ListConsumers{"q"}, inspect, "q", Owner::queue},
-        {GetTraffic{"q"}, inspect, "q", Owner::queue},
-        {Peek{"q", {}}, browse, "q", Owner::queue},
-        {FindMessages{"q"}, browse, "q", Owner::queue},
-        {Watch{"q"}, browse, "q", Owner::queue},
-        {PeekRewind{"q", {}}, inspect, "q", Owner::queue},
-        {PeekRestore{"q", {}}, inspect, "q", Owner::queue, Spread::never, Rate::limited, format_20},
-        {PeekLongestRunning{"q"}, inspect, "q", Owner::queue, Spread::never, Rate::limited,
-         format_20},
-        {CheckCancelled{"q"}, receive, "q", Owner::queue, Spread::never, Rate::free, format_20},
-        {GetResults{"q"}, send, "q", Owner::queue},
-        {ReadTicket{"q"}, ticket_needs, "q", Owner::queue},
-        {ListTickets{"q"}, ticket_needs, "q", Owner::queue},
+        {GetQueue{"q"}, Owner::queue, Spread::links, Rate::no_quota},
+        {ListConsumers{"q"}, Owner::queue},
+        {GetTraffic{"q"}, Owner::queue},
+        {Peek{"q", {}}, Owner::queue},
+        {FindMessages{"q"}, Owner::queue},
+        {Watch{"q"}, Owner::queue},
+        {PeekRewind{"q", {}}, Owner::queue},
+        {PeekRestore{"q", {}}, Owner::queue},
+        {PeekLongestRunning{"q"}, Owner::queue},
+        {CheckCancelled{"q"}, Owner::queue, Spread::never, Rate::free},
+        {GetResults{"q"}, Owner::queue},
+        {ReadTicket{"q"}, Owner::queue},
+        {ListTickets{"q"}, Owner::queue},
     };
 }
 
 std::vector<Row> rows_of_topics() {
-    using enum Verb;
     return {
-        {GetTopic{"t"}, inspect, "t", Owner::topic},
-        {GetSubscription{"t", "s"}, inspect, "t", Owner::topic, Spread::links, Rate::no_quota},
-        {ListSubscriptions{"t", {}}, inspect, "t", Owner::topic, Spread::links},
-        {Describe{Kind::subscription, "t", {}}, inspect, "t", Owner::topic, Spread::links},
-        {MatchSubscriptions{"t"}, inspect, "t", Owner::topic, Spread::links},
-        {FindSubscriptions{"t"}, inspect, "t", Owner::topic, Spread::never, Rate::limited,
-         format_20},
+        {GetTopic{"t"}, Owner::topic},
+        {GetSubscription{"t", "s"}, Owner::topic, Spread::links, Rate::no_quota},
+        {ListSubscriptions{"t", {}}, Owner::topic, Spread::links},
+        {Describe{Kind::subscription, "t", {}}, Owner::topic, Spread::links},
+        {MatchSubscriptions{"t"}, Owner::topic, Spread::links},
+        {FindSubscriptions{"t"}, Owner::topic},
     };
 }
 
 std::vector<Row> rows_of_namespaces() {
     return {
-        {ListQueues{}, any_key, "", Owner::none, Spread::merged},
-        {ListQueues{{}, 0, 1, "q"}, Verb::inspect, "q", Owner::none, Spread::merged},
-        {CountQueues{}, any_key, "", Owner::none, Spread::merged},
-        {ListNames{}, any_key, "", Owner::none, Spread::merged, Rate::limited, format_20},
-        {ListSubscriptions{}, any_key, "", Owner::none, Spread::merged},
-        {Describe{Kind::queue, {}, {}}, any_key, "", Owner::none, Spread::merged},
-        {Describe{Kind::topic, {}, {}}, any_key, "", Owner::none, Spread::merged},
-        {SumTraffic{}, any_key, "", Owner::none, Spread::merged},
-        {DescribeFlow{}, any_key, "", Owner::none, Spread::merged},
-        {ListSchedules{}, any_key, "", Owner::rest},
-        {ListSchedulePage{}, any_key, "", Owner::rest},
+        {ListQueues{}, Owner::none, Spread::merged},
+        {ListQueues{{}, 0, 1, "q"}, Owner::none, Spread::merged},
+        {CountQueues{}, Owner::none, Spread::merged},
+        {ListNames{}, Owner::none, Spread::merged},
+        {ListSubscriptions{}, Owner::none, Spread::merged},
+        {Describe{Kind::queue, {}, {}}, Owner::none, Spread::merged},
+        {Describe{Kind::topic, {}, {}}, Owner::none, Spread::merged},
+        {SumTraffic{}, Owner::none, Spread::merged},
+        {DescribeFlow{}, Owner::none, Spread::merged},
+        {ListSchedules{}, Owner::rest},
+        {ListSchedulePage{}, Owner::rest},
     };
 }
 
 std::vector<Row> rows_of_cluster() {
-    using enum Role;
     return {
-        {ListKeys{}, any_key, "", Owner::none, Spread::never, Rate::reserve, format_19, true},
-        {ListNamespaces{}, any_key, "", Owner::none, Spread::all, Rate::reserve, format_19, true},
-        {ListAudit{}, admin, "", Owner::none, Spread::all, Rate::limited, format_19, true},
-        {ListOutboxes{}, cluster_operator, "", Owner::none, Spread::all},
-        {DescribeActivity{}, cluster_operator, "", Owner::none, Spread::all},
-        {ListNodes{}, cluster_operator, "", Owner::none},
-        {ReadOutbox{}, cluster_operator, "", Owner::none},
-        {ListKeyLinks{}, cluster_operator, "", Owner::none},
-        {ProbeTargets{}, cluster_operator, "", Owner::none},
-        {CollectFacts{}, cluster_operator, "", Owner::none},
-        {RetiredQuestion<30>{}, any_key, "", Owner::none},
-        {RetiredQuestion<32>{}, any_key, "", Owner::none},
-        {RetiredQuestion<33>{}, any_key, "", Owner::none},
+        {ListKeys{}, Owner::none, Spread::never, Rate::reserve},
+        {ListNamespaces{}, Owner::none, Spread::all, Rate::reserve},
+        {ListAudit{}, Owner::none, Spread::all},
+        {ListOutboxes{}, Owner::none, Spread::all},
+        {DescribeActivity{}, Owner::none, Spread::all},
+        {ListNodes{}, Owner::none},
+        {ReadOutbox{}, Owner::none},
+        {ListKeyLinks{}, Owner::none},
+        {ProbeTargets{}, Owner::none},
+        {CollectFacts{}, Owner::none},
+        {RetiredQuestion<30>{}, Owner::none},
+        {RetiredQuestion<32>{}, Owner::none},
+        {RetiredQuestion<33>{}, Owner::none},
     };
 }
 
@@ -190,18 +179,6 @@ TEST_SUITE("unit/cluster") {
         CHECK(listed.size() == std::variant_size_v<AnyQuestion>);
     }
 
-    TEST_CASE("query traits: rights") {
-        const auto parts_of = [](const Needs& needs) {
-            return std::tie(needs.role, needs.verb, needs.second, needs.alternative, needs.sends_to,
-                            needs.is_lasting, needs.grants_access);
-        };
-        for_each_row([&](const Row& row, const Query& query) {
-            const auto demand = demand_of(query);
-            CHECK((parts_of(demand.needs) == parts_of(row.needs)));
-            CHECK(demand.target == row.target);
-        });
-    }
-
     TEST_CASE("query traits: the shards that answer") {
         for_each_row([](const Row& row, const Query& query) {
             CHECK(owned_name_of(query) == name_of(row.owner));
@@ -214,14 +191,6 @@ TEST_SUITE("unit/cluster") {
 
     TEST_CASE("query traits: rate limits") {
         for_each_row([](const Row& row, const Query& query) { CHECK(rate_of(query) == row.rate); });
-    }
-
-    TEST_CASE("query traits: formats, and waiting for declared keys") {
-        for_each_row([](const Row& row, const Query& query) {
-            const auto traits = traits_of(query.question);
-            CHECK(traits.format == row.format);
-            CHECK((traits.key == CallerKey::stored) == row.awaits_keys);
-        });
     }
 }
 

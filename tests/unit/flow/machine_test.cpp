@@ -255,19 +255,14 @@ TEST_SUITE("unit/flow") {
         }
     }
 
-    SCENARIO("in format 20 a wide window has long batches, and the other limits count messages") {
+    SCENARIO("a wide window has long batches, and the other limits count messages") {
         struct Row {
-            broker::FormatVersion format;
             int visibility_timeout, max_receives;
             std::size_t bytes, longest, messages;
         };
-        using broker::format_19, broker::format_20;
-        for (const auto& row :
-             {Row{format_20, 600, 0, 1, 128, 8'192}, Row{format_19, 600, 0, 1, 16, 2'048},
-              Row{format_20, 2, 0, 1, 16, 256}, Row{format_20, 600, 5, 1, 16, 128},
-              Row{format_20, 600, 0, 16'000, 16, 512}}) {
+        for (const auto& row : {Row{600, 0, 1, 128, 8'192}, Row{2, 0, 1, 16, 256},
+                                Row{600, 5, 1, 16, 128}, Row{600, 0, 16'000, 16, 512}}) {
             auto queue = plain_queue();
-            queue.format = row.format;
             queue.attributes.visibility_timeout = row.visibility_timeout;
             queue.attributes.max_receives = row.max_receives;
             Script it({.end = End::never()}, queue);

@@ -348,7 +348,6 @@ std::string SimulatedBroker::carry_out(std::string_view action,
         if (has_healthy_peer) healthy.push_back({{"workerId", "2"}, {"busy", true}});
         return done({{"consumerList", Json::array()},
                      {"unattributedMsgNum", 0},
-                     {"tracksWorkers", true},
                      {"healthyWorkerList", healthy}});
     }
     ++changes_;

@@ -235,6 +235,30 @@ State::Overview State::overview(std::size_t most, Stamp now) {
     return {std::move(busy), std::move(namespaces), shard().ledgers(most), core.store.dropped};
 }
 
+State::OldLimits State::count_old_limits() const {
+    auto& core = parts_->core;
+    OldLimits counts;
+    for (auto& [id, queue] : core.queues) {
+        if (queue.ended || queue.is_foreign) continue;
+        const auto& its = queue.attributes;
+        const bool has_old_size = its.max_message_bytes == max_message_bytes.usual;
+        if (const auto* subscription = core.topics.subscription(queue.id())) {
+            counts.subscriptions +=
+                subscription->lifetime == 0 &&
+                (its.retention == topic_retention ||
+                 subscription->attributes.max_messages == backlog_messages.usual ||
+                 subscription->attributes.max_bytes == backlog_bytes.usual);
+        } else if (kind_of(queue.space) == Kind::topic) {
+            counts.topics += has_old_size;
+        } else if (kind_of(queue.space) == Kind::queue) {
+            const auto* undecided = core.undecided(queue);
+            counts.queues += has_old_size || its.retention == retention.usual ||
+                             (undecided && named_query_limit(*undecided) == max_queries.usual);
+        }
+    }
+    return counts;
+}
+
 std::optional<QueueId> State::find(Namespace space, std::string_view queue) const {
     const auto* found = parts_->core.find(space, queue);
     if (found == nullptr) return std::nullopt;

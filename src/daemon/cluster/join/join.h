@@ -58,7 +58,7 @@ struct JoinAnswer {
     /// root keys.
     std::string root_keys{}, root_keys_in_use{};
     std::optional<broker::DirectoryCopy> directory{};  // for a node that restores a shard
-    /// See node/config/shared_settings.h. Empty from 0.3.0 or older, which also ignores `probe`.
+    /// See node/config/shared_settings.h.
     std::map<std::string, std::string> settings{};
 };
 

@@ -157,14 +157,13 @@ void call_fields(auto& visit, MaybeConst<broker::Refusal> auto& v) {
 }
 void call_fields(auto& visit, MaybeConst<broker::BodyAt> auto& v) { visit(v.index, v.slot); }
 void call_fields(auto& visit, MaybeConst<broker::Origin> auto& v) {
-    visit(v.queue, v.born, v.receives, v.reason, v.errors);
-    visit.since(AnswerVersion{19}, v.first_received, v.earlier_receives);
+    visit(v.queue, v.born, v.receives, v.reason, v.errors, v.first_received, v.earlier_receives);
 }
 void call_fields(auto& visit, MaybeConst<broker::Delivery> auto& v) {
     visit(v.id, v.handle, v.body, v.enqueued, v.next_visible, v.first_received, v.receives,
           v.origin, v.copy, v.salt, v.report);
     if (v.report) visit(v.report->job);
-    visit.since(AnswerVersion{19}, v.attempt);
+    visit(v.attempt);
 }
 void call_fields(auto& visit, MaybeConst<broker::DeliveryAttempt> auto& v) {
     visit(v.is_redelivery, v.is_last, v.follows_timeout, v.rewound_receives);
@@ -209,8 +208,7 @@ void call_fields(auto& visit, MaybeConst<broker::QueueFacts> auto& v) {
           v.in_flight_max, v.receives_max, v.most_received, v.receives, v.blocks_group, v.damaged,
           v.drops, v.accepted, v.waits_by_design, v.attempt.id, v.attempt.receives, v.attempt.state,
           v.attempt.age, v.consumer_seen, v.throughput, v.expiry, v.oldest, v.failing_for,
-          v.body_bytes, v.delay_fits, v.retired);
-    visit.since(AnswerVersion{19}, v.tickets);
+          v.body_bytes, v.delay_fits, v.retired, v.tickets);
 }
 void call_fields(auto& visit, MaybeConst<broker::ShardFacts> auto& v) {
     visit(v.queues, v.next, v.is_partial, v.namespaces, v.key_warnings, v.file_operators);

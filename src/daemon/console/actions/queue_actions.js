@@ -87,18 +87,12 @@ function editCommand(queue, values) {
  * @param {Task} task
  * @param {string} name
  * @param {Params} changes
- * @param {string} [dropping] The label of a changed setting that can drop messages.
  */
-export async function changeSettings({ api }, { isConfirmed }, name, changes, dropping) {
-  if (dropping && !isConfirmed && !api.hasFormat20())
-    throw new Warning(
-      `The change of “${dropping}” can drop messages, ` +
-        "which cannot be counted while format 19 is in force.",
-    );
+export async function changeSettings({ api }, { isConfirmed }, name, changes) {
   const [action, target] = splitSubscription(name)
     ? ["SetSubscriptionAttributes", subscriptionParams(name)]
     : ["SetQueueAttributes", { queueName: name, anyRange: true }];
-  const refuseLoss = (!isConfirmed && api.hasFormat20()) || undefined;
+  const refuseLoss = !isConfirmed || undefined;
   await api.change(action, { ...target, ...changes, refuseLoss }).catch((error) => {
     throw error instanceof ApiError && error.wouldDrop ? new Warning(error.message) : error;
   });
@@ -119,15 +113,11 @@ export function editQueue(context, queue) {
       const link = [settings.deadLetterQueue, ...settings.deadLetterLimits];
       const unlinks = changed.includes(link[0]) && !values[link[0].option];
       const others = changed.filter((setting) => !(unlinks && link.includes(setting)));
-      // Under format 19, removing the dead-letter queue takes a request of its own.
-      const unlinksLater = unlinks && !context.api.hasFormat20();
       const changes = {
         ...settings.paramsOf(others, queue, values),
-        deadLetterQueueNameCleared: (unlinks && !unlinksLater) || undefined,
+        deadLetterQueueNameCleared: unlinks || undefined,
       };
-      const dropping = settings.droppingIn(changed, queue, values);
-      await changeSettings(context, task, queueName, changes, dropping);
-      if (unlinksLater) await context.api.change("UnbindDeadLetter", { queueName });
+      await changeSettings(context, task, queueName, changes);
       return `Saved ${queueName}.`;
     },
   });
@@ -274,8 +264,6 @@ function rewindTarget(text, queue, now) {
  */
 async function peekRewind({ api }, params, signal) {
   if (params.startMessageId) return api.read("PeekRewind", params, signal);
-  if (!api.hasFormat20())
-    throw new Error("A rewind to a time needs format 20: upgrade all nodes, or give a message id.");
   let [rewindMsgNum, completeSinceTime] = [0, 0];
   for (let startSequence = 0; ; ) {
     const page = await api.read("PeekRestore", { ...params, startSequence }, signal);

@@ -61,7 +61,7 @@ async function redriveById(context, queueName, task, isWanted) {
 }
 
 /**
- * Lets the broker choose the messages. It skips uncommitted transactions from format 20 on.
+ * Lets the broker choose the messages. It skips uncommitted transactions.
  * @param {Context} context
  * @param {string} queueName
  * @param {Task} task
@@ -101,12 +101,7 @@ export function redriveAll(context, { queueName }) {
       return `It has ${counted(activeMsgNum, "ready message")}.`;
     },
     command: () => command("queue redrive", [queueName]),
-    run: async (_, task) =>
-      redriveNotice(
-        context.api.hasFormat20()
-          ? await redriveInBatches(context, queueName, task)
-          : await redriveById(context, queueName, task, () => true),
-      ),
+    run: async (_, task) => redriveNotice(await redriveInBatches(context, queueName, task)),
   });
 }
 

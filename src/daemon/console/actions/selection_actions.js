@@ -139,7 +139,6 @@ const operations = [
     command: (queue, messages) =>
       messages.map(({ msgId }) => command("cancel", [queue, msgId], { "--running": true })).join("\n"),
     async run(api, queueName, messages) {
-      if (!api.hasFormat20()) throw new Error("Stopping a job needs format 20: upgrade all nodes.");
       let stopped = 0;
       for (const { msgId } of messages)
         try {

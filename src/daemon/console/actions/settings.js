@@ -31,8 +31,6 @@ import {
  * @property {(attributes: Attributes) => string} read Returns "" for none.
  * @property {(attributes: Attributes) => string} [override] What is in force instead, if anything.
  * @property {(text: string) => Params} parse
- * @property {(attributes: Attributes, text: string) => boolean} [canDrop] Whether a change to
- *   `text` can drop messages. It stands in for the broker's check while format 19 is in force.
  */
 
 export const forever = 2 ** 31 - 1;
@@ -40,7 +38,7 @@ export const forever = 2 ** 31 - 1;
 // What the commands give a new object, in place of the API's defaults.
 export const topicDefaults = { maxMsgSize: 2 ** 20 };
 export const queueDefaults = { ...topicDefaults, msgRetentionSeconds: forever, rewindSeconds: 3600 };
-export const noBacklogLimits = { maxMsgHeapNum: 0, maxMsgHeapBytes: 0 }; // Needs format 20.
+export const noBacklogLimits = { maxMsgHeapNum: 0, maxMsgHeapBytes: 0 };
 
 /**
  * @typedef {object} Unit
@@ -99,18 +97,6 @@ const optional = (name, option, label, unit, hint) => ({
   none: "0",
 });
 
-/**
- * Returns a setting beyond which messages are dropped.
- * @type {typeof numeric}
- */
-const dropLimit = (name, option, label, unit, hint) => ({
-  ...numeric(name, option, label, unit, hint),
-  canDrop(attributes, text) {
-    const wanted = unit.parse(text, label);
-    return wanted > 0 && wanted < attributes[name];
-  },
-});
-
 /** @type {typeof numeric} */
 function backlogLimit(name, option, label, unit, range) {
   /** @type {Unit["parse"]} */
@@ -120,7 +106,7 @@ function backlogLimit(name, option, label, unit, range) {
     return value;
   };
   const hint = `Beyond it the oldest are dropped; ${range}, or none`;
-  return dropLimit(name, option, label, or({ ...unit, parse }, "none", 0), hint);
+  return numeric(name, option, label, or({ ...unit, parse }, "none", 0), hint);
 }
 
 /** @type {Setting} */
@@ -151,7 +137,6 @@ export const deadLetterQueue = {
   field: { isHalf: false },
   read: (attributes) => (attributes.deadLetterPolicy ?? attributes).deadLetterQueueName ?? "",
   parse: (text) => ({ deadLetterQueueName: text || undefined }),
-  canDrop: (attributes) => deadLetterQueue.read(attributes) !== "",
 };
 
 /**
@@ -166,16 +151,13 @@ export const deadLetterLimits = [
     or(whole, "", 0),
     "Then it is a dead letter; 1 to 1000",
   ),
-  {
-    ...numeric(
-      "maxTimeToLive",
-      "--max-age",
-      "Maximum age",
-      or(duration, "", 0),
-      "Then it is a dead letter; 5m up to the retention",
-    ),
-    canDrop: (_, text) => !text || parseDuration(text, "Maximum age") === 0,
-  },
+  numeric(
+    "maxTimeToLive",
+    "--max-age",
+    "Maximum age",
+    or(duration, "", 0),
+    "Then it is a dead letter; 5m up to the retention",
+  ),
 ];
 
 const maxSize = numeric(
@@ -194,7 +176,7 @@ const dedupByContent = onOff(
 const sqsSizes = onOff("sqsSizes", "--sqs-sizes", "Accept 1 MiB (SQS, SNS)");
 const maxRate = optional("maxMsgPerHour", "--rate", "Maximum rate", rate, "1/h to 1000000/s");
 const maxBurst = optional("maxBurst", "--burst", "Maximum burst", whole, "1 to 1000000, with a rate");
-const retention = dropLimit(
+const retention = numeric(
   "msgRetentionSeconds",
   "--retention",
   "Retention",
@@ -202,7 +184,7 @@ const retention = dropLimit(
   "1m to 3650d, or forever",
 );
 
-export const rewindPeriod = numeric(
+const rewindPeriod = numeric(
   "rewindSeconds",
   "--rewind",
   "Rewind period",
@@ -273,10 +255,7 @@ export const queueSettings = [
   onOff("dedupByGroup", "--dedup-by-group", "Deduplicate within groups"),
   sqsSizes,
   onOff("sqsRedrive", "--sqs-redrive", "Dead-letter at the next receive (SQS)"),
-  {
-    ...onOff("results", "--results", "Keep results for senders"),
-    canDrop: (_, text) => text === "off",
-  },
+  onOff("results", "--results", "Keep results for senders"),
 ];
 
 /**
@@ -319,15 +298,6 @@ export function changedIn(settings, attributes, values) {
   const keepsSqsSizes = changed.includes(maxSize) && values[sqsSizes.option] === "on";
   return keepsSqsSizes ? [...new Set([...changed, sqsSizes])] : changed;
 }
-
-/**
- * Returns the label of the first of the `changed` settings that can drop messages, if any.
- * @param {Setting[]} changed
- * @param {Attributes} attributes
- * @param {Values} values
- */
-export const droppingIn = (changed, attributes, values) =>
-  changed.find(({ canDrop, option }) => canDrop?.(attributes, values[option]))?.label;
 
 /**
  * As with the commands, a shorter retention shortens the rewind period, unless that is given too.

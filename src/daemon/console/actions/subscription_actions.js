@@ -60,7 +60,6 @@ function editableSettings({ protocol, endpoint, filterTag = [], bindingKey = [] 
       field: { isHalf: false, required: protocol !== "pull" },
       read: () => prefixes[protocol] + endpoint,
       parse: targetParams,
-      canDrop: (_, text) => text.startsWith("queue:"), // for messages beyond its size limit
     },
     {
       option,
@@ -105,16 +104,13 @@ export function editSubscription(context, subscription) {
     async run(values, task) {
       const changed = changes(values);
       if (changed.length === 0) return "Nothing was changed.";
-      if (changed.includes(settings.rewindPeriod) && !context.api.hasFormat20())
-        throw new Error("Rewind period: a subscription needs format 20 for it; upgrade all nodes.");
       const clears = (/** @type {string} */ option) =>
         changed.some((each) => each.option === option) && parseList(values[option]).length === 0;
       const params = {
         ...settings.paramsOf(changed, subscription, values),
         deadLetterQueueNameCleared: clears("--dead-letter") || undefined,
       };
-      const dropping = settings.droppingIn(changed, subscription, values);
-      await changeSettings(context, task, name, params, dropping);
+      await changeSettings(context, task, name, params);
       if (clears("--tag"))
         await context.api.change("ClearSubscriptionFilterTags", subscriptionParams(name));
       return `Saved ${name}.`;

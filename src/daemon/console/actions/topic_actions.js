@@ -108,10 +108,6 @@ export function targetParams(to) {
   throw new Error("Deliver to: write queue:NAME, https://HOST/PATH or function:URL.");
 }
 
-const backlogOfFormat19 =
-  "Format 19 is in force, so the subscription drops its oldest messages beyond 1,000,000 messages " +
-  "or 10 GiB. After upgrading all nodes, edit it, and set both limits to none.";
-
 /** @param {Context} context @param {TopicDetails} topic */
 export function subscribe(context, topic) {
   const { api } = context;
@@ -130,7 +126,6 @@ export function subscribe(context, topic) {
   openAction(context, {
     title: `Subscribe to ${topicName}`,
     confirm: "Subscribe",
-    text: !api.hasFormat20() && backlogOfFormat19,
     fields: [
       {
         name: "name",
@@ -158,11 +153,10 @@ export function subscribe(context, topic) {
         throw new Error("Another cluster needs its key: run the command with --secret-file.");
       // Without a secret, the broker would not sign the function's events.
       const secret = target.protocol === "function" ? newSecret() : undefined;
-      const isUnlimited = api.hasFormat20();
-      const backlog = { msgRetentionSeconds: forever, ...(isUnlimited && noBacklogLimits) };
-      const rewindSeconds = isUnlimited && !to ? queueDefaults.rewindSeconds : undefined;
+      const backlog = { msgRetentionSeconds: forever, ...noBacklogLimits };
+      const rewindSeconds = to ? undefined : queueDefaults.rewindSeconds;
       await api.change("Subscribe", { ...params, ...target, ...backlog, rewindSeconds, secret });
-      return [`Subscribed ${topicName}.${name}.`, !isUnlimited && ` ${backlogOfFormat19}`];
+      return `Subscribed ${topicName}.${name}.`;
     },
   });
 }

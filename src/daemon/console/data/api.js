@@ -41,7 +41,6 @@ const deletions = {
   DeleteSchedule: 11080,
 };
 const cachedItemsMax = 1000;
-const unstatedFormat = 19; // Answers state only a later one.
 const timeoutMs = 20_000;
 const throttledAttemptsMax = 4;
 const clockToleranceMs = 3_000; // The Date header has whole seconds, and takes time to arrive.
@@ -62,7 +61,6 @@ export class Api {
   #credentials;
   #aheadMs = 0;
   #namespace = "";
-  #format = unstatedFormat;
   /** @type {Map<string, {digest?: string}[]>} */
   #cachedPages = new Map();
 
@@ -78,7 +76,6 @@ export class Api {
   within(namespace) {
     const api = new Api(this.#credentials);
     api.#aheadMs = this.#aheadMs;
-    api.#format = this.#format;
     api.#namespace = namespace;
     return api;
   }
@@ -86,11 +83,6 @@ export class Api {
   /** Returns the broker's time in milliseconds. */
   now() {
     return Date.now() + this.#aheadMs;
-  }
-
-  /** Returns whether format 20 is in force, according to the latest answer. */
-  hasFormat20() {
-    return this.#format >= 20;
   }
 
   /**
@@ -201,7 +193,6 @@ export class Api {
     signal?.throwIfAborted();
     if (response.status === 413) throw new ApiError(4400, "The request is too large");
     if (!response.ok) throw new ApiError(0, `The server answers with status ${response.status}`);
-    this.#format = Number(response.headers.get("X-Cmq-Format") ?? unstatedFormat);
     return parseAnswer(text);
   }
 

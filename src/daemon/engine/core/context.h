@@ -178,8 +178,6 @@ struct GroupContext {
     GroupFigures figures;                     // counters; Group::figures adds the rest
     bool stops = false;
     CopyPace pace{};  // of what incoming nodes are sent
-    /// In force in the cluster, by the node's copy of the directory. A spare's state is older.
-    broker::FormatVersion cluster_format{};
 };
 
 }  // namespace cmq::engine

@@ -9,8 +9,8 @@
 //
 // Clients are served only from `oldest_served_format` on, and a peer that knows less is ignored. So
 // the first shard's leader puts that version in force without hearing anybody, in its first entry.
-// The state of any other shard refuses RaiseFormat, in 0.6.0 too, which may be a replica: there the
-// first entry adopts the first shard's directory, and with it the version (cluster/shards/agent.h).
+// The state of any other shard refuses RaiseFormat: there the first entry adopts the first shard's
+// directory, and with it the version (cluster/shards/agent.h).
 #pragma once
 
 #include <map>

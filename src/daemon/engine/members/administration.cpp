@@ -21,6 +21,17 @@ constexpr std::chrono::seconds tell_pause{1};
 /// The broker records deletions to the second, so it could not give up history more often.
 constexpr std::chrono::seconds history_interval{1};
 
+/// Tells the operator of an upgraded broker that some objects still drop or refuse messages.
+void log_old_limits(const broker::State::OldLimits& counts) {
+    if (counts.queues + counts.topics + counts.subscriptions == 0) return;
+    log::warn("old_limits", {{"queues", counts.queues},
+                             {"topics", counts.topics},
+                             {"subscriptions", counts.subscriptions},
+                             {"detail",
+                              "these have default limits of cmq 0.6.0. To lift them, see \"New "
+                              "defaults\" in cmq-upgrading(7)"}});
+}
+
 broker::Answer done_answer() { return {broker::Reply{broker::Done{}}, {}}; }
 
 std::string text_of(const std::vector<raft::NodeId>& nodes) {
@@ -267,9 +278,7 @@ void Administration::change_members() {
 /// another shard leaves that shard because the directory drops it.
 void Administration::remove_revoked_backup() {
     const auto shard = group_.state.shard();
-    if (removes_backup_ || !commands_.is_open() || shard.id() != broker::first_shard ||
-        group_.formats.in_force() < broker::format_20)
-        return;
+    if (removes_backup_ || !commands_.is_open() || shard.id() != broker::first_shard) return;
     for (const auto& node : group_.state.nodes()) {
         if (shard.backup_key(node.node, group_.time.now()).revoked.empty()) continue;
         removes_backup_ = true;
@@ -404,11 +413,7 @@ void Administration::tell_the_silent() {
 /// Tells `node` where this one is, and learns from it where others are.
 void Administration::reached(raft::NodeId node) {
     if (group_.stops || self().peer_address.empty()) return;
-    OwnRow own{self()};
-    const auto format = std::max(group_.formats.in_force(), group_.cluster_format);
-    // A leader of 0.6.0 writes the row at once, even in a format that cannot express the name.
-    if (format < broker::oldest_served_format) own.row.name.clear();
-    group_.ask(node, own, [this](const Result<BulkAnswer>& answer) {
+    group_.ask(node, OwnRow{self()}, [this](const Result<BulkAnswer>& answer) {
         const auto* found = answer ? std::get_if<DirectoryFound>(&*answer) : nullptr;
         if (found) directory_.heard(group_.state, found->directory);
     });
@@ -478,7 +483,10 @@ void Administration::raise_format() {
 }
 
 bool Administration::take_format() {
+    const auto before = group_.formats.in_force();
     const auto taken = group_.formats.take(group_.state.format());
+    if (before < group_.formats.in_force() && group_.state.format() == group_.options.newest_format)
+        log_old_limits(group_.state.count_old_limits());
     if (!taken) group_.ports.fatal(taken.error());
     return taken.has_value();
 }

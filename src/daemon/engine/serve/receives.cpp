@@ -136,7 +136,6 @@ Continuation Receives::naming_consumers(const broker::Query& query, Continuation
             table_.name_holders(id, *page);
         if (auto* list = std::get_if<broker::ConsumerList>(&*answer.outcome)) {
             table_.complete(id, *list, waiting_, group_.clock.wall());
-            list->tracks_workers = true;  // Commands of 0.6.0 look for it.
             auto in_flight = list->unattributed;
             for (const auto& one : list->consumers) in_flight += one.held;
             list->healthy_workers = workers_.healthy(id, group_.now(), in_flight);

@@ -39,7 +39,7 @@ Result<Consumer> Consumer::open(Options options) {
     if (is_bulk || end.are_ready || !own.program.empty()) {
         const auto& queue = consumer.queue_.emplace(CMQ_TRY(
             explain(client, "receive from", own.queue, client.queue(own.queue), Advice::create)));
-        CMQ_TRY(consumer.check_queue(client, queue));
+        CMQ_TRY(consumer.check_queue(queue));
         if (end.are_ready) end.count = queue.ready;
     }
     if (const auto& target = own.rules.output_to; !target.empty())
@@ -47,13 +47,10 @@ Result<Consumer> Consumer::open(Options options) {
     return consumer;
 }
 
-Status Consumer::check_queue(client::Client& client, const client::QueueDetails& queue) const {
-    if (options_.rules.batch_size)
-        CMQ_TRY(client.require_format(broker::format_20, "--batch-size"));
-    if (!options_.rules.dead_letter_exit || !queue.attributes.dead_letters.empty()) return {};
-    if (queue.attributes.results)
-        return client.require_format(broker::format_20,
-                                     "--dead-letter-exit without a dead-letter queue");
+Status Consumer::check_queue(const client::QueueDetails& queue) const {
+    const auto& settings = queue.attributes;
+    if (!options_.rules.dead_letter_exit || !settings.dead_letters.empty() || settings.results)
+        return {};
     const auto parts = broker::subscription_in(options_.queue);
     const auto command =
         parts ? "subscription set " + std::string(parts->topic) + ' ' + std::string(parts->name)
@@ -159,7 +156,6 @@ std::optional<std::string> Consumer::rewind_target() {
     const auto queue = client.queue(options_.queue);
     const seconds period{queue ? queue->attributes.rewind : broker::rewind.most};
     if (period == seconds{0} || (!queue && queue.error().code == Code::not_found)) return {};
-    if (client.format().value_or(broker::format_20) < broker::format_20) return {};
     const auto ago = std::chrono::ceil<milliseconds>(Steady::clock::now() - opened_) + clock_error;
     if (ago >= period) return "oldest";
     return to_rfc3339(std::chrono::floor<seconds>(client.broker_time() - ago));

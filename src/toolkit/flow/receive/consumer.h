@@ -67,7 +67,7 @@ public:
 
 private:
     explicit Consumer(Options options) : options_(std::move(options)) {}
-    Status check_queue(client::Client& client, const client::QueueDetails& queue) const;
+    Status check_queue(const client::QueueDetails& queue) const;
     receiving::Shell::Parts common_parts() const;
     void show_jobs(const Environment& environment, client::Client& client,
                    const std::atomic<bool>& is_over) const;

@@ -228,10 +228,9 @@ struct State {
 /// the I/O that the caller must perform. Do not call it again after Actions::exit is set.
 Actions step(State& state, std::vector<Event> events, Now now);
 
-/// Returns whether the consumer prints, and the broker takes requests for `long_batch_max`.
+/// Returns whether the consumer's requests may have `long_batch_max` messages.
 inline bool has_long_batches(const State& state) {
-    return state.rules.use == Rules::Use::print && state.queue &&
-           state.queue->format >= broker::format_20;
+    return state.rules.use == Rules::Use::print && state.queue;
 }
 inline std::uint64_t taken(const State& state) {
     return state.holding.passed + state.jobs.tally.taken();

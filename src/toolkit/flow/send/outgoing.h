@@ -74,7 +74,7 @@ public:
                                       std::span<const std::string> ids)>;
     enum class Pace {
         single,    // a batch goes out when the one before is stored: messages keep their order
-        chained,   // as `by_group`, but all messages form one group. Needs format 20
+        chained,   // as `by_group`, but all messages form one group
         by_group,  // as `ahead`, but messages without a group form a group, as in a FIFO queue
         ahead      // several are under way; a retry may be stored after those of other groups
     };

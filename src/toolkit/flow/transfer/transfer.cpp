@@ -172,8 +172,7 @@ private:
 
 /// Unlike a drain, a copy that is repeated has its batches in the same order, so it may chain them.
 Outbox::Pace pace_of_copy(const Ends& ends) {
-    const bool may_chain = ends.to.attributes.fifo && ends.to.format >= broker::format_20;
-    return may_chain ? Outbox::Pace::chained : ends.pace();
+    return ends.to.attributes.fifo ? Outbox::Pace::chained : ends.pace();
 }
 
 /// Later messages must not overtake it: a node that is away may still have its body.
