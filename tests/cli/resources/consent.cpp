@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/good.h"
 #include "tests/support/process.h"
@@ -184,6 +185,44 @@ TEST_SUITE("cli") {
         CHECK(broker.out({"receive", "q", "--wait", "30s"}) == "old\n");
     }
 
+    SCENARIO("consent: the backlog of a failing webhook counts if its pushes would give up") {
+        const Broker broker;
+        good(broker.shell(R"(
+            cmq queue create dead; cmq topic create t
+            for name in final backoff buried moved; do cmq subscribe t $name --to http://127.0.0.1:1/; done
+            cmq subscribe t untried --to http://127.0.0.1:1/; cmq subscription pause t.untried
+            seq 100 | cmq publish t --lines)"));
+        for (const auto* name : {"t.final", "t.backoff", "t.buried", "t.moved"})
+            support::await("a push fails", [&] {
+                return !broker.json({"subscription", "show", name}).at("failure").is_null();
+            });
+        check_loss(broker, "cmq subscription set t.final --final-4xx on", " 100 messages");
+        check_no_loss(broker, "cmq subscription set t.final --final-4xx on --rate 5/s");
+        check_loss(broker, "cmq subscription set t.backoff --retry backoff", " 100 messages");
+        check_no_loss(broker, "cmq subscription set t.backoff --retry decay");
+        check_no_loss(broker,
+                      "cmq subscription set t.buried --final-4xx on --dead-letter dead "
+                      "--max-receives 1000");
+        check_loss(broker, "cmq subscription set t.buried --dead-letter ''", " 100 messages");
+        check_no_loss(broker,
+                      "cmq subscription set t.moved --final-4xx on --to http://127.0.0.1:1/new");
+        check_no_loss(broker, "cmq subscription set t.untried --final-4xx on --retry backoff");
+    }
+
+    SCENARIO("an export names the limits that are none, so that a later one is found and lifted") {
+        const Broker broker;
+        good(broker.shell(std::string(creation) + "; cmq apply --export > saved.yaml"));
+        for (const std::string change :
+             {"subscription set t.s --max-messages 5", "subscription set t.s --max-size 1MiB",
+              "queue set q --max-queries 5"}) {
+            good(broker.shell("cmq " + change));
+            CHECK(broker.cmq({"apply", "saved.yaml", "--diff"}).status == 11);
+            broker.out({"apply", "saved.yaml"});
+            CHECK(broker.cmq({"apply", "saved.yaml", "--diff"}).status == 0);
+            check_defaults(broker);
+        }
+    }
+
     SCENARIO("consent: on a terminal the user is asked, except with --refuse-loss") {
         const Broker broker;
         good(broker.shell(std::string(creation) +
@@ -205,45 +244,6 @@ TEST_SUITE("cli") {
             CHECK(answered(broker, {kind, "set", name, "--retention", "1h"}, "y").status == 0);
             CHECK(broker.json({kind, "show", name}).at("dropped") == 1);
         }
-    }
-
-    SCENARIO("consent: under format 19, a new subscription gets the old limits, and says so") {
-        const Broker old({}, {}, support::cmq_previous_binary());
-        CHECK(has(good(old.shell(creation)).err, "--max-messages none --max-size none"));
-        CHECK(old.json({"queue", "show", "q"}).at("retention") == forever);
-        const auto subscription = old.json({"subscription", "show", "t.s"});
-        CHECK(subscription.at("retention") == forever);
-        CHECK(subscription.at("max_messages") == 1'000'000);
-        CHECK(good(old.shell(creation)).err.empty());
-        CHECK(
-            good(old.shell("cmq subscribe t named --max-messages 5 --max-size 1MiB")).err.empty());
-
-        const auto before = old.out({"apply", "--export"});
-        for (const auto* command :
-             {"cmq subscribe t other --max-messages none", "cmq queue create r --max-queries none",
-              "cmq subscription set t.s --tag a --max-size none --yes",
-              "cmq queue set q --dead-letter '' --max-queries none --yes"}) {
-            const auto refused = old.shell(command);
-            CHECK_MESSAGE((refused.status == conflict && has(refused.err, "format 20")),
-                          refused.err);
-        }
-        CHECK(old.out({"apply", "--export"}) == before);
-    }
-
-    SCENARIO("consent: under format 19, each setting that can drop needs it") {
-        const Broker old({}, {}, support::cmq_previous_binary());
-        good(old.shell(std::string(creation) + "; cmq queue create dead"));
-        check_no_loss(old, "cmq queue set q --results on --dead-letter dead --max-receives 3");
-        check_no_loss(old, "cmq queue set q --max-queries 5");
-        for (const std::string change :
-             {"retention 1h", "results off", "max-queries 2", "dead-letter ''"})
-            check_loss(old, "cmq queue set q --" + change, change.substr(0, change.find(' ')));
-        check_no_loss(old, "cmq queue set q --retention 2h");
-        for (const std::string change :
-             {"retention 1h", "max-messages 5", "max-size 1MiB", "to queue:q", "sns-rules on"})
-            check_loss(old, "cmq subscription set t.s --" + change,
-                       "--" + change.substr(0, change.find(' ')));
-        check_no_loss(old, "cmq subscription set t.s --retention 2h --max-messages 6");
     }
 }
 

@@ -574,7 +574,7 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         return tl::unexpected(std::move(*refusal));
     const auto old_secret = CMQ_TRY(old_secret_after(core, command, subscription, protocol));
     if (command.loss_check != LossCheck::none)
-        CMQ_TRY(check_loss(core, subscription, command.attributes, *attributes, to));
+        CMQ_TRY(check_loss(core, subscription, command, *attributes, to));
     if (is_dry) return Done{};
     if (changes_anything(command)) {
         core.topics.change(subscription, std::move(filter));

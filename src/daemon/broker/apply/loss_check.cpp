@@ -242,6 +242,19 @@ std::uint64_t count_lost_results(Core& core, Queue& queue, const Attributes& aft
     return count;
 }
 
+/// The two ways in which a subscription drops a message whose push fails. Follows fail_push.
+struct PushDrops {
+    bool at_final_status = false, after_last_retry = false;
+};
+
+PushDrops push_drops_of(const SubscriptionAttributes& attributes, Protocol protocol, Retry retry,
+                        const DropRules& rules) {
+    if (protocol == Protocol::pull || protocol == Protocol::queue || rules.has_dead_letter_queue)
+        return {};
+    const bool has_last_retry = retry == Retry::backoff || !attributes.retry_delays.empty();
+    return {attributes.final_4xx, has_last_retry && protocol != Protocol::stream};
+}
+
 tl::expected<void, Refusal> refuse_if_any(std::uint64_t messages, std::uint64_t transactions = 0,
                                           std::uint64_t results = 0) {
     std::string text;
@@ -268,15 +281,29 @@ tl::expected<void, Refusal> check_loss(Core& core, Queue& queue, const Attribute
 }
 
 tl::expected<void, Refusal> check_loss(Core& core, const Subscription& subscription,
-                                       const SubscriptionChanges& changes,
+                                       const SetSubscription& command,
                                        const SubscriptionAttributes& after,
                                        const std::optional<Endpoint>& to) {
-    const DropCounter counter(core, core.waiting_for(subscription));
+    auto& waiting = core.waiting_for(subscription);
+    const DropCounter counter(core, waiting);
     const Endpoint present{subscription.protocol, subscription.address, {}};
-    auto rules = counter.rules_of(after, to.value_or(present));
-    rules.retention = changes.retention.value_or(rules.retention);
-    if (changes.pause) rules.is_paused = *changes.pause > 0;
-    return refuse_if_any(counter.count(counter.rules_of(subscription.attributes, present), rules));
+    const auto next = to.value_or(present);
+    const auto before = counter.rules_of(subscription.attributes, present);
+    auto rules = counter.rules_of(after, next);
+    rules.retention = command.attributes.retention.value_or(rules.retention);
+    if (const auto pause = command.attributes.pause) rules.is_paused = *pause > 0;
+    auto count = counter.count(before, rules);
+    if (core.format >= format_21 && !subscription.failure.empty() &&
+        next.address == present.address) {
+        const auto old =
+            push_drops_of(subscription.attributes, present.protocol, subscription.retry, before);
+        const auto later =
+            push_drops_of(after, next.protocol, command.retry.value_or(subscription.retry), rules);
+        if ((later.at_final_status && !old.at_final_status) ||
+            (later.after_last_retry && !old.after_last_retry))
+            count = counter.count_between(counter.first_kept(before), waiting.next);
+    }
+    return refuse_if_any(count);
 }
 
 }  // namespace cmq::broker

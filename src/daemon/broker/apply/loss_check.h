@@ -1,8 +1,9 @@
 // broker/apply/loss_check.h: counts what a change of settings would drop (LossCheck).
 //
 // Only stored messages and results count, and only if they would go at once or at the next publish.
-// What the present settings are about to drop anyway does not count. The counts come from the sums
-// of chunks, so their cost does not grow with a backlog.
+// So does the backlog of an endpoint that fails now, if the change lets its pushes give up. What
+// the present settings are about to drop anyway does not count. The counts come from the sums of
+// chunks, so their cost does not grow with a backlog.
 #pragma once
 
 #include <optional>
@@ -17,7 +18,7 @@ tl::expected<void, Refusal> check_loss(Core& core, Queue& queue, const Attribute
                                        const Attributes& after);
 /// The same for a subscription. `to` is its new endpoint, if it gets one.
 tl::expected<void, Refusal> check_loss(Core& core, const Subscription& subscription,
-                                       const SubscriptionChanges& changes,
+                                       const SetSubscription& command,
                                        const SubscriptionAttributes& after,
                                        const std::optional<Endpoint>& to);
 
