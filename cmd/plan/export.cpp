@@ -24,7 +24,9 @@ std::vector<Difference> in_full(Pairs settings, const Pairs& if_absent) {
     for (const auto& [key, nothing] : if_absent)
         if (std::ranges::find(settings, key, &Pairs::value_type::first) == settings.end())
             settings.emplace_back(key, nothing);
-    return differences({}, settings);
+    std::vector<Difference> all;
+    for (auto& [key, value] : settings) all.push_back({std::move(key), {}, std::move(value)});
+    return all;
 }
 
 /// Adds the defaults of the tagged attributes in `table`, which `settings_of` leaves out.
@@ -46,6 +48,8 @@ std::vector<Difference> in_full(const client::QueueDetails& details) {
     Pairs if_absent{{"retry_delay", "0s"}, {"dead_letter", "''"}};
     if (queue.fifo)
         if_absent.insert(if_absent.end(), {{"dedup_by_content", "off"}, {"dedup_by_group", "off"}});
+    else
+        if_absent.emplace_back("max_queries", "none");
     if_absent = with_defaults(if_absent, broker::queue_table);
     if (queue.dead_letters.empty())
         std::erase_if(if_absent, [](const auto& one) { return one.first == "sqs_redrive"; });
@@ -65,7 +69,11 @@ std::vector<Difference> in_full(const client::SubscriptionDetails& subscription)
             return one.first == "retry" || one.first == "parallel" ||
                    (one.first == "content" && one.second == "json");
         });
-    Pairs if_absent{{"content", "body"}, {"filter_policy", "'{}'"}, {"filter_scope", "attributes"}};
+    Pairs if_absent{{"max_messages", "none"},
+                    {"max_size", "none"},
+                    {"content", "body"},
+                    {"filter_policy", "'{}'"},
+                    {"filter_scope", "attributes"}};
     if (subscription.bindings.empty()) if_absent.emplace_back("tag", "['']");
     if_absent = with_defaults(if_absent, broker::subscription_table);
     if (!is_webhook_target(subscription.to))
