@@ -602,7 +602,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --wait --name --drain --follow --until-empty --until-idle --arg --replace --colsep --csv --base64 --null --await-reader --no-await-reader --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --batch-size --keep-together --log --output-to --exact --runtime --lambda-event --sns-event --lambda-timing --no-ack --visibility-timeout --retry-for --color --help -h'
+                _cmq_words '--count --wait --name --drain --follow --until-empty --until-idle --arg --replace --colsep --csv --base64 --exact --null --await-reader --no-await-reader --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --batch-size --keep-together --log --output-to --runtime --lambda-event --sns-event --lambda-timing --no-ack --visibility-timeout --retry-for --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -1185,7 +1185,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --rewind --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --arg --replace --colsep --csv --base64 --null --await-reader --no-await-reader --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --rewind --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --arg --replace --colsep --csv --base64 --exact --null --await-reader --no-await-reader --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --retry-for --color --help -h'
             else
                 COMPREPLY=()
             fi;;

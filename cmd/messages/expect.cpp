@@ -132,6 +132,8 @@ Status check_place(Expectation& expectation) {
                     "use --none, or none: true in a file");
     if (expectation.is_none && !expectation.unique_by.empty())
         return fail(Code::invalid, "none and unique values cannot both be expected");
+    if (expectation.is_none && !expectation.order_by.empty())
+        return fail(Code::invalid, "none and an order cannot both be expected");
     // With `no_extra`, other messages are forbidden, too, which `none` cannot say.
     if (expectation.exactly == 0 && expectation.no_extra) expectation.count = 0;
     if (expectation.exactly == 0 && !expectation.no_extra) expectation.is_none = true;

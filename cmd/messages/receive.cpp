@@ -32,8 +32,8 @@ bool is_runnable(const std::string& name) { return check_program(name).has_value
 /// Raises the soft limit, with a margin for connections to further nodes. Programs inherit it, and
 /// some slow down with a huge limit, so it does not simply rise to the hard one.
 void reserve_open_files(std::uint32_t parallel, const JobRules& rules, std::ostream& err) {
-    // A slot has two connections, two pipes and a process. A function also has a server.
-    const rlim_t each = rules.lambda && rules.lambda->runtime != Runtime::none ? 11 : 5;
+    // A slot has two connections, three pipes and a process. A function also has a server.
+    const rlim_t each = rules.lambda && rules.lambda->runtime != Runtime::none ? 12 : 6;
     const rlim_t shared = 64, needed = shared + each * parallel;
     rlimit limit{};
     if (parallel == 1 || ::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
@@ -68,10 +68,8 @@ struct Taking : Command {
     void describe_output(Arguments& arguments) {
         arguments.about(
             "A program given after -- is run for each message in turn, with the body on its "
-            "standard input. The body is passed exactly as it was sent; a single line usually has "
-            "no "
-            "newline, so in a shell use $(cat) rather than read. No shell is involved unless you "
-            "name one.\n\n"
+            "standard input. A text without any newline gets one, unless --exact or --base64 is "
+            "given. No shell is involved unless you name one.\n\n"
             "The program's environment has CMQ_QUEUE, CMQ_MESSAGE_ID, CMQ_MESSAGE_HANDLE, "
             "CMQ_MESSAGE_ENQUEUED, CMQ_MESSAGE_RECEIVES, CMQ_MESSAGE_GROUP, CMQ_MESSAGE_PRIORITY, "
             "CMQ_MESSAGE_TAGS and, for a dead letter, CMQ_DEAD_LETTER_FROM. A message attribute "
@@ -101,6 +99,8 @@ struct Taking : Command {
         arguments.flag("--csv", rules.placeholders.is_csv,
                        "with --replace, read the body as a row of CSV, as cmq send --csv sends it");
         arguments.flag("--base64", is_base64, "decode bodies that were sent with --base64");
+        arguments.flag("--exact", rules.is_exact,
+                       "print or pass bodies byte for byte, without adding a newline");
         arguments.flag("--null", has_nuls, "end each body with NUL instead of a newline");
         arguments.flag("--await-reader", awaits_reader,
                        "delete a message only once it was read from the pipe (the default)");
@@ -120,7 +120,7 @@ struct Taking : Command {
                                                      : BodyIn::arguments;
         if (!rules.lambda) CMQ_TRY(rules.placeholders.check_script(program, body_in));
         auto form = CMQ_TRY(context.form());
-        if (rules.is_output_exact && !has_program()) {
+        if (rules.is_exact && !has_program()) {
             if (has_nuls ||
                 (context.has_given(config::setting::output) && form.format != Format::raw))
                 return fail(Code::invalid,
@@ -132,6 +132,7 @@ struct Taking : Command {
                         "--null separates bodies, and JSON needs no separator: leave out --null");
         rules.together = kept_together();
         rules.has_one_output = is_same_file(STDOUT_FILENO, STDERR_FILENO);
+        rules.has_terminal = context.reader_of_err() == Reader::terminal;
         CMQ_TRY(check_braces(context));
         reserve_open_files(parallel, rules, context.err);
         auto options = CMQ_TRY(consumer_options(context));
@@ -181,10 +182,10 @@ private:
                                                    : ReaderWait::Mode::always;
     }
 
-    /// Deleted messages may have been lost in the buffers of a pipeline.
+    /// Printed messages may have been lost in the buffers of a pipeline. Jobs would run again.
     void offer_rewind(const Context& context, Consumer& consumer, Progress& progress) const {
         const bool is_temporary = keep_alive != nullptr;
-        if (is_temporary || rules.lambda || !rules.output_to.empty()) return;
+        if (is_temporary || has_program()) return;
         if (const auto to = consumer.rewind_target())
             progress.say(
                 "to restore what any consumer deleted since this command began: cmq rewind " +
@@ -207,6 +208,7 @@ private:
                 context.err << "cmq: warning: " << *warning << '\n';
             std::erase(unfilled, "{}");
         }
+        if (!rules.placeholders.is_on && has_brace_syntax(program)) return {};
         CMQ_TRY(rules.placeholders.check_unfilled(unfilled));
         for (const auto& warning : rules.placeholders.warnings(unfilled))
             context.err << "cmq: warning: " << warning << '\n';
@@ -269,8 +271,6 @@ private:
             return fail(Code::invalid, "--name takes up to 128 bytes of UTF-8");
         if (count && *count == 0) return fail(Code::invalid, "--count must be 1 or more");
         if (drains && wait) return fail(Code::invalid, "--drain does not wait; leave out --wait");
-        if (rules.is_output_exact && has_program() && rules.output_to.empty())
-            return fail(Code::invalid, "with a program, --exact needs --output-to");
         if (awaits_reader && ignores_reader)
             return fail(Code::invalid, "give only one of --await-reader and --no-await-reader");
         if ((awaits_reader || ignores_reader) && (rules.lambda || !rules.output_to.empty()))
@@ -293,11 +293,6 @@ private:
         return {};
     }
 
-    /// In a batch, such a variable is empty, so all runs would write to out/$CMQ_MESSAGE_ID.txt.
-    static bool names_message_variable(const std::string& word) {
-        return word.find("CMQ_MESSAGE_") != word.npos || word.find("CMQ_ATTRIBUTE_") != word.npos;
-    }
-
     Status check_program(const Context& context) const {
         if (keeps || has_nuls || context.has_given(config::setting::output))
             return fail(Code::invalid, "-o, --null and --no-ack cannot be used with a program");
@@ -313,8 +308,12 @@ private:
                         "--replace and --output-to work on one message: leave out --batch-size");
         if (rules.batch_size && std::ranges::any_of(program, names_message_variable))
             return fail(Code::invalid,
-                        "a batch has no CMQ_MESSAGE_ or CMQ_ATTRIBUTE_ variables: take them out of "
-                        "the command, or leave out --batch-size");
+                        "a batch has only CMQ_QUEUE and the CMQ_MESSAGE_ID of its first message: "
+                        "take the other variables out of the command, or leave out --batch-size");
+        if (rules.is_exact && rules.has_batches())
+            return fail(Code::invalid, "batches and events have their own form: leave out --exact");
+        if (rules.is_exact && rules.body_as_argument && rules.output_to.empty())
+            return fail(Code::invalid, "an argument never gets a newline: leave out --exact");
         if (broker::subscription_in(rules.output_to))
             return fail(Code::invalid, "--output-to takes a queue, not a subscription");
         if (rules.timeout == milliseconds{0})
@@ -343,7 +342,8 @@ struct Receive final : Taking {
             "response. Messages listed in the response's batchItemFailures fail, and the others "
             "are "
             "deleted; an invalid response, or an exit status other than 0, fails the whole batch. "
-            "Without --count, --drain, --follow or --until-empty, one batch is processed.");
+            "The program must read the whole event. Without --count, --drain, --follow or "
+            "--until-empty, one batch is processed.");
         arguments.about(
             "With --runtime the program keeps running, and fetches such batches from the runtime "
             "API of AWS Lambda, or CMQ events from the runtime API of Tencent's SCF, on a loopback "
@@ -365,8 +365,10 @@ struct Receive final : Taking {
     void describe_batches(Arguments& arguments) {
         arguments.about(
             "With --batch-size, one run gets several bodies as lines, or with --arg as arguments, "
-            "and no message variables. Exit status 0 deletes them all, and any other fails them "
-            "all. These run in a batch of one: a message that was delivered before or is on its "
+            "and the CMQ_MESSAGE_ID of the first. Exit status 0 deletes them all, and any other "
+            "fails them all. So does input that was read only in part; if none was read, cmq "
+            "releases the batch and exits with 2. These run in a batch of one: a message that was "
+            "delivered before or is on its "
             "last attempt, a job with a result, and a body that cannot be one line or one "
             "argument. In a larger batch, --dead-letter-exit is an ordinary failure. Without "
             "--count, --drain, --follow or --until-empty, one batch is processed. A function's "
@@ -381,7 +383,8 @@ struct Receive final : Taking {
         arguments.about(
             "With --output-to, the standard output of each successful run becomes one message, and "
             "the job is deleted only once that message is stored. While the output queue is full, "
-            "cmq waits. The output of a job from `cmq send --results` goes to its sender instead "
+            "cmq waits. A single line loses its newline, unless --exact is given. The output of a "
+            "job from `cmq send --results` goes to its sender instead "
             "of being printed.");
         arguments
             .option("--keep-together", together,
@@ -395,9 +398,6 @@ struct Receive final : Taking {
             .placeholder("QUEUE")
             .offers(Offer::queue)
             .never_empty();
-        arguments.flag("--exact", rules.is_output_exact,
-                       "print bodies byte for byte, without a newline; with --output-to, keep the "
-                       "newline of a single line");
     }
 
     static void describe_rules(Arguments& arguments) {
@@ -477,7 +477,7 @@ struct Receive final : Taking {
                     "label for this worker in cmq queue consumers, up to 128 bytes")
             .placeholder("NAME")
             .never_empty();
-        arguments.flag("--drain", drains, "receive as many messages as are ready at the start");
+        arguments.flag("--drain", drains, "receive the messages that are ready at the start");
         arguments.flag("--follow", follows, "keep receiving until interrupted");
         arguments.flag("--until-empty", empties,
                        "keep receiving until nothing is ready, in flight or waiting for a retry");
@@ -575,7 +575,7 @@ struct Subscribe : Taking {
         show_subscription_defaults(arguments);
         describe_output(arguments);
         arguments.retries("forever");
-        arguments.heading("Printing (without NAME)", {"--output", "--null", "--base64",
+        arguments.heading("Printing (without NAME)", {"--output", "--null", "--base64", "--exact",
                                                       "--await-reader", "--no-await-reader"});
         arguments.heading("Program input (without NAME)",
                           {"--arg", "--replace", "--colsep", "--csv"});
@@ -663,13 +663,13 @@ private:
 
     Status check_named(const Context& context, const client::SubscribeOptions& options) const {
         CMQ_TRY(rules.placeholders.check(program, is_runnable));
-        if (has_program() || has_nuls || is_base64 || rules.body_as_argument ||
+        if (has_program() || has_nuls || is_base64 || rules.body_as_argument || rules.is_exact ||
             context.has_given(config::setting::output))
-            return fail(
-                Code::invalid,
-                "with a NAME nothing is printed: leave out the program, --arg, -o, --null and "
-                "--base64; cmq receive " +
-                    topic + '.' + *name + " accepts these options");
+            return fail(Code::invalid,
+                        "with a NAME nothing is printed: leave out the program, --arg, -o, --null, "
+                        "--exact and "
+                        "--base64; cmq receive " +
+                            topic + '.' + *name + " accepts these options");
         if (awaits_reader || ignores_reader)
             return fail(
                 Code::invalid,

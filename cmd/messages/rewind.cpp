@@ -39,7 +39,7 @@ struct Rewind final : Command {
             "again at their original positions, however old they are. A queue or subscription "
             "keeps a message for its --rewind period after the deletion, unless the retention "
             "ends first. If it has not kept everything since the given time, as after --rewind "
-            "was raised, the command warns and restores what is left.");
+            "was raised, the command restores what is left, and exits with 10.");
         arguments.about(
             "A message id selects by the send instead: it restores the deleted messages that were "
             "sent at or after the time of that message, which must be within the rewind period.");
@@ -79,14 +79,19 @@ struct Rewind final : Command {
         const auto done = is_message_id(to) ? restore_sent(client) : restore_deleted(client);
         if (!done) return explain_refusal(client, done.error());
         print(context.out, sentence(*done), rewind_record(queue, *done), form);
-        if (done->complete_since > done->to)
-            context.err << "cmq: warning: the history of " << in_quotes(queue)
-                        << " is complete only since " << to_rfc3339(*done->complete_since)
-                        << ". Earlier messages may be missing, because of a shorter rewind period "
-                           "or retention, a purge, a repair or a nearly full disk\n";
+        const bool is_cut = done->complete_since > done->to;
+        // A longer period would not have prevented a gap.
         if (done->count == 0)
             context.err << "cmq: " << in_quotes(queue) << " has no messages that were deleted "
-                        << "since then" << reach(client) << '\n';
+                        << "since then" << (is_cut ? "" : reach(client)) << '\n';
+        if (!is_cut) return {};
+        const auto gap = "the history of " + in_quotes(queue) + " is complete only since " +
+                         to_rfc3339(*done->complete_since) +
+                         ". Earlier messages may be missing, because of a shorter rewind period or "
+                         "retention, a purge, a repair or a nearly full disk";
+        if (!is_dry && to != "oldest")
+            return fail(Code::partial, gap + ". Repeating the command restores nothing more");
+        context.err << "cmq: warning: " << gap << '\n';
         return {};
     }
 

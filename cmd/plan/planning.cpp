@@ -22,6 +22,7 @@
 #include "config/yaml.h"
 #include "flow/inspect/observing.h"
 #include "net/addresses.h"
+#include "schedule/cron.h"
 #include "schedule/next_run.h"
 #include "wire/error_codes.h"
 
@@ -847,13 +848,19 @@ private:
         client::Schedule reset;
         reset.name = before.name;
         reset.body = before.body;  // It has no default, and an export may lack it.
-        const auto after = changed_schedule(resets_ ? reset : before, wish);
+        auto after = changed_schedule(resets_ ? reset : before, wish);
         if (!after) return wanted_.wrong(wish.place, after.error());
         const bool hides_body = !is_new && before.body.empty();
         auto compared = *after;
         if (hides_body) compared.body.clear();
         auto all = differences(schedule_settings(before), schedule_settings(compared));
         const auto action = action_for(is_new, all);
+        const auto steps = at(wish.place, schedule::Cron::check_steps(after->cron));
+        // A seed file must not keep a broker from starting.
+        const bool only_warns = is_seed() || context_.options.occasion == Occasion::reset;
+        if (!steps && only_warns) err_ << "cmq: warning: " << steps.error().message << '\n';
+        if (!only_warns && action != Action::keep) CMQ_TRY(steps);
+        after->allows_any_step = !steps;
         if (action != Action::keep) {
             const auto queue = CMQ_TRY(target(wish.place, after->queue));
             CMQ_TRY(at(wish.place, check_schedule(*after, queue)));

@@ -93,6 +93,8 @@ Result<ChosenSettings> choose_settings(store::Files& files, const Joining& joini
     const auto note = [&chosen](const std::string& line) { chosen.notes.push_back(line); };
     const auto theirs = CMQ_TRY(node::read_joined_settings(files, joining.data));
     const bool copies = joining.copies_settings || !joining.addresses.empty();
+    if (theirs.empty() && copies)
+        note("warning: no settings were copied, as cmq 0.3.0 and older do not pass them on");
     const bool has_file = CMQ_TRY(files.exists(joining.data / "cmq.yaml"));
     auto defaults = node::shared_settings({});
     for (const auto& [key, value] : theirs) {

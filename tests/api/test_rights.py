@@ -120,8 +120,6 @@ def add_cmq_messages():
     cmq("ChangeTicket", [SEND, MANAGE], errors=[11160], ticket="t", operation="cancel", **queue)
     cmq("ChangeTicket", SEND, errors=[11160], ticket="t", operation="retry", **queue)
     cmq("ChangeTicket", [SEND, MANAGE], errors=[11160], ticket="t", operation="setHalt", haltAfter=1, **queue)
-    cmq("ChangeTicket", [SEND, MANAGE], errors=[11160], ticket="t", operation="rerun", **queue)
-    cmq("ChangeTicket", [SEND, MANAGE], ticket="t", operation="restart", **queue)
     cmq("DeleteResults", SEND, ticket="a" * 32, **queue)
     for place in "@", "@.sub":
         cmq("ReceiveMessage", RECEIVE, errors=[None, 10200], queueName=place)

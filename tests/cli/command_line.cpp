@@ -18,7 +18,7 @@ TEST_SUITE("cli") {
             const auto sent = server.cmq({"-o=json", "send", "--color", "never", "queue", body});
             REQUIRE_MESSAGE(sent.status == 0, sent.err);
             CHECK(sent.out.starts_with('{'));
-            CHECK(server.cmq({"receive", "queue", "--", "cat"}).out == body);
+            CHECK(server.cmq({"receive", "queue", "--exact", "--", "cat"}).out == body);
         }
 
         struct Mistake {

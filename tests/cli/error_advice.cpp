@@ -95,7 +95,8 @@ TEST_SUITE("cli") {
                      R"(mount -t tmpfs -o noexec none "$1"; : > "$1/job"; chmod +x "$1/job"
                                    exec "$0" receive q -- "$1/job")",
                      cmq_binary(), place.path()}),
-                {.environment = {{"HOME", place.path()}}});
+                {.environment = {{"HOME", place.path()}}})
+                .with_status({2});
         CHECK_MESSAGE(has(refused.err, "mounted with noexec"), refused.err);
     }
 
@@ -140,7 +141,7 @@ TEST_SUITE("cli") {
         good(pusher.cmq({"topic", "create", "t"}));
         good(pusher.cmq(
             {"subscribe", "t", "s", "--to", "https://hook.test:" + closed_local_port()}));
-        const auto tried = pusher.cmq({"subscription", "test", "t", "s"});
+        const auto tried = pusher.cmq({"subscription", "test", "t", "s"}).with_status({9});
         CHECK_MESSAGE(has(tried.err, "ignores https_proxy: set push.proxy"), tried.err);
         CHECK_FALSE(has(tried.err + pusher.log(), "hunter2"));
     }

@@ -132,7 +132,8 @@ TEST_SUITE("cli") {
             CHECK(missing.err.find("cmq queue list") != std::string::npos);
             CHECK(missing.err.find("Create it") == std::string::npos);
         }
-        CHECK(broker().cmq({"receive", "zzz"}).err.find("Create it") != std::string::npos);
+        CHECK(broker().cmq({"receive", "zzz"}).with_status({3}).err.find("Create it") !=
+              std::string::npos);
         CHECK(broker().cmq({"context", "use", "nowhere"}).status == 3);
     }
 

@@ -75,11 +75,13 @@ public:
     /// A namespace and a key as `line` needs them.
     void prepare_tenants(const std::string& line) const {
         const auto has = [&](const char* word) { return line.find(word) != std::string::npos; };
-        if (has(" shop") && !has("cmq namespace create")) run_line("cmq namespace create shop");
+        if (has(" shop") && !has("cmq namespace create"))
+            run_line("cmq namespace create shop").with_status({0, 7});
         if (has("cmq key import")) {
             run_line("cmq key delete AKIDbilling --yes; echo secret > billing.key");
         } else if (has("AKIDbilling")) {
-            run_line("echo secret | cmq key import AKIDbilling --from - --allow send:invoices");
+            run_line("echo secret | cmq key import AKIDbilling --from - --allow send:invoices")
+                .with_status({0, 7});
         }
     }
 

@@ -24,7 +24,7 @@ Strings words_of_line(std::string_view line) {
 Outcome typed_alone(const std::string& line) {
     auto words = words_of_line(line);
     words.insert(words.begin(), cmq::support::cmq_binary());
-    return cmq::support::run(words);
+    return cmq::support::run(words).with_status({0, 2});
 }
 
 /// Returns the command, option or argument that the error names, or nothing.
@@ -187,10 +187,11 @@ TEST_SUITE("cli") {
         const auto swapped = server.cmq({"delete", "queue", "stays"});
         CHECK(swapped.status == 3);
         CHECK(hint_in(swapped) == "queue delete");
-        CHECK(hint_in(server.cmq({"queue", "show", "name=stays"})) == "QUEUE");
+        CHECK(hint_in(server.cmq({"queue", "show", "name=stays"}).with_status({2})) == "QUEUE");
         CHECK(server.cmq({"queue", "show", "stays"}).status == 0);
-        CHECK(hint_in(server.cmq({"send", "missing", "delay=5"})).empty());
-        CHECK(hint_in(server.cmq({"send", "stays", "n=1", "--delay", "5"})).empty());
+        CHECK(hint_in(server.cmq({"send", "missing", "delay=5"}).with_status({3})).empty());
+        CHECK(
+            hint_in(server.cmq({"send", "stays", "n=1", "--delay", "5"}).with_status({2})).empty());
     }
 
     TEST_CASE("a list takes a text with wildcards as a pattern for the whole name") {

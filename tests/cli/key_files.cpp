@@ -83,7 +83,8 @@ TEST_SUITE("cli") {
         const auto file = user.directory() / "my broker; $x" / "keys.yaml";
         // NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): perms is a bit mask
         std::filesystem::permissions(file, std::filesystem::perms{0644});
-        const auto refused = user.cmq({"serve", "--config", "my broker; $x/cmq.yaml"});
+        const auto refused =
+            user.cmq({"serve", "--config", "my broker; $x/cmq.yaml"}).with_status({2});
         CHECK_MESSAGE(refused.err.find("chmod 600 'my broker; $x/keys.yaml'") != std::string::npos,
                       refused.err);
     }

@@ -314,7 +314,8 @@ TEST_SUITE("cluster") {
         // Two empty nodes wait for the third. That has no majority, until it continues alone.
         two_wiped.await_page(1, "silent: " + host_of(3));
         await("a request is refused, with the reason", [&] {
-            const auto refused = two_wiped.at(1).cmq({"--timeout", "1s", "queue", "list"});
+            const auto refused =
+                two_wiped.at(1).cmq({"--timeout", "1s", "queue", "list"}).with_status({0, 9, 12});
             return has(refused.err, "in no cluster yet");
         });
         two_wiped.start(3);

@@ -174,12 +174,14 @@ TEST_SUITE("cluster") {
         AgingCluster cluster;
         cluster.restart_on(days{3'648});
         cluster.check_serves();
-        const auto warned = cluster.cmq({"doctor", "-o", "json"}).out;
+        const auto warned = cluster.cmq({"doctor", "-o", "json"}).with_status({1}).out;
         CHECK_MESSAGE(has(warned, "the CA of " + cluster.endpoints[0]), warned);
         CHECK_MESSAGE(has(warned, "trusted.pem ends in "), warned);
 
         cluster.restart_on(days{3'700});
-        await("the remedy", [&] { return has(cluster.cmq({"queue", "list"}).err, "--extend-ca"); });
+        await("the remedy", [&] {
+            return has(cluster.cmq({"queue", "list"}).with_status({0, 9}).err, "--extend-ca");
+        });
         CHECK(cluster.cmq({"certificate", "reissue", "1", "--extend-ca", "--replace"}).status == 2);
         const auto extended = good(cluster.cmq({"certificate", "reissue", "1", "--extend-ca"})).out;
         cluster.trust(extended);

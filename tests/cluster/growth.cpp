@@ -192,7 +192,7 @@ TEST_SUITE("cluster") {
         CHECK(settings["heal_after"] == 90);
         CHECK(settings["split_at_disk"] == 100);
         CHECK(settings["copy_rate"] == 1'024);
-        const auto findings = alone.cmq({"doctor", "-o", "json"}).out;
+        const auto findings = alone.cmq({"doctor", "-o", "json"}).with_status({1}).out;
         for (const auto* kind : {"shard-short", "no-spare"})
             CHECK_MESSAGE(has(findings, kind), findings);
     }

@@ -115,7 +115,7 @@ TEST_SUITE("cluster") {
         good(worker.cmq({"send", "jobs", "a"}));
         worker.environment()["CMQ_INVITE"] = good(admin.cmq(invite)).out;
         good(worker.cmq({"send", "jobs", "b"}));
-        CHECK(has(admin.cmq({"doctor"}).out, "commands use the other endpoints"));
+        CHECK(has(admin.cmq({"doctor"}).with_status({1}).out, "commands use the other endpoints"));
         const auto findings = admin.cmq({"doctor", "-o", "json"});
         CHECK(findings.status == 1);
         CHECK_FALSE(has(findings.out, "not-ready"));

@@ -286,7 +286,7 @@ TEST_SUITE("cluster") {
         await("the other node refuses the key", [&] { return !cluster.knows(0, one); });
         CHECK_FALSE(cluster.knows(1, two));
         CHECK(has(nodes.log(1), "key_change_ignored"));
-        const auto findings = cluster.nodes.cmq({"doctor", "-o", "json"}).out;
+        const auto findings = cluster.nodes.cmq({"doctor", "-o", "json"}).with_status({1}).out;
         CHECK_MESSAGE(has(findings, "key AKIDtwo in the file of node 2 is ignored"), findings);
         CHECK_FALSE(has(findings, "keys-too-wide"));
 

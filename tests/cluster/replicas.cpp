@@ -38,7 +38,7 @@ struct Cluster : chaos::Nodes {
     }
     /// Returns what doctor says about `kind`; null if it says nothing.
     Json finding(const std::string& kind) const {
-        const auto report = Json::parse(cmq({"doctor", "-o", "json"}).out);
+        const auto report = Json::parse(cmq({"doctor", "-o", "json"}).with_status({0, 1}).out);
         for (const auto& one : report["findings"])
             if (one["finding"] == kind) return one;
         return {};
@@ -191,10 +191,10 @@ TEST_SUITE("cluster") {
         cluster.kill(1);
         const auto recency = [&cluster](int node) {
             const auto data = cluster.data(node).string();
-            const auto plan =
-                nlohmann::json::parse(cluster.cmq({"repair", data, "--alone", "-o", "json"}).out);
+            const auto plan = nlohmann::json::parse(
+                cluster.cmq({"repair", data, "--alone", "-o", "json"}).with_status({0, 7}).out);
             const std::pair last{plan.at("last_term").get<int>(), plan.at("last_index").get<int>()};
-            const auto text = cluster.cmq({"repair", data, "--alone"}).out;
+            const auto text = cluster.cmq({"repair", data, "--alone"}).with_status({0, 7}).out;
             CHECK(has(text, "term " + std::to_string(last.first) + ", index " +
                                 std::to_string(last.second) + ":"));
             CHECK(has(text, "changes of keys may be lost"));

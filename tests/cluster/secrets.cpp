@@ -304,9 +304,10 @@ TEST_SUITE("cluster") {
             words.insert(words.begin(), {"restore", backup, "--data", data, "--port", "0"});
             return admin.cmq(words);
         };
-        CHECK(has(restore({}).err, "--secrets FILE"));
+        CHECK(has(restore({}).with_status({2}).err, "--secrets FILE"));
         good(admin.cmq({"init", "--secrets", files.path() / "other"}));
-        CHECK(has(restore({"--secrets", files.path() / "other"}).err, "lacks the root key"));
+        CHECK(has(restore({"--secrets", files.path() / "other"}).with_status({2}).err,
+                  "lacks the root key"));
         good(restore(
             {"--secrets", files.write("secrets", read_file(identity / "ca.pem") +
                                                      read_file(identity / "ca_key.pem") +
@@ -330,7 +331,7 @@ TEST_SUITE("cluster") {
                 .with({{"CMQ_SECRET_KEY_FILE", data / "identity/secret_key"}});
         CHECK(has(good(heir.cmq({"receive", "orders"})).out, "kept"));
         good(heir.cmq({"key", "create", "--role", "admin"}));
-        const auto tested = heir.cmq({"subscription", "test", "t.s"});
+        const auto tested = heir.cmq({"subscription", "test", "t.s"}).with_status({9});
         CHECK_MESSAGE(has(tested.out + tested.err, "set them again"), tested.out, tested.err);
         anew.stop();
     }
@@ -370,9 +371,10 @@ TEST_SUITE("cluster") {
         auto& letter = text.at(text.find('\n') + 1);
         letter = letter == 'A' ? 'B' : 'A';
         std::ofstream(file) << text;
-        const auto start = admin.cmq({"serve", "--dev", "--data", broker.data(), "--port", "0"});
+        const auto start =
+            admin.cmq({"serve", "--dev", "--data", broker.data(), "--port", "0"}).with_status({1});
         CHECK_MESSAGE(has(start.err, "a root key in it is damaged"), start.err);
-        CHECK(has(admin.cmq({"verify", broker.data()}).out, "secrets.pem"));
+        CHECK(has(admin.cmq({"verify", broker.data()}).with_status({1}).out, "secrets.pem"));
         CHECK(
             has(good(admin.cmq({"repair", broker.data(), "--apply"})).out, "give up the root key"));
         broker.restart();
@@ -417,7 +419,7 @@ TEST_SUITE("cluster") {
         good(local.cmq({"verify", home / "data"}));
 
         mount_secret(home / "volume", "..3", read_file(home / "first"));
-        const auto outdated = local.cmq({"serve", "--config", config});
+        const auto outdated = local.cmq({"serve", "--config", config}).with_status({2});
         CHECK_MESSAGE(has(outdated.err, "lacks the root key that this node uses"), outdated.err);
         mount_secret(home / "volume", "..4", read_file(home / "second"));
         Served again(config);

@@ -58,7 +58,7 @@ public:
     }
     /// Replaces the subscription events.all by one whose messages wait for room in "far".
     void block(const std::string& lines) const {
-        cmq({"subscription", "delete", "events.all", "--yes"});
+        cmq({"subscription", "delete", "events.all", "--yes"}).with_status({0, 3});
         out({"subscribe", "events", "all", "--to", "queue:far"});
         out({"publish", "events", "--lines"}, lines);
         await_failure("events.all", "the queue is full");
@@ -80,7 +80,7 @@ void check_drain_and_redrive(const FarQueue& far) {
     far.out({"queue", "delete", "gone", "--yes"});
 
     far.out({"send", "near", std::string(2'000, 'x')});
-    const auto large = far.cmq({"queue", "drain", "near", "far"});
+    const auto large = far.cmq({"queue", "drain", "near", "far"}).with_status({0, 2});
     CHECK_MESSAGE(large.err.find("queue far takes 1024") != std::string::npos, large.err);
     far.out({"queue", "drain", "near", "far", "--allow-oversize"});
     REQUIRE(far.cmq({"receive", "far", "--", "false"}).status == 1);
@@ -99,7 +99,7 @@ void check_drain_and_redrive(const FarQueue& far) {
 
     for (const auto& words : {Shards::Words{"queue", "redrive", "failed"},
                               Shards::Words{"queue", "redrive", "failed", "--match", "== far"}}) {
-        const auto refused = far.cmq(words);
+        const auto refused = far.cmq(words).with_status({0, 7});
         CHECK_MESSAGE(refused.err.find("\"far\" is full") != std::string::npos, refused.err);
     }
     far.out({"receive", "far"});
@@ -143,7 +143,8 @@ void check_tail_beside_outbox(const FarQueue& far) {
 void check_waiting_dead_letters(const FarQueue& far) {
     far.out({"queue", "create", "jobs", "--max-receives", "1", "--dead-letter", "far"});
     far.fail("jobs", "purged");
-    CHECK(far.edit_first("jobs", "x").err.find("to another shard") != std::string::npos);
+    CHECK(far.edit_first("jobs", "x").with_status({7}).err.find("to another shard") !=
+          std::string::npos);
     check_tail_beside_outbox(far);
     far.purge("jobs");
     for (const auto* body : {"deleted", "redirected"}) far.fail("jobs", body);
@@ -163,7 +164,7 @@ void check_waiting_dead_letters(const FarQueue& far) {
 
 void check_purge_of_deleted_sources(const FarQueue& far) {
     const auto check_prompt = [&far](const std::string& kind, const std::string& source) {
-        const auto prompt = far.cmq({kind, "delete", source}).err;
+        const auto prompt = far.cmq({kind, "delete", source}).with_status({0, 2}).err;
         CHECK_MESSAGE(prompt.find("another shard are still delivered") != prompt.npos, prompt);
     };
     far.block("purged\n");
@@ -249,14 +250,14 @@ TEST_SUITE("cluster") {
         sender.type("echo first; printf why >&2; false\necho second\n");
         await_output({"queue", "show", "convert", "-o", "template={ready}"}, "2\n");
         sender.signal(SIGSTOP);  // so that a result is stored during the split
-        shards.cmq({"receive", "convert", "--", "sh"});
+        shards.cmq({"receive", "convert", "--", "sh"}).with_status({1});
         shards.split({"1", "--queue", "inbox", "--queue", "failed", "--queue", "slow", "--queue",
                       "paused", "--queue", "convert"});
         for (const auto* queue : {"slow", "paused"})
             CHECK(shards.cmq({"receive", queue}).status == 4);
         sender.signal(SIGCONT);
         shards.out({"send", "convert", "printf far >&2; false"});
-        shards.cmq({"receive", "convert", "--drain", "--", "sh"});
+        shards.cmq({"receive", "convert", "--drain", "--", "sh"}).with_status({10});
         CHECK(sender.finish().out == "first\nsecond\n");
         await_output({"queue", "peek", "unconverted", "-o", "template={dead_letter_stderr}"},
                      "why\nfar\n");
@@ -267,7 +268,7 @@ TEST_SUITE("cluster") {
         CHECK(shards.out({"receive", "inbox", "--drain", "-o", "template={body}"}) ==
               "one\ntwo\nthree\n");
         await_output({"subscription", "show", "events.all", "-o", "template={delivered}"}, "3\n");
-        const auto flow = shards.cmq({"expect", "inbox", "--within", "0s"}).err;
+        const auto flow = shards.cmq({"expect", "inbox", "--within", "0s"}).with_status({11}).err;
         for (const auto* row : {"events.all +3 +0 +0 +0 +3 ", "queue inbox +3 +0 +0 +3 +3 "})
             CHECK_MESSAGE(std::regex_search(flow, std::regex(row)), flow);
 

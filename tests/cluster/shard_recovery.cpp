@@ -361,7 +361,7 @@ void check_doctor_at_survivor(Shards& shards, cmq::chaos::Number survivor) {
     std::string told;
     shards.nodes().await("the survivor to miss its leader", [&] {
         const auto url = shards.nodes().url(survivor, "https");
-        told = shards.cmq({"doctor", "--endpoint", url, "-o", "json"}).out;
+        told = shards.cmq({"doctor", "--endpoint", url, "-o", "json"}).with_status({0, 1}).out;
         return told.find("\"not-ready\"") != told.npos;
     });
     CHECK_MESSAGE(told.find("the cluster serves") == told.npos, told);

@@ -103,7 +103,7 @@ void check_namespace_deletion(const Command& boss) {
     };
     const auto first = with_new_key(boss, {"--namespace", "brief", "--role", "admin"});
     good(first.cmq({"queue", "create", "notes"}));
-    const auto refused = leave(first);
+    const auto refused = leave(first).with_status({7});
     CHECK_MESSAGE(has(refused.err, "a shard still has"), refused.err);
     CHECK_FALSE(has(good(boss.cmq({"audit"})).out, "DeleteNamespace"));
 
@@ -214,7 +214,8 @@ TEST_SUITE("cluster") {
         const Broker copy;
         good(copy.cmq({"apply", "-", "--save-secrets", secrets + "2"}, exported));
         CHECK(good(copy.cmq(export_all)).out == exported);
-        const auto compared = copy.cmq({"apply", "-", "--diff", "--prune"}, three_teams);
+        const auto compared =
+            copy.cmq({"apply", "-", "--diff", "--prune"}, three_teams).with_status({11});
         CHECK_MESSAGE(compared.out == "+ 1 message to shop/orders\n", compared.err);
 
         CHECK(good(cluster.cmq({"receive", "orders", "--namespace", "shop"})).out == "first\n");

@@ -108,7 +108,7 @@ void check_imported_keys(const chaos::Nodes& nodes) {
                    !knows(node, {"AKIDdiffers", "s1"}) && !knows(node, {"AKIDoff", "same"});
         });
     await("doctor names the key", [&] {
-        const auto findings = nodes.cmq({"doctor"});
+        const auto findings = nodes.cmq({"doctor"}).with_status({0, 1});
         return findings.out.find("AKIDdiffers") != std::string::npos;
     });
 }

@@ -87,12 +87,13 @@ def repaired(shown, lost="0"):
     return json.loads(re.sub(f'"maxQueryCount": {lost}', f'"maxQueryCount": {DEFAULT_MAX_QUERIES}', json.dumps(shown)))
 
 
-def await_repair(api):
+def await_repair(api, version):
     """The leader repairs what `repaired` describes soon after the format has risen."""
     def limits():
         queues = [api("GetQueueAttributes", queueName=name) for name in objects.queue_names(api)]
         return [queue["transactionPolicy"]["maxQueryCount"] for queue in queues if "transactionPolicy" in queue]
-    wait_until("no queue has a maxQueryCount of 0", lambda: 0 not in limits())
+    if version < objects.FORMAT_20:  # Since then, 0 means that there is no limit.
+        wait_until("no queue has a maxQueryCount of 0", lambda: 0 not in limits())
 
 
 def with_outboxes(shown, kept, version):
@@ -151,7 +152,7 @@ def compare_nodes(cmq, expected):
     nodes = nodes_of(version)
     cluster = Cluster(cmq)
     cluster.start(*nodes[:2], *nodes[3:])  # The missing node keeps the newest format out of force.
-    await_repair(cluster.api)
+    await_repair(cluster.api, expected["format"])
     yield max(version, OLDEST_SERVED_FORMAT), cluster.status()["format_version"], "the format"
     yield expected["repeated"], objects.repeat(cluster.api, kept, version), "repeated"
     yield shown, cluster.show(kept, version), "with a node missing"
@@ -177,7 +178,7 @@ def compare_alone(cmq, expected):
         cmq("repair", name, "--alone", "--apply")
     cluster = Cluster(cmq)
     cluster.start(*survivors)
-    await_repair(cluster.api)
+    await_repair(cluster.api, expected["format"])
     yield with_outboxes(repaired(expected["shown"]), kept, version), cluster.show(kept, version), "alone"
     cluster.kill()
 
@@ -211,7 +212,7 @@ def compare_after_old_file(cmq, name, keys):
 
 def compare_backup(cmq, expected):
     cluster = restore(cmq)
-    await_repair(cluster.api)
+    await_repair(cluster.api, expected["format"])
     # A backup has no traces. All of it is in a checkpoint, so e75e2e40 lost every maxQueryCount.
     shown = {asked: answer for asked, answer in expected["shown"].items() if not asked.startswith("QueryMessageTrace")}
     shown = repaired(shown, lost=r"\d+") if expected["format"] == LOSSY_FORMAT else shown

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "api/format_version.h"
 #include "base/text.h"
 
 namespace cmq::support {
@@ -60,6 +61,7 @@ void FakeQueue::on_request(const net::Request& request, const net::Responder& an
     if (std::find(actions_.begin(), actions_.end(), action) == actions_.end())
         actions_.push_back(action);
     net::Response response{200, "application/json", act(action, fields), false};
+    response.fields = "\r\nX-Cmq-Format: " + std::to_string(broker::latest_format.value);
     if (sent_ > faults_.mute) return never_given_.push_back(answer);
     if (std::exchange(hang_up_, false)) response = {500, "application/json", "{}", true};
     answer.send(std::move(response));

@@ -20,7 +20,9 @@ struct OnCall {
 
     /// Returns a field of the first finding of that kind; empty: there is none.
     std::string finding(const std::string& kind, const std::string& field = "remedy") const {
-        const auto lines = '\n' + shell("cmq doctor -o 'template={finding} {" + field + "}'").out;
+        const auto lines =
+            '\n' +
+            shell("cmq doctor -o 'template={finding} {" + field + "}'").with_status({0, 1}).out;
         const auto at = lines.find('\n' + kind + ' ');
         if (at == lines.npos) return {};
         const auto from = at + kind.size() + 2;
@@ -37,7 +39,7 @@ struct OnCall {
     /// A doctor that could not look proves nothing.
     void await_end(const std::string& kind) const {
         await("the end of " + kind, [&] {
-            const auto report = shell("cmq doctor -o json").out;
+            const auto report = shell("cmq doctor -o json").with_status({0, 1}).out;
             const auto names = [&report](const std::string& word) {
                 return report.find('"' + word + '"') != report.npos;
             };

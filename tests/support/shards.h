@@ -47,8 +47,9 @@ public:
     }
 
     /// Runs `cmq` as a client of one node.
-    Outcome cmq_at(chaos::Number node, const Words& words, const std::string& input = {}) const {
-        return at(node).cmq(words, input);
+    Outcome cmq_at(chaos::Number node, const Words& words, const std::string& input = {},
+                   std::source_location place = std::source_location::current()) const {
+        return at(node).cmq(words, input, place);
     }
 
     /// Founds an empty shard on three spares, and returns its number once it is settled.

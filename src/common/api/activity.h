@@ -78,6 +78,8 @@ inline constexpr auto undeleted = "undeleted";  // messages that were received, 
 inline constexpr auto abandoned = "abandoned";
 /// Names the count of published messages that reached no one but `cmq expect` or `cmq tail`.
 inline constexpr auto watched_only = "watchedOnly";
+/// Names the count of a node's faults of `cmq chaos` that no request has met.
+inline constexpr auto unfired = "unfiredFaults";
 }  // namespace remarks
 inline constexpr std::uint64_t abandonments_max = 5;
 

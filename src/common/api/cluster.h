@@ -193,6 +193,7 @@ struct NodeHealth {
     /// To each other node, except backups.
     std::vector<PeerLink> links{};
     std::vector<RecentRefusal> failed_lookups{};  // of missing queues; only for DescribeFlow
+    std::uint64_t unfired_faults = 0;  // faults that no request has met; only for DescribeActivity
 };
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.

@@ -96,6 +96,7 @@
 //         the messages in flight of a subscription that stops pushing follow to its new target
 //         a development broker traces every queue; a publish that stores nothing is traced
 //     21  format_21: the loss check counts the backlog of failing pushes that a change gives up
+//         a worker can report on a job that was cancelled while it ran
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

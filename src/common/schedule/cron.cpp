@@ -91,12 +91,30 @@ bool has_value(const Cron::Values& values, int value) {
     return values[static_cast<std::size_t>(value)];
 }
 
-}  // namespace
-
-Result<Cron> Cron::parse(std::string_view text) {
+std::vector<std::string> words_of(std::string_view text) {
     std::istringstream in{std::string(text)};
     std::vector<std::string> words;
     for (std::string word; in >> word;) words.push_back(word);
+    return words;
+}
+
+}  // namespace
+
+Status Cron::check_steps(std::string_view text) {
+    constexpr std::array<std::uint64_t, field_count> sizes{60, 24, 31, 12, 7};
+    const auto words = words_of(text);
+    for (std::size_t at = 0; at < std::min(words.size(), field_count); ++at)
+        for (const auto range : split(words[at], ','))
+            if (const auto slash = range.find('/');
+                slash != range.npos && parse_digits(range.substr(slash + 1)) > sizes.at(at))
+                return bad_text(range, "has a step above " + std::to_string(sizes.at(at)) +
+                                           ", the size of its field, so it would run too often; "
+                                           "for a longer interval, use --every");
+    return {};
+}
+
+Result<Cron> Cron::parse(std::string_view text) {
+    const auto words = words_of(text);
     if (words.size() == 1 && words[0].starts_with('@'))
         return parse(CMQ_TRY(fields_of_nickname(words[0])));
     if (words.size() != field_count)

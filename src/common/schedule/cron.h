@@ -18,6 +18,10 @@ public:
     /// Parses five crontab time fields, or a nickname such as @daily. Otherwise fails as `invalid`.
     static Result<Cron> parse(std::string_view text);
 
+    /// Fails as `invalid` if a step is larger than its field: the minutes `*/120` mean every hour.
+    /// `parse` accepts such a step, because stored schedules may have one.
+    static Status check_steps(std::string_view text);
+
     /// Returns the first matching minute from `from` on, or nothing if there is none up to `last`.
     std::optional<absl::CivilMinute> first_match(absl::CivilMinute from, absl::CivilDay last) const;
 

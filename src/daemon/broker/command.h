@@ -278,11 +278,15 @@ struct ChangeVisibility {
     std::optional<Report> report{};  // needs timeout 0
     /// An expired lease of SQS is not resumed. Since version 17; not together with a report.
     bool needs_lease = false;
+    /// The message, if a cancel has removed it. Only `report` is stored then. Since version 21.
+    std::optional<MessageId> cancelled{};
 
     Traits traits() const {
         const bool is_explained = !reason.empty() || dead_letter;
         const auto format = is_explained ? jobs_format : delay ? topic_format : oldest_format;
-        return acknowledging(queue, needs_lease ? successor_format : format, report);
+        auto all = acknowledging(queue, needs_lease ? successor_format : format, report);
+        if (cancelled) all.format = format_21;
+        return all;
     }
 };
 /// Ours: deletes the results of the first `through` jobs of a ticket. Since version 16.

@@ -151,6 +151,7 @@ void binary_fields(auto& visit, MaybeConst<ChangeVisibility> auto& v) {
     visit.since(jobs_format, v.reason, v.dead_letter, v.delay);
     if (visit.version == ledger_format) visit.implied(v.report);
     visit.since(successor_format, v.needs_lease, v.report);
+    visit.since(format_21, v.cancelled);
 }
 
 void binary_fields(auto& visit, MaybeConst<Unreceive> auto& v) {

@@ -237,6 +237,7 @@ broker::NodeHealth Node::Parts::health() const {
     own.is_clock_stopped = figures.group.state.is_still;
     own.lacks_files = overview_metrics.lacks_files;
     own.pending_faults = service->faults.pending();
+    own.unfired_faults = service->faults.unfired();
     own.refusals = router->refusals.recent(clock.steady());
     own.refused_deletes =
         router->refusals.recent(clock.steady(), cluster::RefusalLog::Requests::deletes);

@@ -143,6 +143,7 @@ void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const br
     write_properties(json, body);
     write_origin(json, delivery.origin);
     if (delivery.copy != 0) json.count("msgCopy", delivery.copy);
+    if (delivery.sequence && options.attaches_bodies) json.count("sequence", *delivery.sequence);
     if (delivery.salt != 0) json.count("msgSalt", delivery.salt);
     if (const auto& wanted = delivery.report)
         json.count("maxOutputSize", wanted->output_bytes_max)

@@ -53,6 +53,7 @@ struct Fault {
     std::int64_t count = 0;     // how many requests
     WireError error{};
     std::chrono::milliseconds delay{0};
+    bool has_fired = false;  // It has affected a request.
 };
 struct InjectFault {
     std::optional<Fault> fault;  // nothing: remove all faults

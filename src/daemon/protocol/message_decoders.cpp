@@ -6,6 +6,7 @@
 #include "api/attributes.h"
 #include "base/text.h"
 #include "protocol/decoding.h"
+#include "schedule/cron.h"
 #include "schedule/next_run.h"
 #include "wire/sqs_message.h"
 
@@ -289,6 +290,8 @@ Decoded<Call> change_message_visibility(const Fields& fields, broker::Namespace 
     change.dead_letter = CMQ_TRY(truth(fields, "deadLetter")).value_or(false);
     change.report = CMQ_TRY(report_of(fields));
     if (change.report && timeout > 0) return refuse(Row::out_of_range, "visibilityTimeout");
+    change.cancelled = CMQ_TRY(message_id_in(fields, "cancelledMsgId"));
+    if (change.cancelled && !change.report) return refuse(Row::missing, "exitStatus");
     return call_of(place.space, broker::Action{change});
 }
 
@@ -426,6 +429,9 @@ Decoded<Call> create_schedule(const Fields& fields, broker::Namespace space) {
         const bool is_zone = schedule::next_run({{}, "* * * * *", plan.time_zone}, {}).has_value();
         return odd(is_zone ? "cronExpression" : "timeZone", next.error().message);
     }
+    const auto steps = schedule::Cron::check_steps(plan.cron);
+    if (!steps && !CMQ_TRY(has_any_range(fields)))
+        return odd("cronExpression", steps.error().message);
     return call_of(space, broker::Action{command});
 }
 

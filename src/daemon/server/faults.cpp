@@ -34,6 +34,7 @@ std::optional<Fault> Faults::next(std::initializer_list<Fault::Kind> kinds,
         return is_meant && std::ranges::find(kinds, fault.kind) != kinds.end();
     });
     if (found == left_.end()) return std::nullopt;
+    found->has_fired = true;
     auto fault = *found;
     if (--found->count == 0) left_.erase(found);
     are_any_ = !left_.empty();
@@ -45,6 +46,11 @@ std::uint64_t Faults::pending() {
     std::uint64_t requests = 0;
     for (const auto& fault : left_) requests += static_cast<std::uint64_t>(fault.count);
     return requests;
+}
+
+std::uint64_t Faults::unfired() {
+    const std::lock_guard lock(mutex_);
+    return static_cast<std::uint64_t>(std::ranges::count(left_, false, &Fault::has_fired));
 }
 
 void Faults::remember(const std::string& event, Stamp now) {

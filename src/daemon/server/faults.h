@@ -23,6 +23,7 @@ public:
     std::optional<protocol::Fault> next(std::initializer_list<protocol::Fault::Kind> kinds,
                                         std::string_view action);
     std::uint64_t pending();  // how many requests are still to be affected
+    std::uint64_t unfired();  // how many faults have not affected any request
 
     /// Remembers an event at this state time, until newer ones displace it or the faults are
     /// cleared.

@@ -28,13 +28,15 @@ std::string_view reason_of(auth::Denial denial) {
 }
 
 /// Adds the sends and publishes of `space` that any node has refused. Filters are meant to reject
-/// messages, and clients repeat what is throttled.
+/// messages, and clients repeat what is throttled. Also adds the faults that have refused nothing.
 void add_refusals(broker::Activity& activity, const broker::ClusterView& cluster,
                   broker::Namespace space) {
     using enum broker::Reason;
     std::map<std::pair<std::string, std::string>, std::uint64_t> totals;
     for (const auto& node : cluster.nodes) {
         if (!node.health) continue;
+        if (const auto count = node.health->unfired_faults; count > 0)
+            activity.remarks.push_back({node.endpoint, broker::remarks::unfired, "", count});
         for (const auto& one : node.health->refusals) {
             const auto reason = one.reason;
             if (one.space != space.value || one.is_receive || reason == nothing_matches ||

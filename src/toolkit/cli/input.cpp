@@ -64,6 +64,10 @@ std::string body_of_text(std::string text) {
     return text;
 }
 
+bool is_plain_text(std::string_view bytes) {
+    return is_utf8(bytes) && bytes.find('\0') == bytes.npos;
+}
+
 std::string name_of_input(int descriptor) {
     namespace fs = std::filesystem;
     std::error_code unknown;

@@ -27,6 +27,8 @@ Result<std::string> read_all(int descriptor, std::size_t bytes_max, Deadline dea
 /// Returns `text` without its line end if it is a single line, as `echo` prints one. Text of
 /// several lines stays whole, because a reader of lines would skip a last one that has no end.
 std::string body_of_text(std::string text);
+/// Returns whether `bytes` are UTF-8 without a NUL byte.
+bool is_plain_text(std::string_view bytes);
 
 /// Returns the name of the file that is open there, or "the input".
 std::string name_of_input(int descriptor);

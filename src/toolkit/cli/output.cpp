@@ -1,5 +1,6 @@
 #include "cli/output.h"
 
+#include <fcntl.h>
 #include <limits.h>
 #include <linux/sockios.h>
 #include <poll.h>
@@ -8,8 +9,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 
+#include "base/descriptor.h"
 #include "cli/interrupt.h"
 
 namespace cmq::cmd {
@@ -19,10 +22,19 @@ std::function<bool()> while_waiting;  // of the WhileOutputWaits that exists
 
 std::uint64_t written_to_stdout = 0;
 const Output* standard_output = nullptr;
+std::atomic<int> doubtful_writes = 0;  // those under way, and those that have met ECONNRESET
 
 bool is_file(int descriptor) {
     struct stat about {};
     return ::fstat(descriptor, &about) == 0 && S_ISREG(about.st_mode);
+}
+
+/// Returns the bytes that wait in a pipe. For a socket, only 0 is exact, because it counts buffers.
+std::uint64_t waiting_in(int descriptor, const struct stat& about) {
+    int count = 0;
+    if (S_ISFIFO(about.st_mode) || S_ISSOCK(about.st_mode))
+        ::ioctl(descriptor, S_ISFIFO(about.st_mode) ? FIONREAD : SIOCOUTQ, &count);
+    return static_cast<std::uint64_t>(count);
 }
 
 }  // namespace
@@ -42,17 +54,29 @@ std::uint64_t output_bytes() { return written_to_stdout; }
 
 std::uint64_t unread_bytes() {
     struct stat about {};
-    int count = 0;
     if (::fstat(STDOUT_FILENO, &about) != 0) return 0;
-    if (S_ISFIFO(about.st_mode) && ::ioctl(STDOUT_FILENO, FIONREAD, &count) == 0)
-        return static_cast<std::uint64_t>(count);
-    if (!S_ISSOCK(about.st_mode) || ::ioctl(STDOUT_FILENO, SIOCOUTQ, &count) != 0) return 0;
-    // Other values than 0 count buffers. A peer that closes with unread bytes leaves an error.
+    const auto waiting = waiting_in(STDOUT_FILENO, about);
+    if (!S_ISSOCK(about.st_mode)) return waiting;
+    // A peer that closes with unread bytes leaves an error. A plain hang-up means that it read all.
     pollfd watched{STDOUT_FILENO, 0, 0};
     ::poll(&watched, 1, 0);
-    if (count > 0 || (watched.revents & POLLERR) != 0)
-        return std::max<std::uint64_t>(written_to_stdout, 1);
-    return watched.revents == 0 ? 0 : written_to_stdout;  // a write may have cleared that error
+    const bool is_reset =
+        (watched.revents & POLLERR) != 0 || (watched.revents != 0 && doubtful_writes > 0);
+    return waiting > 0 || is_reset ? std::max<std::uint64_t>(written_to_stdout, 1) : 0;
+}
+
+ssize_t write_some(int descriptor, std::string_view bytes) {
+    ++doubtful_writes;
+    const auto count = ::write(descriptor, bytes.data(), bytes.size());
+    if (count >= 0 || errno != ECONNRESET) --doubtful_writes;
+    return count;
+}
+
+void say_on_terminal_if_unheard(const std::string& line) {
+    struct stat about {};
+    if (::fstat(STDERR_FILENO, &about) != 0 || waiting_in(STDERR_FILENO, about) == 0) return;
+    const Descriptor terminal(::open("/dev/tty", O_WRONLY | O_NONBLOCK | O_CLOEXEC));
+    if (terminal.is_open()) write_some(terminal.get(), "cmq: " + line + '\n');
 }
 
 WhileOutputWaits::WhileOutputWaits(std::function<bool()> call) { while_waiting = std::move(call); }
@@ -84,8 +108,8 @@ bool Output::write() {
         const auto left = static_cast<std::size_t>(end - at);
         if (may_block_ && !await_room()) return false;
         // A pipe that has room takes PIPE_BUF bytes without blocking.
-        const auto count =
-            ::write(descriptor_, at, may_block_ ? std::min<std::size_t>(left, PIPE_BUF) : left);
+        const auto count = write_some(
+            descriptor_, {at, may_block_ ? std::min<std::size_t>(left, PIPE_BUF) : left});
         if (count < 0 && errno != EINTR && errno != EAGAIN) return false;
         at += std::max<ssize_t>(count, 0);
         if (descriptor_ == STDOUT_FILENO)

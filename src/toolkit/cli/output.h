@@ -2,12 +2,16 @@
 // that does not read would block the command for ever.
 #pragma once
 
+#include <sys/types.h>
+
 #include <array>
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
 #include <streambuf>
+#include <string>
+#include <string_view>
 
 namespace cmq::cmd {
 
@@ -19,6 +23,13 @@ bool reader_goes_within(std::chrono::microseconds time);
 std::uint64_t printed_bytes();
 std::uint64_t output_bytes();
 std::uint64_t unread_bytes();
+
+/// Calls write(2). Use it for all that may go to the standard output: a write that waits on a
+/// socket takes the error by which `unread_bytes` knows that the reader left bytes behind.
+ssize_t write_some(int descriptor, std::string_view bytes);
+
+/// Writes `line` to the controlling terminal, if standard error is a pipe that has unread bytes.
+void say_on_terminal_if_unheard(const std::string& line);
 
 /// While this exists, `call` runs every 100 ms that a write waits for the reader, on the same
 /// thread. If it returns false, the write fails with ETIMEDOUT. One at a time.

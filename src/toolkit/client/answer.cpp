@@ -189,7 +189,9 @@ Result<std::vector<std::string>> texts(const Json& object, std::string_view name
 Result<KnownMessage> known_of(const Json& fields) {
     KnownMessage message;
     message.id = CMQ_TRY(text(fields, "msgId"));
-    message.body = CMQ_TRY(body(fields));
+    // A peek without bodies has only their checksums.
+    if (has(fields, "msgBody") || !has(fields, "bodyChecksum"))
+        message.body = CMQ_TRY(body(fields));
     message.enqueued = CMQ_TRY(time(fields, "enqueueTime"));
     message.receives = CMQ_TRY(count(fields, "dequeueCount"));
     if (has(fields, "msgGroup")) message.group = CMQ_TRY(free_text(fields, "msgGroup"));
@@ -227,6 +229,7 @@ Result<Message> message_of(const Json& fields) {
     message.next_visible = CMQ_TRY(time(fields, "nextVisibleTime"));
     message.first_received = CMQ_TRY(time(fields, "firstDequeueTime"));
     if (has(fields, "msgSalt")) message.salt = CMQ_TRY(count(fields, "msgSalt"));
+    if (has(fields, "sequence")) message.sequence = CMQ_TRY(count(fields, "sequence"));
     message.attempt = {is_true(fields, "redelivered"), is_true(fields, "lastAttempt"),
                        is_true(fields, "followsTimeout")};
     if (has(fields, "rewoundDequeueCount"))
@@ -489,6 +492,7 @@ Result<JobResult> job_result_of(const Json& fields) {
         result.input = CMQ_TRY(base64_decode(input));
     }
     result.has_run = has(fields, "exitStatus");
+    if (!result.has_run && result.outcome == "succeeded") result.outcome = "unreported";
     if (!result.has_run) return result;
     result.run.status = CMQ_TRY(number(fields, "exitStatus"));
     result.run.duration =

@@ -251,6 +251,8 @@ Result<LeaseOutcome> Client::release(std::string_view queue, std::string_view ha
     if (delay) parameters.emplace_back("delaySeconds", std::to_string(delay->count()));
     if (!failure.reason.empty()) parameters.emplace_back("reason", failure.reason);
     if (failure.dead_letter) parameters.emplace_back("deadLetter", "true");
+    if (!failure.cancelled_id.empty())
+        parameters.emplace_back("cancelledMsgId", failure.cancelled_id);
     add_report(parameters, failure.report);
     return settle_release(*session_, parameters);
 }
@@ -365,6 +367,7 @@ Status Client::add_schedule(const Schedule& schedule) {
         parameters.emplace_back("intervalSeconds", std::to_string(schedule.every.count()));
     if (!schedule.cron.empty()) parameters.emplace_back("cronExpression", schedule.cron);
     if (!schedule.time_zone.empty()) parameters.emplace_back("timeZone", schedule.time_zone);
+    if (schedule.allows_any_step) add_choice(parameters, "anyRange", true);
     const auto answer = CMQ_TRY(session_->call("CreateSchedule", parameters));
     return decode_done(answer);
 }
@@ -410,6 +413,7 @@ Result<Peeked> Client::peek(std::string_view queue, const PeekOptions& options) 
     parameters.emplace_back("numOfMsg", std::to_string(options.count));
     if (!options.phase.empty()) parameters.emplace_back("phase", options.phase);
     if (options.from != 0) parameters.emplace_back("startSequence", std::to_string(options.from));
+    if (!options.with_bodies) parameters.emplace_back("withBodies", "false");
     const auto answer = CMQ_TRY(session_->call("PeekMessage", parameters, Repeat::elsewhere));
     return decode_peeked(answer);
 }

@@ -50,6 +50,7 @@ struct PeekOptions {
     std::uint32_t count = 10;  // 1 to 100
     std::string phase{};       // ready, inflight, delayed, deleted, undeleted; empty: all
     std::uint64_t from = 0;    // a sequence
+    bool with_bodies = true;
 };
 
 struct WatchOptions {
@@ -64,6 +65,7 @@ struct Failure {
     std::string reason{};      // UTF-8, at most broker::reason_bytes_max: "exit status 3"
     bool dead_letter = false;  // no retry: it goes to the dead-letter queue now
     std::optional<RunReport> report{};
+    std::string cancelled_id{};  // the message's id, if `cancel_running` has removed it
 };
 
 /// A message as `peek` or `find_messages` showed it.

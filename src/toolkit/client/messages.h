@@ -69,6 +69,7 @@ struct Message : KnownMessage {
     std::uint64_t job = 0;               // its position under its ticket, from 1; 0: not known
     bool is_redriven = false;  // It has rejoined its ticket, for which no sender may be waiting.
     broker::DeliveryAttempt attempt{};
+    std::uint64_t sequence = 0;  // its position in the queue; 0 before format 21
 };
 
 /// A message in flight, as a queue's senders may see it.
@@ -98,7 +99,8 @@ struct RunReport {
 struct JobResult {
     std::uint64_t job = 0;  // its position under its ticket, from 1
     std::string id{}, body_start{};
-    std::string outcome{};  // one of broker::job_outcome_names
+    /// One of broker::job_outcome_names, or "unreported": a consumer deleted it without a report.
+    std::string outcome{};
     std::uint64_t attempts = 0;
     std::string reason{};
     bool has_run = false;  // a worker has reported `run`
@@ -107,7 +109,6 @@ struct JobResult {
     std::uint64_t line = 0;
 
     bool may_not_have_run() const { return outcome == "failed" && !has_run; }
-    bool ran_no_program() const { return outcome == "succeeded" && !has_run; }
 };
 struct ResultPage {
     broker::TicketCounts counts{};
@@ -134,6 +135,7 @@ struct QueueDetails : broker::QueueView {
 struct Schedule : broker::ScheduleView {
     std::chrono::seconds every{0};  // 0: as `cron` says
     std::optional<Stamp> next{}, last{};
+    bool allows_any_step = false;  // when it is added; see schedule::Cron::check_steps
 };
 
 struct TopicDetails : broker::TopicView {

@@ -201,7 +201,8 @@ Judge::Verdict Judge::verdict_so_far() const {
                            (expectation_.no_extra && others_ > 0);
     if (has_extra || !disorder_.empty() || !repeated_.empty()) return Verdict::failed;
     const bool is_certain = complete_ && !expectation_.has_limit() &&
-                            expectation_.unique_by.empty() && expectation_.settle == Time{0};
+                            expectation_.order_by.empty() && expectation_.unique_by.empty() &&
+                            expectation_.settle == Time{0};
     return is_certain ? Verdict::met : Verdict::open;
 }
 

@@ -221,9 +221,13 @@ std::string failure_of_rest(Record& record) {
     for (const auto& one : record.faults()) text += detail(incident_text(one));
     if (const auto left = describe_activity(record.unfinished()); !left.empty())
         text += detail("left over: " + left);
-    for (const auto& one : record.last.activity.remarks)
+    for (const auto& one : record.last.activity.remarks) {
         if (one.kind == broker::remarks::failed && !record.is_exempt(one.name))
             text += detail("left over: " + failed_text(one));
+        if (one.kind == broker::remarks::unfired)
+            text += detail("never fired: " + counted(one.count, "fault") + " of cmq chaos at " +
+                           one.name + "; check --action, or run: cmq chaos --clear");
+    }
     for (const auto& one : record.undecided())
         text += detail("left over: " + one.name + ": " + counted(one.count, "message") +
                        " neither committed nor rolled back");

@@ -39,6 +39,7 @@ public:
     void while_write_waits(std::function<bool()> call) override {
         waiting_.emplace(std::move(call));
     }
+    void say_if_unheard(const std::string& line) override { say_on_terminal_if_unheard(line); }
 
 private:
     std::optional<WhileOutputWaits> waiting_;
@@ -107,29 +108,36 @@ bool ReaderWait::keeps_writing() {
     constexpr std::chrono::milliseconds between_calls{100};
     taken_bytes();
     if (!has_stalled()) deadline_.note_wait(clock_.steady() - between_calls, clock_.steady());
-    pollfd errors{STDERR_FILENO, POLLOUT, 0};  // After 2>&1 it is the same full pipe.
-    if (output_.is_pipe() && ::poll(&errors, 1, 0) > 0) say_why();
+    if (output_.is_pipe()) say_why();
     return !is_late() || clock_.steady() < moved_ + reader_grace;
 }
 
 bool ReaderWait::has_stalled() const { return clock_.steady() >= moved_ + reader_stall; }
 
+/// A caller that waits for our exit before it reads may treat standard error in the same way.
 void ReaderWait::say_why() {
+    const auto now = clock_.steady();
     const bool has_begun = has_begun_ || consumed_ > 0;
-    if (clock_.steady() < moved_ + (has_begun ? reader_stall : std::chrono::seconds{3}) ||
-        std::exchange(has_said_why_, true))
-        return;
-    if (mode_ == Mode::never) reason_ = "its pipe is full";
-    if (reason_.empty())
-        reason_ = std::string("a ") + noun_ + " is deleted only after " +
-                  (written_ > 0 ? "it" : "its output") + " was read";
-    progress_.say_news(
-        (has_begun ? "the reader of standard output has stalled; waiting, because "
-                   : "nothing reads standard output; waiting, because ") +
-        reason_ +
-        (mode_ == Mode::never
-             ? ". Read the output, or redirect it to a file"
-             : ". Read the output, redirect it to a file, or pass --no-await-reader"));
+    if (now < moved_ + (has_begun ? reader_stall : std::chrono::seconds{3})) return;
+    if (!said_why_) {
+        said_why_ = now;
+        pollfd errors{STDERR_FILENO, POLLOUT, 0};  // After 2>&1 it may be the same full pipe.
+        if (::poll(&errors, 1, 0) > 0) progress_.say_news(notice());
+    } else if (now >= *said_why_ + reader_grace && !std::exchange(has_repeated_why_, true)) {
+        output_.say_if_unheard(notice());
+    }
+}
+
+std::string ReaderWait::notice() const {
+    const std::string start = has_begun_ || consumed_ > 0
+                                  ? "the reader of standard output has stalled; waiting, because "
+                                  : "nothing reads standard output; waiting, because ";
+    if (mode_ == Mode::never)
+        return start + "its pipe is full. Read the output, or redirect it to a file";
+    const auto usual = std::string("a ") + noun_ + " is deleted only after " +
+                       (written_ > 0 ? "it" : "its output") + " was read";
+    return start + (reason_.empty() ? usual : reason_) +
+           ". Read the output, redirect it to a file, or pass --no-await-reader";
 }
 
 }  // namespace cmq::cmd

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -35,6 +36,8 @@ public:
     /// Sets a function that runs every 100 ms, on the writing thread, while a write is blocked. If
     /// `call` returns false, the write fails. An empty `call` removes the function.
     virtual void while_write_waits(std::function<bool()> call) = 0;
+    /// Writes `line` to the terminal if nothing reads standard error either.
+    virtual void say_if_unheard(const std::string& line) = 0;
 };
 
 /// Returns a monitor of standard output (cli/output.h). Only one may exist at a time.
@@ -96,13 +99,14 @@ public:
     /// Sets the text after "waiting, because" in the notice that standard output is not being read.
     void explain(std::string reason) { reason_ = std::move(reason); }
     bool has_given_up() const { return mode_ == Mode::until_stalled && has_stalled(); }
-    bool is_absent() const { return has_said_why_ && taken_ == 0; }
+    bool is_absent() const { return said_why_ && taken_ == 0; }
     bool is_late() const { return clock_.steady() >= deadline_.at(); }
     bool is_urged() const { return output_.is_interrupted() || is_late(); }
 
 private:
     bool has_stalled() const;
     void say_why();
+    std::string notice() const;
 
     OutputMonitor& output_;
     const Clock& clock_;
@@ -121,7 +125,8 @@ private:
     };
     std::deque<Mark> marks_;
     std::uint64_t taken_ = 0;
-    bool has_begun_ = false, has_said_why_ = false;
+    std::optional<Steady> said_why_{};
+    bool has_begun_ = false, has_repeated_why_ = false;
 };
 
 }  // namespace cmq::cmd

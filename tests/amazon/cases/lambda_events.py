@@ -18,6 +18,10 @@ print(json.dumps({"batchItemFailures": failed}, indent=2))
 """
 
 
+def _responding(response):
+    return ["sh", "-c", 'cat >/dev/null; printf %s "$0"', response]
+
+
 def _run(queue, *words):
     return subprocess.run([os.environ["CMQ_BINARY"], "receive", queue.name, *words], capture_output=True,
                           encoding="utf-8")
@@ -134,7 +138,7 @@ def a_response_without_failures_deletes_the_batch(aws):
     queue = aws.queue()
     for response in ("", "null", "{}", '{"batchItemFailures":null}', 'log\n{"batchItemFailures":[]}\n', '"done"'):
         queue.send()
-        cmq("receive", queue.name, "--lambda-event", "--", "printf", "%s", response)
+        cmq("receive", queue.name, "--lambda-event", "--", *_responding(response))
         assert queue.counts() == (0, 0, 0), response
 
 
@@ -145,7 +149,7 @@ def an_invalid_response_or_a_failing_program_keeps_the_batch(aws):
     failures = ([{"itemIdentifier": ""}], [{"itemIdentifier": None}], [{"itemIdentifier": "other"}], [{"id": "a"}], "a")
     responses = ["{", "[]", '{"batchItemFailures":[]}\n{"log":1}', *(json.dumps({"batchItemFailures": each})
                                                                      for each in failures)]
-    for program in (["sh", "-c", "echo {}; exit 3"], *(["printf", "%s", response] for response in responses)):
+    for program in (["sh", "-c", "echo {}; exit 3"], *map(_responding, responses)):
         done = _run(queue, "--lambda-event", "--", *program)
         assert done.returncode == 1 and "2 of 2 messages failed" in done.stderr, (program, done.stderr)
         assert queue.counts() == (2, 0, 0)
@@ -161,7 +165,7 @@ def copies_of_a_publish_that_succeed_at_their_second_attempt_are_no_failures(aws
         queue.hide(queue.arrived(1).receive_one(), 0)
         assert queue.receive() == []
     with tempfile.TemporaryDirectory() as directory:
-        fails_once = 'test -e "$0/ran" || { touch "$0/ran"; exit 1; }'
+        fails_once = 'cat >/dev/null; test -e "$0/ran" || { touch "$0/ran"; exit 1; }'
         done = _run(shared.arrived(2), "--until-empty", "--lambda-event", "--", "sh", "-c", fails_once, directory)
     assert (done.returncode, done.stderr.count("exited with 1")) == (0, 2), done.stderr
     assert shared.counts() == (0, 0, 0)

@@ -195,7 +195,7 @@ TEST_SUITE("cli") {
         Queue queue({"--visibility-timeout", "1s"});
         queue.send("one");
         good(queue.cmq({"clock", "freeze"}));
-        const auto told = queue.cmq({"doctor"});
+        const auto told = queue.cmq({"doctor"}).with_status({1});
         CHECK_MESSAGE(told.out.find("time stands still") != std::string::npos, told.out);
         CHECK(lines_of(queue.receive({"--no-ack"})) == "one\n");
         CHECK(queue.receive({"--wait", "1500ms"}).status == 4);

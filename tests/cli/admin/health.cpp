@@ -177,7 +177,7 @@ TEST_SUITE("cli") {
         CHECK_FALSE(has(sent.err, "space"));
         CHECK(has(health_page(broker.http() + "/readyz"), "\"ready\":false"));
         CHECK(has(health_page(broker.http() + "/servingz"), "\"ready\":true"));
-        const auto doctor = broker.cmq({"doctor"}).out;
+        const auto doctor = broker.cmq({"doctor"}).with_status({1}).out;
         CHECK_MESSAGE(has(doctor, "files-missing"), doctor);
         CHECK_MESSAGE(!has(doctor, "disk-full"), doctor);
         CHECK_MESSAGE(!has(doctor, "disk space"), doctor);
@@ -250,7 +250,7 @@ TEST_SUITE("cli") {
         std::this_thread::sleep_for(6s);  // A node that may stop has done so by then.
         for (const auto node : staying) CHECK_FALSE(nodes.is_gone(node));
         CHECK(nodes.at(staying[1]).cmq({"send", "orders", "3"}).status == 8);
-        CHECK(has(nodes.at(staying[1]).cmq({"doctor"}).out, "files-missing"));
+        CHECK(has(nodes.at(staying[1]).cmq({"doctor"}).with_status({1}).out, "files-missing"));
         CHECK(good(nodes.at(staying[0]).cmq({"receive", "orders"})).out == "1\n");
     }
 
@@ -264,7 +264,8 @@ TEST_SUITE("cli") {
         good(nodes.at(nodes.other(first)).cmq({"send", "orders", "1"}));
         const auto again =
             run({cmq_binary(), "serve", "--dev", "--data", nodes.data(first), "--port=0"},
-                {.environment = {{"HOME", nodes.directory()}}});
+                {.environment = {{"HOME", nodes.directory()}}})
+                .with_status({12});
         CHECK_MESSAGE(has(again.err, "would create a new, empty cluster"), again.err);
     }
 
@@ -303,7 +304,7 @@ TEST_SUITE("cli") {
         });
         const HealthWords restore{"restore", copy, "--data", broker.directory() / "new",
                                   "--port=0"};
-        CHECK(has(broker.cmq(restore).err, "stop it first"));
+        CHECK(has(broker.cmq(restore).with_status({9}).err, "stop it first"));
         follower.signal(SIGTERM);
         CHECK(follower.finish().status == 0);
         const auto status = good(broker.cmq({"cluster", "status", "-o", "json"})).out;

@@ -65,7 +65,8 @@ TEST_SUITE("cli") {
         good({"queue", "create", "letters"});
         good({"send", "letters", "dear"});
         const WithGrants reader({"inspect:letters"});
-        CHECK(has(reader.cmq({"queue", "peek", "letters"}).err, "right peek:letters"));
+        CHECK(has(reader.cmq({"queue", "peek", "letters"}).with_status({6}).err,
+                  "right peek:letters"));
         good({"key", "set", reader.id, "--allow", "peek:letters"});
         CHECK(reader.cmq({"receive", "letters"}).status == 6);
         CHECK(good(reader.cmq({"queue", "peek", "letters"})).out == "dear\n");
@@ -87,7 +88,7 @@ TEST_SUITE("cli") {
         };
         good({"queue", "create", "till"});
         good({"send", "till", "ours"});
-        CHECK(has(in_shop({"send", "till", "x"}).err, "--namespace shop"));
+        CHECK(has(in_shop({"send", "till", "x"}).with_status({3}).err, "--namespace shop"));
         good(in_shop({"queue", "create", "till"}));
         good(in_shop({"topic", "create", "bell"}));
         good(in_shop({"subscribe", "bell", "all", "--to", "queue:till"}));
@@ -140,7 +141,7 @@ TEST_SUITE("cli") {
         CHECK(good(consumer.cmq({"queue", "peek", "jobs", "-o", "template={body}"})).out ==
               "one\ntwo\nthree\n");
         CHECK(good(consumer.cmq({"receive", "jobs"})).out == "one\n");
-        CHECK(good(consumer.cmq({"receive", "jobs", "--", "cat"})).out == "two");
+        CHECK(good(consumer.cmq({"receive", "jobs", "--", "cat"})).out == "two\n");
         good(consumer.cmq({"expect", "jobs", "--count", "1"}));
         CHECK(good(producer.cmq({"queue", "list", "-o", "plain"})).out == "jobs\n");
         const auto top = good(producer.cmq({"top", "--count", "1", "--interval", "100ms"})).out;
@@ -166,7 +167,7 @@ TEST_SUITE("cli") {
             const auto outcome = key.cmq(words);
             CHECK_MESSAGE(outcome.status == 6, words.front() << ": " << outcome.err);
         }
-        CHECK(key.cmq({"send", "absent", "m"}).err ==
+        CHECK(key.cmq({"send", "absent", "m"}).with_status({6}).err ==
               "cmq: could not send to \"absent\": this key lacks the right send:absent (10461)\n");
         CHECK(has(broker().log(), "key=" + key.id + " action=CreateJoinToken"));
     }

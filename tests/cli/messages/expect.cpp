@@ -420,15 +420,14 @@ TEST_SUITE("cli") {
             broker().cmq({"expect", "thrice", "--match", "== a", "--junit", report.string()}).out ==
             "ok: 3 messages in \"thrice\" where == a (expected 1 or more)\n");
         CHECK(has(read_file(report), "name=\"1 message in &quot;thrice&quot; where == a\""));
-        // A message beyond the count is not judged.
-        broker().out({"queue", "create", "unsorted"});
-        broker().out({"send", "unsorted", "--lines"}, "[1]\n[2]\n[0]\n");
+        broker().out({"queue", "create", "sorted"});
+        broker().out({"send", "sorted", "--lines"}, "[1]\n[2]\n[3]\n");
         const auto file =
-            home.write("named.yaml", "- {name: sorted, queue: unsorted, count: 2, order_by: /0}");
+            home.write("named.yaml", "- {name: sorted, queue: sorted, count: 2, order_by: /0}");
         CHECK(broker().cmq({"expect", "--file", file.string()}).out ==
               "ok: sorted (found 3 messages, expected 2 or more)\n");
-        CHECK(broker().cmq({"expect", "unsorted", "--count", "2", "--order-by", "/0"}).out ==
-              "ok: 2 messages in \"unsorted\", in the order of /0 (found 3 messages, expected 2 or "
+        CHECK(broker().cmq({"expect", "sorted", "--count", "2", "--order-by", "/0"}).out ==
+              "ok: 2 messages in \"sorted\", in the order of /0 (found 3 messages, expected 2 or "
               "more)\n");
         std::string backlog;
         for (int at = 0; at < 1'100; ++at) backlog += "c\n";

@@ -206,11 +206,9 @@ TEST_SUITE("cli") {
             CHECK(good(broker, {"receive", "q", "--drain"}).out == "failed\n");
         }
         CHECK(has(good(broker, {"queue", "redrive", "d"}).out, "2 uncommitted"));
-        if (binary == cmq_binary()) {
-            good(broker, {"send", "d", "direct"});
-            CHECK(has(good(broker, {"queue", "drain", "d", "q"}).out, "2 uncommitted"));
-            CHECK(good(broker, {"receive", "q", "--drain"}).out == "direct\n");
-        }
+        good(broker, {"send", "d", "direct"});
+        CHECK(has(good(broker, {"queue", "drain", "d", "q"}).out, "2 uncommitted"));
+        CHECK(good(broker, {"receive", "q", "--drain"}).out == "direct\n");
         CHECK(redrive({"--id", ids.substr(0, ids.find('\n'))}) == "1 0\n");
         good(broker, {"queue", "create", "aside"});
         CHECK(has(good(broker, {"queue", "drain", "d", "aside"}).err, "1 uncommitted"));

@@ -162,7 +162,8 @@ TEST_SUITE("cli") {
         CHECK(look(own, "oldest", true)["complete_since"] == since);
         CHECK(look(own, "175m", false)["complete_since"] == since);
         look(own, "185m", true);
-        const auto done = good(own.cmq({"rewind", "q", "--to", "4h"}));
+        const auto done = own.cmq({"rewind", "q", "--to", "4h"});
+        CHECK(done.status == 10);
         CHECK(has(done.out, "5 messages came back"));
         CHECK(has(done.err, "complete only since " + since));
         play(own, "cmq clock advance 4h");
@@ -170,7 +171,7 @@ TEST_SUITE("cli") {
         CHECK(later["complete_since"] == later["to"]);
     }
 
-    SCENARIO("partial rewind: it warns if and only if a message is missing") {
+    SCENARIO("partial rewind: it exits with 10 if and only if a message is missing") {
         const Broker own;
         // Each script sends three messages, and ends with a rewind period of one day.
         for (const auto* script : {
@@ -194,10 +195,10 @@ TEST_SUITE("cli") {
             INFO(std::string(script));
             play(own, "cmq queue " + std::string(script) +
                           "; cmq queue set q --rewind 1d --retention 1d");
-            const auto done = good(own.cmq({"rewind", "q", "--to", "10h", "-o", "json"}));
+            const auto done = own.cmq({"rewind", "q", "--to", "10h", "-o", "json"});
             const auto record = Json::parse(done.out);
             const bool is_partial = record["messages"] != 3;
-            CHECK(has(done.err, "warning") == is_partial);
+            CHECK(done.status == (is_partial ? 10 : 0));
             CHECK((record["complete_since"] > record["to"]) == is_partial);
             good(own.cmq({"queue", "delete", "q", "--yes"}));
         }

@@ -66,7 +66,8 @@ TEST_SUITE("cli") {
         CHECK(letter["dead_letter_from"] == "shop.web");
         CHECK(letter["dead_letter_attempts"] == 2);
         CHECK(letter["dead_letter_reason"] == "HTTP 422");
-        CHECK(has(broker().cmq({"queue", "delete", "rejected", "--yes"}).err, "shop.web"));
+        CHECK(has(broker().cmq({"queue", "delete", "rejected", "--yes"}).with_status({2}).err,
+                  "shop.web"));
 
         CHECK(has(good({"queue", "redrive", "rejected", "--dry-run"}).out, "1 to shop.web"));
         CHECK(good({"queue", "redrive", "rejected"}).out == "moved 1 message\n");
@@ -109,7 +110,7 @@ TEST_SUITE("cli") {
         good({"topic", "create", "pulled"});
         good({"subscribe", "pulled", "jobs", "--dead-letter", "unread", "--max-receives", "1"});
         good({"publish", "pulled", "job"});
-        broker().cmq({"receive", "pulled.jobs", "--", "false"});
+        broker().cmq({"receive", "pulled.jobs", "--", "false"}).with_status({1});
         shown_when("pulled.jobs", "dead_lettered", 1);
         CHECK(first_dead_letter("unread")["dead_letter_from"] == "pulled.jobs");
         good({"queue", "redrive", "unread"});
@@ -218,8 +219,11 @@ TEST_SUITE("cli") {
                 settings + "}}}}\n";
             return files.write("broker.yaml", text).string();
         };
-        CHECK(has(own.cmq({"apply", file_with("dead_letter: failed")}).err, "max_receives"));
-        CHECK(has(own.cmq({"apply", file_with("dead_letter: absent, max_receives: 3")}).err,
+        CHECK(has(own.cmq({"apply", file_with("dead_letter: failed")}).with_status({2}).err,
+                  "max_receives"));
+        CHECK(has(own.cmq({"apply", file_with("dead_letter: absent, max_receives: 3")})
+                      .with_status({2})
+                      .err,
                   "no queue \"absent\""));
         CHECK(good(own.cmq({"queue", "list"})).out.empty());
 

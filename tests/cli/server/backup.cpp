@@ -100,7 +100,7 @@ std::string backup(const Broker& broker, const fs::path& to) {
 void check_moved(const Broker& broker) {
     std::multiset<std::string> bodies;
     for (const auto* queue : {"here", "there"}) {
-        std::istringstream lines(broker.cmq({"receive", queue, "--drain"}).out);
+        std::istringstream lines(broker.cmq({"receive", queue, "--drain"}).with_status({0, 4}).out);
         for (std::string line; std::getline(lines, line);) bodies.insert(line);
     }
     CHECK(bodies.size() == Traffic::moved);
@@ -263,7 +263,9 @@ void check_is_told_to_finish_leaving(const Broker& broker, const std::string& da
     if (start.status == 0) broker.cmq({"stop", "--data", data});
     CHECK(verified.status == 1);
     CHECK(repaired.status == 12);
-    CHECK(Json::parse(broker.cmq({"repair", data, "--alone", "-o", "json"}).out)["sound"] == false);
+    CHECK(Json::parse(broker.cmq({"repair", data, "--alone", "-o", "json"})
+                          .with_status({0, 1, 7})
+                          .out)["sound"] == false);
     for (const auto& said : {verified.out, repaired.err, start.err})
         CHECK_MESSAGE(said.find(data + " --alone --apply") != std::string::npos, said);
 }
@@ -657,7 +659,7 @@ TEST_SUITE("cli") {
             data = broker.data();
             take(member, "identity/node.pem");
         }
-        const auto found = other.cmq({"verify", data.string()}).out;
+        const auto found = other.cmq({"verify", data.string()}).with_status({1}).out;
         CHECK_MESSAGE(found.find("of another node than node.db") != std::string::npos, found);
         CHECK(other.cmq({"repair", data.string(), "--apply"}).status == 12);
         good(other.cmq({"repair", data.string(), "--alone", "--apply"}));

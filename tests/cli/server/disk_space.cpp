@@ -97,7 +97,8 @@ TEST_SUITE("cli") {
             await("a full disk in doctor and health", [&] {
                 refused = send_until(broker, exit_throttled);
                 remedy = person.finding("disk-full");
-                return !remedy.empty() && says(broker.cmq({"health"}), "are free in");
+                return !remedy.empty() &&
+                       says(broker.cmq({"health"}).with_status({0, 9}), "are free in");
             });
             CHECK_MESSAGE(says(refused, "free in " + broker.data().string()), refused.err);
             CHECK_MESSAGE(says(refused, "8.0 MiB are kept in reserve"), refused.err);
@@ -172,7 +173,7 @@ TEST_SUITE("cli") {
                 .status == 0);
         std::string lines;
         for (int line = 0; line < 15'000; ++line) lines += std::string(3'000, 'x') + '\n';
-        const auto sent = broker.cmq({"send", "orders", "--lines"}, lines);
+        const auto sent = broker.cmq({"send", "orders", "--lines"}, lines).with_status({10});
         CHECK_MESSAGE(says(sent, "make room"), sent.err);
         const auto count = std::ranges::count(sent.out, '\n');
         CHECK(count > 5'000);
@@ -337,7 +338,9 @@ TEST_SUITE("cli") {
             return broker.cmq({"queue", "show", "jobs", "-o", "template={ready}"}).out == "1\n";
         });
         disk.fill(2'900 << 10);
-        await("a low disk", [&] { return says(broker.cmq({"health"}), "almost full: 2."); });
+        await("a low disk", [&] {
+            return says(broker.cmq({"health"}).with_status({0, 9}), "almost full: 2.");
+        });
         good(broker.cmq({"receive", "jobs", "--until-empty", "--", "cat"}));
         const auto ended = sender->finish();
         CHECK(ended.status != 0);

@@ -295,7 +295,8 @@ TEST_SUITE("cli") {
         for (int lines = 0; lines < 4; ++lines) script += node.read_line() + '\n';
         Outcome told;
         await("the keys are in the state", [&] {
-            told = run({"/bin/sh", "-c", script + R"(exec "$0" doctor)", cmq_binary()}, options);
+            told = run({"/bin/sh", "-c", script + R"(exec "$0" doctor)", cmq_binary()}, options)
+                       .with_status({0, 1});
             return told.out.find("suggestion: 2 keys") != std::string::npos;
         });
         CHECK_MESSAGE(told.status == 0, told.out);

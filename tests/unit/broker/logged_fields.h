@@ -79,7 +79,7 @@ inline auto logged(DeleteMessages& v) {
 }
 inline auto logged(ChangeVisibility& v) {
     return std::tie(v.queue, v.handle, v.timeout, v.delay, v.reason, v.dead_letter, v.report,
-                    v.needs_lease);
+                    v.needs_lease, v.cancelled);
 }
 inline auto logged(Unreceive& v) { return std::tie(v.queue, v.handles); }
 inline auto logged(Tick&) { return std::tie(); }

@@ -157,6 +157,7 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<Send>([](auto& c) { c.first_job = 1; }) == 17);
         CHECK(version_with<Send>([](auto& c) { c.redeliveries = 1; }) == 17);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{}; }) == 16);
+        CHECK(version_with<ChangeVisibility>([](auto& c) { c.cancelled = MessageId{1}; }) == 21);
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.report = Report{}; }) == 16);
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.needs_lease = true; }) == 17);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{{.is_open = true}}; }) ==

@@ -35,8 +35,8 @@ std::string filling_of(const Placeholders& rules, const std::string& word,
     const auto filled = rules.fill({word}, {body, "1"});
     if (!filled) return filled.error().message;
     std::string text;
-    for (const auto& one : filled->words) text += '[' + one + ']';
-    return text + filled->advice;
+    for (const auto& one : *filled) text += '[' + one + ']';
+    return text;
 }
 
 }  // namespace
@@ -191,10 +191,10 @@ TEST_SUITE("unit/cli") {
                                         "flock lock sh -c", "docker run image sh -c"}) {
             INFO(shell);
             const auto line = [&](const char* end) { return command_of(shell + " script" + end); };
-            CHECK(one.fill(line(""), {"a", "1"}).value().words == line(" a a"));
-            CHECK(one.fill(line(" in/{}"), {"a", "1"}).value().words == line(" in/a in/a"));
-            CHECK(one.fill(line(" sh"), {"a", "1"}).value().words == line(" sh a"));
-            CHECK(columns.fill(line(" {2}"), {"a,b", "1"}).value().words == line(" b b"));
+            CHECK(one.fill(line(""), {"a", "1"}).value() == line(" a a"));
+            CHECK(one.fill(line(" in/{}"), {"a", "1"}).value() == line(" in/a in/a"));
+            CHECK(one.fill(line(" sh"), {"a", "1"}).value() == line(" sh a"));
+            CHECK(columns.fill(line(" {2}"), {"a,b", "1"}).value() == line(" b b"));
             for (const auto* end : {"", " {}"}) {
                 CHECK(one.check_script(line(end), BodyIn::arguments));
                 CHECK_FALSE(one.check_script(line(end), BodyIn::batch_arguments));

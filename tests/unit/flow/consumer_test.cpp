@@ -66,12 +66,16 @@ struct QueueSetup {
     std::int64_t lease = 6;  // s
     std::uint32_t groups = 3;
     std::int64_t max_receives = 0;  // 0: it has no dead-letter queue
+    bool priorities = false;
 };
 
 /// One run of a consumer. Whatever the test, it checks what must always hold.
 struct ConsumerRun {
     explicit ConsumerRun(QueueSetup setup, std::uint64_t seed = 1)
-        : time(seed), broker(time, {.visibility_timeout = setup.lease, .fifo = setup.fifo}) {
+        : time(seed),
+          broker(time, {.visibility_timeout = setup.lease,
+                        .fifo = setup.fifo,
+                        .priorities = setup.priorities}) {
         if (setup.max_receives > 0)
             broker.set({.max_receives = setup.max_receives, .dead_letters = "dead"});
         broker.put(numbered_bodies(setup.messages, setup.groups));
@@ -141,7 +145,9 @@ private:
         const auto start_child = [this](const cmd::ChildOptions& child) {
             if (options.rules.lambda) return start_for_batch(child);
             if (options.rules.batch_size) return start_for_lines(child.input);
-            return start(child.input, child.variables.at("CMQ_MESSAGE_HANDLE"));
+            if (!child.input.ends_with('\n')) note("a body lacks its newline");
+            return start(child.input.substr(0, child.input.size() - 1),
+                         child.variables.at("CMQ_MESSAGE_HANDLE"));
         };
         return consumer.execute(environment, start_child, [](int, auto) { return Status{}; });
     }
@@ -436,9 +442,88 @@ void run_with_batches_and_cancels(std::uint64_t seed) {
     if (!options.end.is_never()) CHECK(error.has_value() == (good.size() < setup.messages));
 }
 
+/// Leaves what other workers leave behind: deleted messages, leases that will expire, and retries
+/// that will be due. Returns the bodies that are then not ready.
+std::set<std::string> work_before(ConsumerRun& it, VirtualTime& draw, std::uint32_t most) {
+    std::set<std::string> away;
+    auto other = it.broker.connect();
+    it.broker.on_delete = [](const std::string&) {};
+    for (auto count = draw.below(most + 1); count > 0; --count) {
+        const auto got = other.receive("q", {1});
+        if (!got) break;
+        const auto& message = got->front();
+        away.insert(message.body);
+        if (draw.one_in(3)) {
+            REQUIRE(other.delete_messages("q", {&message.handle, 1}));
+        } else if (draw.one_in(2)) {
+            it.broker.release(message.handle, static_cast<int>(3 + draw.below(3)));
+        }
+    }
+    return away;
+}
+
+/// Draws a drain in which other messages get ahead of those that were ready at its start.
+void run_drain_among_others(std::uint64_t seed) {
+    INFO("SEED=", seed);
+    VirtualTime draw(~seed);
+    const auto kind = draw.below(3);
+    const QueueSetup setup{.messages = 1 + draw.below(draw.one_in(5) ? 300 : 30),
+                           .fifo = kind == 1,
+                           .priorities = kind == 2};
+    ConsumerRun it(setup, seed);
+    it.may_lose_leases = true;
+    it.broker.set({.rewind = 3'600});
+    const auto check_delete = it.broker.on_delete;
+    const auto away = work_before(it, draw, std::min(setup.messages / 2, 12U));
+    it.broker.on_delete = check_delete;
+    it.options.end = End::when_drained(0);
+    const auto ready = it.broker.view().ready;
+    const Duration each = 10'000ms / setup.messages;
+    if (draw.one_in(3)) {
+        it.output.pipe_to_reader(1ms + draw.up_to(each));
+    } else {
+        it.execute(1 + draw.below(3),
+                   [&](const std::string&) { return Job{draw.up_to(2 * each)}; });
+    }
+    // These come once the drain has looked at the queue.
+    bool has_begun = false;
+    const auto begin = [&] {
+        for (auto count = draw.one_in(3) ? 0 : draw.below(3 * setup.messages); count > 0; --count)
+            it.time.after(draw.up_to(8s), [&it, count, priority = kind == 2 ? draw.below(3) : 0] {
+                it.broker.put({"n" + std::to_string(count)}, {}, priority);
+            });
+        if (draw.one_in(3)) it.time.after(draw.up_to(8s), [&it] { it.broker.rewind(); });
+    };
+    it.options.after_step = [&, check = it.options.after_step](const auto& state, const auto& to) {
+        if (!std::exchange(has_begun, true)) begin();
+        check(state, to);
+    };
+
+    const auto error = it.run();
+    INFO(it.errors.str(), it.broker.history());
+    const std::set<std::string> taken(it.taken().begin(), it.taken().end());
+    CHECK(taken.size() == it.taken().size());
+    const auto newer = std::ranges::count(taken, "n", group_of);
+    CHECK(std::cmp_less_equal(newer, kind == 0 ? 0 : ready));
+    if (error == Code::partial) {
+        // In a plain queue, a rewind puts older messages behind a newer one that was sent back.
+        CHECK((kind == 0 ? it.broker.view().generation > 0U : std::cmp_equal(newer, ready)));
+        return;
+    }
+    // A FIFO group that waits for another worker's message has nothing that can be received.
+    if (setup.fifo && !away.empty()) return;
+    CHECK(!error);
+    for (const auto& body : numbered_bodies(setup.messages))
+        CHECK_MESSAGE((taken.contains(body) || away.contains(body)), body, " was skipped");
+}
+
 }  // namespace
 
 TEST_SUITE("unit/flow") {
+    SCENARIO("a drain takes each message that was ready, whatever gets ahead of it") {
+        simulation::for_seeds(300, run_drain_among_others);
+    }
+
     SCENARIO("--count takes that many messages, and leaves the others ready") {
         for (const std::uint32_t count : {1U, 16U, 17U, 64U, 65U, 199U}) {
             CAPTURE(count);

@@ -81,8 +81,10 @@ inline std::string broken_invariant(const cmd::receiving::State& state,
     const auto unsettled = count({Phase::working, Phase::passed, Phase::failed, Phase::returned});
     const std::initializer_list<std::pair<bool, const char*>> invariants{
         {asked == state.prefetch.asked, "the count of requested messages is wrong"},
-        {ending.admitted + asked <= state.rules.end.count, "the limit is exceeded"},
-        {taken(state) + waiting + count({Phase::working}) <= ending.admitted,
+        {state.drain.admitted_at_look || ending.admitted + asked <= state.rules.end.count,
+         "the limit is exceeded"},
+        {ending.newer <= state.rules.end.count, "a drain takes too many newer messages"},
+        {taken(state) + waiting + count({Phase::working}) <= ending.admitted + ending.newer,
          "more messages were started than admitted"},
         {state.rules.end.are_ready ||
              (state.holding.started.empty() && count({Phase::returned}) == 0),

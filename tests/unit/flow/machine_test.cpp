@@ -39,6 +39,7 @@ struct TaskText {
     }
     std::string operator()(const Look& /*task*/) const { return "look"; }
     std::string operator()(const ListWorkers& /*task*/) const { return "list"; }
+    std::string operator()(const ListReady& /*task*/) const { return "peek"; }
     std::string operator()(const CheckCancelled& task) const {
         return "check " + task.receipts.front().handle;
     }

@@ -232,11 +232,13 @@ client::Client SimulatedBroker::connect(client::Options options) {
     return client::Client(std::make_unique<Link>(*this, std::move(options)));
 }
 
-void SimulatedBroker::put(const Bodies& bodies, std::chrono::seconds delay) {
+void SimulatedBroker::put(const Bodies& bodies, std::chrono::seconds delay,
+                          std::uint32_t priority) {
     const bool is_fifo = view().attributes.fifo;
     for (const auto& body : bodies)
         serve("SendMessage", {{"msgBody", body},
                               {"msgGroup", is_fifo ? group_of(body) : ""},
+                              {"msgPriority", std::to_string(priority)},
                               {"delaySeconds", std::to_string(delay.count())}});
 }
 
@@ -286,6 +288,12 @@ void SimulatedBroker::release(const std::string& handle, int delay_seconds) {
     serve("ChangeMessageVisibility", {{"receiptHandle", handle},
                                       {"visibilityTimeout", "0"},
                                       {"delaySeconds", std::to_string(delay_seconds)}});
+}
+
+void SimulatedBroker::rewind() {
+    catch_up();
+    ++changes_;
+    CMQ_CHECK(state_.apply(broker::RestoreMessages{"q", broker::PeekRewind::oldest}).has_value());
 }
 
 bool SimulatedBroker::cancel_running(const std::string& body) {
@@ -365,6 +373,7 @@ std::string SimulatedBroker::send(const auth::Parameters& parameters) {
                          dedup_id,
                          {bodies.begin(), bodies.end()}};
     command.properties.group = group;
+    command.properties.priority = number_of<std::uint8_t>(parameters, "msgPriority");
     const auto follows = values_of(parameters, "follows");
     command.follows = {follows.begin(), follows.end()};
     const auto other_group = values_of(parameters, "followsGroup");
@@ -405,6 +414,8 @@ std::string SimulatedBroker::receive(const auth::Parameters& parameters) {
         message["redelivered"] = one.attempt.is_redelivery;
         message["lastAttempt"] = one.attempt.is_last;
         message["followsTimeout"] = one.attempt.follows_timeout;
+        message["rewoundDequeueCount"] = one.attempt.rewound_receives;
+        message["sequence"] = one.sequence.value();
     }
     return messages.empty() ? std::string(no_message) : done({{"msgInfoList", messages}});
 }
@@ -512,7 +523,9 @@ std::string SimulatedBroker::describe() {
                  {"maxMsgSize", attributes.max_message_bytes},
                  {"maxMsgHeapNum", attributes.max_messages},
                  {"fifo", attributes.fifo},
+                 {"priorities", attributes.priorities},
                  {"results", attributes.results},
+                 {"sentMsgNum", queue.sent.value()},
                  {"createTime", seconds_of(queue.created)},
                  {"lastModifyTime", seconds_of(queue.modified)},
                  {"minMsgTime", seconds_of(queue.oldest)},

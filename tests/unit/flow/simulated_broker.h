@@ -33,7 +33,7 @@ public:
     SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes);
 
     client::Client connect(client::Options options = {});
-    void put(const Bodies& bodies, std::chrono::seconds delay = {});
+    void put(const Bodies& bodies, std::chrono::seconds delay = {}, std::uint32_t priority = 0);
     /// From now on and for `outage` nobody reaches the broker. Answers under way are lost.
     void fail_over(Duration outage);
     /// The same, right after the broker has carried out the next request with this action.
@@ -48,6 +48,8 @@ public:
     // What `cmq extend` and `cmq release --delay` do, without the network.
     void extend(const std::string& handle, int seconds);
     void release(const std::string& handle, int delay_seconds);
+    /// What `cmq rewind --to oldest` does.
+    void rewind();
     /// What `cmq cancel --running` does. Returns false if the message has left the queue.
     bool cancel_running(const std::string& body);
     /// Whether the lease with this handle has lasted until now.

@@ -37,6 +37,7 @@ public:
     std::uint64_t written_bytes() const override { return written_; }
     std::uint64_t unread_bytes() const override { return unread_.size(); }
     void while_write_waits(std::function<bool()>) override {}  // no write waits
+    void say_if_unheard(const std::string&) override {}
 
     Bodies lines;                             // that the file or the reader has taken
     std::map<std::string, Stamp> first_read;  // of each line

@@ -25,7 +25,11 @@ Delivery delivery(Store& store, const Queue& queue, const Held& held) {
                     held.receives,
                     block.origin(sequence),
                     block.extent(sequence)->earlier,
-                    block.extent(sequence)->copy};
+                    block.extent(sequence)->copy,
+                    0,
+                    {},
+                    {},
+                    sequence};
 }
 
 DeliveryAttempt attempt_of(Core& core, const Queue& queue, const Held& held) {
@@ -333,6 +337,13 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     auto& queue = **reached;
     if (change.timeout < 0 || change.timeout > visibility_timeout.most) {
         return refuse(Reason::out_of_range, "visibilityTimeout");
+    }
+    if (change.cancelled) {
+        if (!change.report ||
+            !was_cancelled(queue, *change.cancelled, change.handle, context.now) ||
+            !note_late_report(core, context, queue, *change.cancelled, *change.report))
+            return refuse(Reason::handle_invalid, "receiptHandle");
+        return VisibilityChanged{context.now, {}, {outcomes::cancelled}};
     }
     auto* held = change.needs_lease ? find_leased(queue, change.handle, context.now)
                                     : find_changeable(queue, change.handle, context.now);

@@ -110,6 +110,24 @@ std::optional<TicketEntry> find_bad_job(Core& core, Queue& queue, MessageId id) 
     return std::nullopt;
 }
 
+void store_report(Core& core, const Context& context, const Queue& queue, const TicketEntry& entry,
+                  const Report& report) {
+    CMQ_CHECK(report.bodies.size() == 1);  // See admit_report.
+    const auto bytes =
+        static_cast<std::uint32_t>(report.bodies.front().size() + report.errors.size());
+    const auto quota = result_quota(core, queue);
+    core.store.flush.touch(entry.block);
+    auto& result = entry.result();
+    result.run = report.run;
+    result.lacks_output =
+        quota && bytes > 0 &&
+        charged_usage(core, queue.space).stored_bytes > 2 * static_cast<std::uint64_t>(*quota);
+    if (result.lacks_output)
+        result.run->is_cut |= !report.bodies.front().empty();
+    else
+        replace_body(core.store, entry.ticket, entry.place, {context.index, context.slot}, bytes);
+}
+
 }  // namespace
 
 Queue* find_ticket(Core& core, const Queue& queue, std::string_view ticket) {
@@ -354,22 +372,18 @@ void note_attempt(Core& core, const Queue& queue, const Held& held, std::string_
 
 void note_report(Core& core, const Context& context, const Queue& queue, const Held& held,
                  const Report& report) {
-    CMQ_CHECK(report.bodies.size() == 1);  // See admit_report.
-    const auto entry = pending_entry(core, queue, held);
-    if (!entry) return;
-    const auto bytes =
-        static_cast<std::uint32_t>(report.bodies.front().size() + report.errors.size());
-    const auto quota = result_quota(core, queue);
-    core.store.flush.touch(entry->block);
-    auto& result = entry->result();
-    result.run = report.run;
-    result.lacks_output =
-        quota && bytes > 0 &&
-        charged_usage(core, queue.space).stored_bytes > 2 * static_cast<std::uint64_t>(*quota);
-    if (result.lacks_output)
-        result.run->is_cut |= !report.bodies.front().empty();
-    else
-        replace_body(core.store, entry->ticket, entry->place, {context.index, context.slot}, bytes);
+    if (const auto entry = pending_entry(core, queue, held))
+        store_report(core, context, queue, *entry, report);
+}
+
+bool note_late_report(Core& core, const Context& context, Queue& queue, MessageId id,
+                      const Report& report) {
+    const auto entry = find_bad_job(core, queue, id);
+    if (!entry || entry->result().outcome != JobOutcome::cancelled) return false;
+    renew_ticket(core, entry->ticket);
+    store_report(core, context, queue, *entry, report);
+    entry->result().reason = outcomes::cancelled;
+    return true;
 }
 
 void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome) {

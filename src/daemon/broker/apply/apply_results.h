@@ -45,6 +45,9 @@ void note_attempt(Core& core, const Queue& queue, const Held& held, std::string_
 /// Stores the worker's report on the latest attempt at job `held` as the job's result.
 void note_report(Core& core, const Context& context, const Queue& queue, const Held& held,
                  const Report& report);
+/// Stores a worker's report on the cancelled job `id`. Returns false unless a named ticket has it.
+bool note_late_report(Core& core, const Context& context, Queue& queue, MessageId id,
+                      const Report& report);
 /// Records the final outcome of job `held` in its result. Call it before the job leaves `queue`.
 void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome);
 /// Returns whether delivery number `receives` is the last attempt that job `held` is allowed.

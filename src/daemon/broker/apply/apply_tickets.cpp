@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "api/limits.h"
+#include "api/outcomes.h"
 #include "api/quotas.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
@@ -210,7 +211,8 @@ struct ResultPageBuilder {
         if (bytes >= answer_bytes_max || is_unfinished(core, queue, *entry)) return false;
         auto result = entry->result();
         if (result.outcome == JobOutcome::pending) result.outcome = JobOutcome::gone;
-        if (result.outcome > JobOutcome::failed) {  // No attempt decided this.
+        // No attempt decided this, so only the report on a run that a cancel has ended is shown.
+        if (result.outcome > JobOutcome::failed && result.reason != outcomes::cancelled) {
             result.reason.clear();
             result.run.reset();
         }

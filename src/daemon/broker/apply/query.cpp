@@ -694,8 +694,6 @@ Outcome on(Core& core, const Context& context, const PeekLongestRunning& questio
     return Peeked{};
 }
 
-/// A consumer that has lost its lease may still be running the job, so every earlier lease of a
-/// cancelled message counts. A lease that holds belongs to another copy with the same id.
 Outcome on(Core& core, Namespace space, Stamp now, const CheckCancelled& question) {
     auto& queue = *CMQ_TRY(core.look_up(space, question.queue));
     if (question.handles.size() > selected_max || question.ids.size() != question.handles.size())
@@ -703,12 +701,7 @@ Outcome on(Core& core, Namespace space, Stamp now, const CheckCancelled& questio
     CancelledHandles cancelled;
     for (std::size_t at = 0; at < question.handles.size(); ++at) {
         const auto handle = question.handles[at];
-        const auto lease = queue.handles->lease(handle);
-        if (!lease || find_leased(queue, handle, now)) continue;
-        const auto covers = [&](const CancelledRun& run) {
-            return run.id.value == question.ids[at] && *lease < run.next_lease;
-        };
-        if (std::ranges::any_of(queue.cancelled_runs, covers))
+        if (was_cancelled(queue, {question.ids[at]}, handle, now))
             cancelled.handles.push_back(std::to_string(handle));
     }
     return cancelled;

@@ -279,6 +279,15 @@ Held* find_leased(Queue& queue, std::uint64_t handle, Stamp now) {
     return held && held->phase == HeldPhase::leased && held->until > now ? held : nullptr;
 }
 
+bool was_cancelled(Queue& queue, MessageId id, std::uint64_t handle, Stamp now) {
+    const auto lease = queue.handles->lease(handle);
+    // A lease that holds belongs to another copy with the same id.
+    if (!lease || find_leased(queue, handle, now)) return false;
+    return std::ranges::any_of(queue.cancelled_runs, [&](const CancelledRun& run) {
+        return run.id == id && *lease < run.next_lease;
+    });
+}
+
 void resume(Store& store, Queue& queue, Held& held, Stamp until) {
     const auto before = held.tally();
     extend(store, queue, held, until);

@@ -62,7 +62,11 @@ std::optional<std::uint64_t> first_ready(Store& store, Queue& queue);
 /// The message whose latest lease `handle` is, if the lease has not ended at `now`.
 Held* find_leased(Queue& queue, std::uint64_t handle, Stamp now);
 
-/// The same, and also if the lease has ended, as long as it is the latest (HeldSet::keep_lease).
+/// Returns whether `handle` is of a run of the message `id` that was cancelled. A consumer that has
+/// lost its lease may still be running the job, so every earlier lease of the message counts.
+bool was_cancelled(Queue& queue, MessageId id, std::uint64_t handle, Stamp now);
+
+/// The message whose latest lease `handle` is, even if that has ended (HeldSet::keep_lease).
 Held* find_received(Queue& queue, std::uint64_t handle);
 
 /// The message that has `handle` among its Held::earlier_leases.

@@ -164,6 +164,7 @@ void call_fields(auto& visit, MaybeConst<broker::Delivery> auto& v) {
           v.origin, v.copy, v.salt, v.report);
     if (v.report) visit(v.report->job);
     visit(v.attempt);
+    visit.since(AnswerVersion{20}, v.sequence);
 }
 void call_fields(auto& visit, MaybeConst<broker::DeliveryAttempt> auto& v) {
     visit(v.is_redelivery, v.is_last, v.follows_timeout, v.rewound_receives);

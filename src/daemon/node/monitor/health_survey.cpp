@@ -44,6 +44,7 @@ void binary_fields(auto& visit, MaybeConst<NodeHealth> auto& v) {
     visit.assume(v.files_checked_ago, checked_ago);
     visit(v.backup_state, v.backup_lag, v.refused_keys, v.wrong_signatures, v.links,
           v.failed_lookups);
+    visit.tail(v.unfired_faults);
 }
 
 }  // namespace cmq::broker

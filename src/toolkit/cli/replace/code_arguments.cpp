@@ -138,6 +138,12 @@ bool ends_with_shell_script(std::span<const std::string> words) {
     return RE2::PartialMatch(line_of_words(words), shell);
 }
 
+bool has_brace_syntax(std::span<const std::string> words) {
+    static const RE2 program(before_program("-n") + R"((xargs|parallel|find|jq|[ef]?grep)\0)",
+                             RE2::Latin1);
+    return RE2::PartialMatch(line_of_words(words), program);
+}
+
 bool is_plain_shape(const std::string& shape) {
     static const RE2 plain(R"([\0\pL\pM\pN_./=:-]*)");
     return RE2::FullMatch(shape, plain);

@@ -28,6 +28,8 @@ std::optional<std::size_t> find_script_needing_argument(std::span<const std::str
 /// Returns whether `words` end with a POSIX shell, -c and a script, whatever program starts the
 /// shell.
 bool ends_with_shell_script(std::span<const std::string> words);
+/// Returns whether the program is one whose own syntax has braces, such as xargs.
+bool has_brace_syntax(std::span<const std::string> words);
 
 /// Returns whether an argument, apart from placeholders such as {}, has only letters, digits and
 /// the characters "_./=:-". `shape` is the argument with its placeholders overwritten by NUL bytes.

@@ -71,6 +71,9 @@ Result<ScannedRow> scan_row(std::string_view text, const RE2& separator, RowSynt
         } else if (syntax == RowSyntax::csv_body && cell.find('"') != cell.npos) {
             // This may be the last line of a cell that `send --lines` has cut in two.
             return refuse("has a quote, but is not quoted");
+        } else if (cell.starts_with('"') && closing_quote_of_cell(cell, 1) >= cell.size() - 1) {
+            // The quote is either never closed, or closed by the cell's last character.
+            return refuse("is quoted, and --colsep alone keeps quotes; to read CSV, add --csv");
         }
         row.cells.push_back(std::move(cell));
         from = piece.next;

@@ -14,7 +14,7 @@
 namespace cmq::cmd {
 
 enum class RowSyntax : std::uint8_t {
-    plain,     // The text is one row, and quotes are text.
+    plain,     // The text is one row. Quotes are text, but no cell may look like quoted CSV.
     csv_body,  // The text is one row of RFC 4180.
     csv_table  // A newline outside quotes ends the row. A quote counts only at a cell's start.
 };

@@ -153,19 +153,19 @@ bool is_in_path(const std::string& word, const PlaceholderUse& one, std::string_
            has_slash_or_extension(argument_shape(word));
 }
 
-Result<Placeholders::Filled> fill_words(const Placeholders& rules,
-                                        const std::vector<std::string>& words,
-                                        const Placeholders::Job& job,
-                                        const std::vector<std::string>& columns) {
-    Placeholders::Filled filled;
+Result<std::vector<std::string>> fill_words(const Placeholders& rules,
+                                            const std::vector<std::string>& words,
+                                            const Placeholders::Job& job,
+                                            const std::vector<std::string>& columns) {
+    std::vector<std::string> filled;
     auto all = with_placeholder(rules, words);
     if (const auto zero = find_value_after_script(rules, all)) all.push_back(all[*zero]);
     for (const auto& word : all) {
         if (word == "{}") {
-            filled.words.insert(filled.words.end(), columns.begin(), columns.end());
+            filled.insert(filled.end(), columns.begin(), columns.end());
             continue;
         }
-        auto& text = filled.words.emplace_back();
+        auto& text = filled.emplace_back();
         std::size_t from = 0;
         for (const auto& one : placeholders_to_fill(rules, word)) {
             const auto value = CMQ_TRY(placeholder_value(one, job, columns));
@@ -275,16 +275,11 @@ std::optional<std::string> Placeholders::code_warning(const std::vector<std::str
     return {};
 }
 
-Result<Placeholders::Filled> Placeholders::fill(const std::vector<std::string>& words,
-                                                const Job& job) const {
+Result<std::vector<std::string>> Placeholders::fill(const std::vector<std::string>& words,
+                                                    const Job& job) const {
     const auto columns = CMQ_TRY(columns_of_body(*this, job.body));
-    if (has_columns() && are_all_empty(columns)) return Filled{};
-    auto filled = fill_words(*this, words, job, columns);
-    const auto is_quoted = [](const std::string& cell) { return cell.starts_with('"'); };
-    if (filled && separator && !is_csv && std::ranges::any_of(columns, is_quoted))
-        filled->advice =
-            "a column begins with a quote, which --colsep keeps; to read quoted cells, add --csv";
-    return filled;
+    if (has_columns() && are_all_empty(columns)) return std::vector<std::string>{};
+    return fill_words(*this, words, job, columns);
 }
 
 }  // namespace cmq::cmd

@@ -23,10 +23,6 @@ struct Placeholders {
         std::string body, number;
         std::uint64_t slot = 1;
     };
-    struct Filled {
-        std::vector<std::string> words{};  // the command line; empty if all input columns are empty
-        std::string advice{};              // a hint if --colsep has kept a quote
-    };
 
     bool is_on = false;  // true: all placeholders are filled; false: only a bare "{}" is
     std::optional<std::string> separator{};  // the column separator, a regular expression
@@ -47,8 +43,10 @@ struct Placeholders {
     std::optional<std::string> code_warning(const std::vector<std::string>& words) const;
     /// Returns `words`, which must have passed `check`, with the placeholders filled from `job`.
     /// A value that directly follows a shell script becomes both its $0 and its $1.
+    /// Returns no words if all columns are empty.
     /// errors  invalid: the job's message body cannot safely be put into the command.
-    Result<Filled> fill(const std::vector<std::string>& words, const Job& job) const;
+    Result<std::vector<std::string>> fill(const std::vector<std::string>& words,
+                                          const Job& job) const;
 };
 
 }  // namespace cmq::cmd

@@ -1,5 +1,6 @@
 #include "flow/jobs/job.h"
 
+#include <re2/re2.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,6 +12,7 @@
 
 #include "api/limits.h"
 #include "base/text.h"
+#include "cli/input.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "config/values.h"
@@ -20,6 +22,9 @@ namespace cmq::cmd {
 namespace {
 
 constexpr int status_timed_out = 124, status_not_run = 126;  // as timeout(1) gives them
+constexpr std::string_view how_to_call_handler =
+    "To call the handler in app.py, write: -- python3 -c 'import app, json, sys; "
+    "print(json.dumps(app.handler(json.load(sys.stdin), None)))'";
 
 /// `order-id` is ORDER_ID.
 std::string variable_name(std::string name) {
@@ -48,6 +53,19 @@ std::map<std::string, std::string> variables_of(const std::string& queue,
         if (name == "traceparent" || name == "tracestate") variables[variable_name(name)] = value;
     }
     return variables;
+}
+
+std::map<std::string, std::string> variables_of_batch(const std::string& queue,
+                                                      const client::Message& first) {
+    return {{"CMQ_QUEUE", queue}, {"CMQ_MESSAGE_ID", first.id}};
+}
+
+/// Returns whether `body` gets a newline on standard input. `cmq send` takes it from a single line,
+/// and a shell's `read` fails without it.
+bool lacks_newline(const JobOptions& options, const std::string& body) {
+    if (options.rules.batch_size) return !body.ends_with('\n');
+    return !options.rules.is_exact && options.coding == Coding::none &&
+           body.find('\n') == body.npos && is_plain_text(body);
 }
 
 JobRun not_run(const std::string& reason, std::size_t messages = 1) {
@@ -106,6 +124,7 @@ private:
     }
     OutputReader output_reader(const client::Message& message);
     Status run(ChildOptions child, std::span<const client::Message> messages);
+    Status check_input_read();
     Result<std::optional<JobFailure>> execute(const ChildOptions& child,
                                               const client::Message& message);
     Result<std::optional<JobFailure>> invoke(ChildOptions child, const client::Message& message);
@@ -120,6 +139,7 @@ private:
     const bool is_output_closed_ = is_broken_pipe(STDOUT_FILENO);
     bool is_in_doubt_ = false;
     bool has_several_bodies_ = false;
+    InputRead input_read_ = InputRead::all;
     JobRun run_;
 };
 
@@ -133,13 +153,13 @@ Result<JobRun> JobRunner::run_for_bodies(std::span<const client::Message> messag
         if (!body) return not_run(std::string(not_base64), messages.size());
         bodies.push_back(*std::move(body));
     }
-    const bool is_batch = options_.rules.batch_size.has_value();
-    ChildOptions child{options_.words, {{"CMQ_QUEUE", options_.queue}}};
-    if (!is_batch) child.variables = variables_of(options_.queue, message);
+    ChildOptions child{options_.words, options_.rules.batch_size
+                                           ? variables_of_batch(options_.queue, message)
+                                           : variables_of(options_.queue, message)};
     const bool is_argument = options_.rules.body_as_argument;
     if (!is_argument) {
         for (const auto& body : bodies)
-            child.input.append(body).append(is_batch && !body.ends_with('\n') ? "\n" : "");
+            child.input.append(body).append(lacks_newline(options_, body) ? "\n" : "");
     } else if (has_several_bodies_) {
         child.words = with_bodies(child.words, bodies);
     } else if (bodies[0].find('\0') == std::string::npos) {
@@ -148,13 +168,12 @@ Result<JobRun> JobRunner::run_for_bodies(std::span<const client::Message> messag
         auto filled =
             options_.rules.placeholders.fill(child.words, {bodies[0], number, options_.slot});
         if (!filled) return not_run(filled.error().message);
-        if (filled->words.empty()) {
+        if (filled->empty()) {
             environment_.progress.say("skipped job " + job_name(message) +
                                       ": all columns are empty");
             return JobRun{.failures = {std::nullopt}};
         }
-        if (!filled->advice.empty()) environment_.progress.say_news("warning: " + filled->advice);
-        child.words = std::move(filled->words);
+        child.words = *std::move(filled);
     } else {
         return not_run("the body has a NUL byte, so it cannot be an argument");
     }
@@ -165,6 +184,7 @@ Result<JobRun> JobRunner::run_for_bodies(std::span<const client::Message> messag
                                    : "the attributes are too long for the environment",
                        messages.size());
     CMQ_TRY(ran);
+    CMQ_TRY(check_input_read());
     return std::move(run_);
 }
 
@@ -172,6 +192,8 @@ Result<JobRun> JobRunner::run_for_batch(std::span<const client::Message> message
     const auto rules = options_.rules.lambda.value_or(LambdaRules{});
     auto event = lambda_event_of(options_.queue, rules, messages);
     ChildOptions child{options_.words, {{"CMQ_QUEUE", options_.queue}}, std::move(event.text)};
+    // A function's process outlives the batch.
+    if (function_ == nullptr) child.variables = variables_of_batch(options_.queue, messages[0]);
     std::string response;
     child.on_output = [&](std::string_view bytes) {
         output_.add(bytes);
@@ -182,6 +204,7 @@ Result<JobRun> JobRunner::run_for_batch(std::span<const client::Message> message
     };
     if (function_ != nullptr && is_shared()) child.on_output = {};
     CMQ_TRY(run(std::move(child), messages));
+    CMQ_TRY(check_input_read());
     if (run_.failures.front()) return std::move(run_);
     if (function_ != nullptr) response = *function_->answer();
     if (messages.front().wants_report)
@@ -283,6 +306,34 @@ Status JobRunner::run(ChildOptions child, std::span<const client::Message> messa
     return {};
 }
 
+/// Judges a program that has exited with 0 and left input unread. It may ignore a single body, such
+/// as a schedule's tick. Of a batch, it would delete messages that it has never seen.
+Status JobRunner::check_input_read() {
+    if (run_.failures.front() || input_read_ == InputRead::all) return {};
+    const auto& rules = options_.rules;
+    const auto& program = options_.words[0];
+    if (!rules.has_batches()) {
+        if (input_read_ == InputRead::none && rules.has_terminal)
+            std::call_once(*options_.unread_hint, [&] {
+                environment_.progress.say(program +
+                                          " did not read the body from its standard input; to pass "
+                                          "the body as an argument, use --arg");
+            });
+        return {};
+    }
+    if (input_read_ == InputRead::part) {
+        JobFailure failure{"input not read", program + " exited before it had read all its input"};
+        if (environment_.interrupt.wait_for({})) failure.kind = JobFailure::Kind::uncounted;
+        std::ranges::fill(run_.failures, failure);
+        return {};
+    }
+    auto text = program +
+                " exited without reading its standard input, so the messages were released; to "
+                "ignore them, begin with cat >/dev/null. ";
+    text += rules.lambda ? how_to_call_handler : "To pass the bodies as arguments, use --arg";
+    return fail(Code::invalid, std::move(text));
+}
+
 Result<std::optional<JobFailure>> JobRunner::execute(const ChildOptions& child,
                                                      const client::Message& message) {
     const auto running = CMQ_TRY(options_.start(child));
@@ -319,6 +370,7 @@ std::optional<JobFailure> JobRunner::await(Child& child, const client::Message& 
         if (!end) continue;
         run_.report.status = end->status();
         run_.report.is_open = end->is_output_open;
+        input_read_ = end->input_read;
         if (!end->is_output_open || !is_stored(message, *end))
             return end->is_good() ? std::nullopt : std::optional(failure_of(*end));
         if (environment_.interrupt.wait_for({}))
@@ -375,6 +427,23 @@ Result<JobRun> run_job(const JobOptions& options, const Environment& environment
     environment.progress.say("job " + job_name(messages.front()) +
                              " failed while standard output closed; running it again");
     return run_job(options, environment, messages, function);
+}
+
+bool names_message_variable(std::string word) {
+    static const RE2 id(R"(CMQ_MESSAGE_ID\b)", RE2::Latin1);
+    static const RE2 others("CMQ_(MESSAGE_|ATTRIBUTE_|DEAD_LETTER_FROM)", RE2::Latin1);
+    RE2::GlobalReplace(&word, id, "");
+    return RE2::PartialMatch(word, others);
+}
+
+std::optional<client::RunReport> report_for(const client::Message& message, const JobRun& run) {
+    if (!message.wants_report) return {};
+    auto report = run.report;
+    const auto most = message.output_bytes_max;
+    report.is_cut = most > 0 && (report.is_cut || report.output.size() > most);
+    report.is_open = most > 0 && report.is_open;
+    if (report.output.size() > most) report.output.resize(most);
+    return report;
 }
 
 std::string job_name(const client::Message& message) {

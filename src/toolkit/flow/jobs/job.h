@@ -10,6 +10,8 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <memory>
+#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
@@ -41,16 +43,21 @@ struct JobRules {
     std::optional<LambdaRules> lambda{};                 // AWS Lambda-style batches
     bool body_as_argument = false;
     Together together = Together::none;
-    std::string output_to{};       // the queue that gets each job's output; empty: none
-    std::filesystem::path log{};   // the file that gets a JSON line for each job; empty: none
-    Placeholders placeholders{};   // how the message body fills {} and the like in arguments
-    bool is_output_exact = false;  // output sent to `output_to` keeps its final newline
+    std::string output_to{};      // the queue that gets each job's output; empty: none
+    std::filesystem::path log{};  // the file that gets a JSON line for each job; empty: none
+    Placeholders placeholders{};  // how the message body fills {} and the like in arguments
+    /// A single line gets no newline as input, and keeps its newline as output for `output_to`.
+    bool is_exact = false;
     /// A message is deleted only after its output was read from cmq's stdout, which is a pipe or a
     /// socket. The program then prints through a pipe of cmq's, which notices a failed write.
     bool awaits_reader = false;
     bool has_one_output = false;  // cmq's standard output and standard error are the same file.
     /// The most bodies that a plain program gets, as lines or arguments; unset: one, as it is.
     std::optional<std::uint32_t> batch_size{};
+    bool has_terminal = false;  // A person reads cmq's standard error.
+
+    /// Returns whether the program gets its messages as a plain batch or as an event.
+    bool has_batches() const { return batch_size || lambda; }
 };
 
 struct JobOptions {
@@ -62,6 +69,8 @@ struct JobOptions {
     WriteOutput write = write_fully;
     std::uint64_t slot = 1;  // the number of this job's slot among those that run in parallel
     std::function<bool()> is_cancelled = [] { return false; };  // is polled during the run
+    /// Lets only one of all slots say that the program does not read its input.
+    std::shared_ptr<std::once_flag> unread_hint = std::make_shared<std::once_flag>();
 };
 
 struct JobFailure {
@@ -93,9 +102,16 @@ bool may_share_run(const JobRules& rules, Coding coding, const client::Message& 
 
 /// Runs the worker's program once for `messages`, of which only a batch has several. `function` is
 /// the serverless function process that runs the job, or null if no serverless runtime is emulated.
-/// Fails with Code::io or Code::internal if the program cannot be started.
+/// Fails with Code::io or Code::internal if the program cannot be started, and with Code::invalid
+/// if it exits with 0 and has read nothing of a batch.
 Result<JobRun> run_job(const JobOptions& options, const Environment& environment,
                        std::span<const client::Message> messages, WarmFunction* function);
+
+/// Returns whether `word` names a variable that describes a single message, and that a batch lacks.
+bool names_message_variable(std::string word);
+
+/// Returns what the broker stores of `run`; nothing if the queue of `message` has no results.
+std::optional<client::RunReport> report_for(const client::Message& message, const JobRun& run);
 
 /// Returns a job's name for output: the start of its body in quotes, safe for a terminal.
 std::string job_name(const client::Message& message);

@@ -10,6 +10,8 @@
 #include <system_error>
 #include <utility>
 
+#include "cli/output.h"
+
 namespace cmq::cmd {
 namespace {
 
@@ -25,7 +27,7 @@ Status write_fully(int descriptor, std::string_view bytes) {
     while (!bytes.empty()) {
         pollfd out{descriptor, POLLOUT, 0};
         ::poll(&out, 1, -1);
-        const auto count = ::write(descriptor, bytes.data(), bytes.size());
+        const auto count = write_some(descriptor, bytes);
         if (count < 0 && errno != EINTR && errno != EAGAIN) return last_system_error();
         if (count > 0) bytes.remove_prefix(static_cast<std::size_t>(count));
     }

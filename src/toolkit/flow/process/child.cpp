@@ -131,18 +131,38 @@ Result<PipeEnds> open_pipe() {
     return PipeEnds{Descriptor(ends[0]), Descriptor(ends[1])};
 }
 
+std::size_t bytes_in(const Descriptor& pipe) {
+    int count = 0;
+    ::ioctl(pipe.get(), FIONREAD, &count);
+    return static_cast<std::size_t>(count);
+}
+
+/// The standard input of a program.
+struct ChildInput {
+    Descriptor file{};     // closed: the program shares ours
+    std::size_t size = 0;  // the bytes that were put into a pipe
+    bool ends_line = false;
+
+    InputRead read() const {
+        const auto left = size > 0 ? bytes_in(file) : 0;
+        if (left <= (ends_line ? 1U : 0U)) return InputRead::all;
+        return left < size ? InputRead::part : InputRead::none;
+    }
+};
+
 /// Returns a pipe that holds all of `bytes`, or a file in memory if no pipe can. If we fed a
 /// program while it runs, our death would look to it like the end of its input.
-Result<Descriptor> readable(std::string_view bytes) {
+Result<ChildInput> readable(std::string_view bytes) {
     const auto size = static_cast<int>(bytes.size());
     auto ends = CMQ_TRY(open_pipe());
     const int to = ends.writing.get();
     const bool fits = ::fcntl(to, F_GETPIPE_SZ) >= size || ::fcntl(to, F_SETPIPE_SZ, size) >= size;
-    if (fits && ::write(to, bytes.data(), bytes.size()) == size) return std::move(ends.reading);
+    if (fits && ::write(to, bytes.data(), bytes.size()) == size)
+        return ChildInput{std::move(ends.reading), bytes.size(), bytes.ends_with('\n')};
     Descriptor file(::memfd_create("input", MFD_CLOEXEC));
     if (!file.is_open() || ::pwrite(file.get(), bytes.data(), bytes.size(), 0) != size)
         return cannot("store the input of a program");
-    return file;
+    return ChildInput{std::move(file)};
 }
 
 bool redirect(const Descriptor& file, int stream) {
@@ -157,9 +177,7 @@ struct ChildStream {
 
     /// Takes all that is in the pipe, which must be readable.
     void read() {
-        int pending = 0;
-        ::ioctl(pipe.get(), FIONREAD, &pending);
-        std::string bytes(static_cast<std::size_t>(pending), '\0');
+        std::string bytes(bytes_in(pipe), '\0');
         const auto count = ::read(pipe.get(), bytes.data(), bytes.size());
         if (count <= 0 || !reader({bytes.data(), static_cast<std::size_t>(count)})) pipe = {};
     }
@@ -222,7 +240,7 @@ private:
 
 class ChildProcess final : public PolledChild {
 public:
-    ChildProcess(pid_t id, std::string mark, Descriptor ended, ChildStream output,
+    ChildProcess(pid_t id, std::string mark, Descriptor ended, ChildInput input, ChildStream output,
                  ChildStream errors, std::unique_ptr<ChildWatchdog> watchdog);
     ChildProcess(const ChildProcess&) = delete;
     ChildProcess& operator=(const ChildProcess&) = delete;
@@ -247,6 +265,7 @@ private:
     pid_t id_;
     std::string mark_;  // in its environment
     Descriptor ended_;  // poll() reports its end there
+    ChildInput input_;
     ChildStream output_, errors_;
     std::unique_ptr<ChildWatchdog> watchdog_;  // may be null
     std::optional<ChildEnd> end_;              // once it is reaped
@@ -340,7 +359,7 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
         watchdog = std::make_unique<ChildWatchdog>();
         CMQ_TRY(watchdog->start(mark));
     }
-    Descriptor input;
+    ChildInput input;
     if (!options.shares_input) input = CMQ_TRY(readable(options.input));
     PipeEnds output, errors;
     if (options.on_output) output = CMQ_TRY(open_pipe());
@@ -352,7 +371,7 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
         // A watchdog needs the program alive, to find descendants that lack the mark.
         if (!watchdog) ::prctl(PR_SET_PDEATHSIG, static_cast<unsigned long>(SIGKILL));
         if (watchdog && !watchdog->enrol()) return false;
-        return ::getppid() == parent && redirect(input, STDIN_FILENO) &&
+        return ::getppid() == parent && redirect(input.file, STDIN_FILENO) &&
                redirect(output.writing, STDOUT_FILENO) &&
                redirect((options.merges_errors ? output : errors).writing, STDERR_FILENO);
     };
@@ -361,7 +380,7 @@ Result<std::unique_ptr<PolledChild>> start_child(const ChildOptions& options) {
     const auto id = CMQ_TRY(start_program(options.words, variables, prepare));
     if (Descriptor ended(watch(id)); ended.is_open())
         return std::unique_ptr<PolledChild>(std::make_unique<ChildProcess>(
-            id, mark, std::move(ended),
+            id, mark, std::move(ended), std::move(input),
             ChildStream{STDOUT_FILENO, std::move(output.reading), options.on_output},
             ChildStream{STDERR_FILENO, std::move(errors.reading), options.on_errors},
             std::move(watchdog)));
@@ -406,11 +425,13 @@ Status leave_process_one() {
     return {};
 }
 
-ChildProcess::ChildProcess(pid_t id, std::string mark, Descriptor ended, ChildStream output,
-                           ChildStream errors, std::unique_ptr<ChildWatchdog> watchdog)
+ChildProcess::ChildProcess(pid_t id, std::string mark, Descriptor ended, ChildInput input,
+                           ChildStream output, ChildStream errors,
+                           std::unique_ptr<ChildWatchdog> watchdog)
     : id_(id),
       mark_(std::move(mark)),
       ended_(std::move(ended)),
+      input_(std::move(input)),
       output_(std::move(output)),
       errors_(std::move(errors)),
       watchdog_(std::move(watchdog)) {
@@ -442,7 +463,7 @@ std::optional<ChildEnd> ChildProcess::wait_until(Steady until) {
         poll_until(limit);
         if (now() >= limit) break;
     }
-    return ChildEnd{end_->how, end_->number, output_.pipe.is_open()};
+    return ChildEnd{end_->how, end_->number, output_.pipe.is_open(), input_.read()};
 }
 
 std::optional<ChildEnd> ChildProcess::poll(int descriptor, Steady until) {

@@ -30,11 +30,16 @@ Result<pid_t> start_program(std::vector<std::string> words,
                             const std::map<std::string, std::string>& variables,
                             const std::function<bool()>& prepare);
 
+/// How much of ChildOptions::input was read, apart from a last newline. Input that no pipe can hold
+/// counts as read: it is in a file, whose offset a reader of /dev/stdin does not move.
+enum class InputRead : std::uint8_t { all, part, none };
+
 struct ChildEnd {
     enum class How : std::uint8_t { exited, killed, unknown };
     How how = How::unknown;
     int number = 0;               // the exit status, or the number of the fatal signal
     bool is_output_open = false;  // A surviving descendant still has the output pipe open.
+    InputRead input_read = InputRead::all;
     bool is_good() const { return how == How::exited && number == 0; }
     int status() const;          // Returns the status as a shell does: 128 + the signal if killed.
     std::string text() const;    // for example "exited with 3" or "was killed by signal 9"

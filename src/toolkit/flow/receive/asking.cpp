@@ -109,13 +109,25 @@ bool awaits_permit(const State& state, const client::QueueDetails& queue) {
     return state.now.steady < state.ending.active_at + interval + 2 * short_poll;
 }
 
+std::size_t bytes_of(const std::vector<client::Message>& messages) {
+    std::size_t bytes = 1;
+    for (const auto& message : messages) {
+        bytes += message.body.size();
+        for (const auto& [name, value] : message.attributes) bytes += name.size() + value.size();
+    }
+    return bytes;
+}
+
+/// Returns whether the broker may have left out a message that did not fit into the answer.
+bool may_be_cut(std::size_t bytes) {
+    return bytes + broker::max_message_bytes.most > broker::answer_bytes_max;
+}
+
 /// Widens the prefetch window by the `count` messages of a receive, if that has got all it `asked`
 /// for and output keeps up. The window leaves room for the messages to double in size.
 void resize_window(State& state, std::uint32_t asked, std::size_t count, std::size_t bytes) {
     const bool is_short = count < std::max(asked, batch_max);
-    // The broker may have left out a message that did not fit into the answer.
-    if (is_short && bytes + broker::max_message_bytes.most > broker::answer_bytes_max)
-        state.prefetch.has_gap = true;
+    if (is_short && may_be_cut(bytes)) state.prefetch.has_gap = true;
     if (is_short || state.prefetch.has_gap || state.rules.use == Rules::Use::run) {
         state.prefetch.window = 1;
         return;
@@ -132,11 +144,8 @@ void resize_window(State& state, std::uint32_t asked, std::size_t count, std::si
 /// back if it does not fit, and so do the batches behind it.
 void accept(State& state, std::uint32_t slot, std::uint32_t asked,
             std::vector<client::Message>&& messages, Now leased, Batch kind) {
-    std::size_t bytes = 1;
-    for (const auto& message : messages) {
-        bytes += message.body.size();
-        for (const auto& [name, value] : message.attributes) bytes += name.size() + value.size();
-    }
+    const auto bytes = bytes_of(messages);
+    state.slots[slot].may_get_more = messages.size() == asked || may_be_cut(bytes);
     if (kind == Batch::ahead && state.table.body_bytes() + bytes > window_bytes_max)
         note_gap(state);
     if (kind == Batch::ahead && state.prefetch.has_gap) kind = Batch::surplus;
@@ -184,6 +193,10 @@ void ask(State& state, std::uint32_t slot) {
     }
 }
 
+void ask_again(State& state) {
+    for (auto& slot : state.slots) slot.rests = false;
+}
+
 bool fill_batch(State& state, std::uint32_t slot) {
     const auto& its = state.slots[slot];
     if (!its.may_get_more || its.waiting.size() >= state.rules.batch || wanted(state) == 0)
@@ -214,7 +227,7 @@ void on(State& state, std::uint32_t slot, Lane lane, Received&& answer) {
     const bool is_empty = !messages && messages.error().code == Code::empty;
     const bool was_trial = answer.task.wait && !state.rules.end.wait;
     give_up_claim(state, slot, count);
-    state.slots[slot].may_get_more = messages && messages->size() == count;
+    state.slots[slot].may_get_more = false;
     // The receive was for a batch that can start without it, or made way for a job that runs alone.
     const bool is_needless =
         state.rules.use == Rules::Use::run &&
@@ -241,7 +254,7 @@ void note_next(State& state, std::uint32_t slot, Deleted& answer) {
     const auto count = answer.task.next;
     if (count == 0) return;
     give_up_claim(state, slot, count);
-    state.slots[slot].may_get_more = answer.next && answer.next->size() == count;
+    state.slots[slot].may_get_more = false;
     if (answer.next && !answer.next->empty())
         return accept(state, slot, count, *std::move(answer.next), state.now, Batch::awaited);
     state.slots[slot].plain_deletes = plain_deletes_after_miss;

@@ -40,7 +40,10 @@ Result<Consumer> Consumer::open(Options options) {
         const auto& queue = consumer.queue_.emplace(CMQ_TRY(
             explain(client, "receive from", own.queue, client.queue(own.queue), Advice::create)));
         CMQ_TRY(consumer.check_queue(queue));
-        if (end.are_ready) end.count = queue.ready;
+        if (end.are_ready) {
+            end.count = queue.ready;
+            end.newer_from = receiving::next_sequence(client, queue);
+        }
     }
     if (const auto& target = own.rules.output_to; !target.empty())
         CMQ_TRY(explain(client, "send to", target, client.queue(target), Advice::create));

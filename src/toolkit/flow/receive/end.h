@@ -16,6 +16,9 @@ struct End {
     std::uint64_t count = unlimited;  // the most messages to receive
     /// True for --drain: `count` messages were ready at the start, and receiving fewer is reported.
     bool are_ready = false;
+    /// The sequence of the first message that came after the start of a drain. If it is set, the
+    /// drain takes all older messages, even beyond `count`.
+    std::optional<std::uint64_t> newer_from{};
     bool is_one_batch = false;  // The consumer ends after the first batch of messages.
     /// How long to wait for the next message; if unset, the queue's long-poll setting applies.
     std::optional<Duration> wait = forever;

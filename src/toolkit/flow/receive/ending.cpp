@@ -90,6 +90,14 @@ void shut_down(State& state) {
     state.actions.exit = verdict(state);
 }
 
+/// Stops a consumer that has nothing more to ask for.
+void conclude(State& state) {
+    const bool is_short = is_drain(state) && state.ending.admitted < state.rules.end.count;
+    if (is_short || (state.ending.lost > 0 && (wanted(state) > 0 || state.drain.may_miss_some)))
+        give(state, Lane::slot, 0, Look{Look::For::shortfall});
+    stop(state);
+}
+
 }  // namespace
 
 std::uint64_t wanted(const State& state) {
@@ -99,12 +107,18 @@ std::uint64_t wanted(const State& state) {
             for (const auto& slot : state.slots) filling += slot.waiting.size();
         if (state.ending.admitted > filling) return 0;
     }
-    return state.rules.end.count - state.ending.admitted - state.prefetch.asked;
+    if (state.drain.is_held_up) return 0;
+    const auto most = state.drain.admitted_at_look ? unlimited : state.rules.end.count;
+    return most - state.ending.admitted - state.prefetch.asked;
 }
 
-void admit(State& state) { ++state.ending.admitted; }
+void admit(State& state, const client::Message& message) {
+    ++(is_newer(state, message) ? state.ending.newer : state.ending.admitted);
+}
 
-void withdraw(State& state, std::size_t count) { state.ending.admitted -= count; }
+void withdraw(State& state, const client::Message& message) {
+    --(is_newer(state, message) ? state.ending.newer : state.ending.admitted);
+}
 
 void note_arrival(State& state) {
     ++state.ending.activity;
@@ -189,7 +203,8 @@ void check_shortfall(State& state, const Result<QueueStatus>& status) {
                     fail(taken(state) == 0 ? Code::unknown_outcome : Code::partial,
                          "answers were lost; up to " + counted(lost, "message") +
                              " in them will be delivered again after the visibility timeout"));
-    if (lost == 0 && queue && (queue->in_flight > 0 || queue->attributes.pause > 0))
+    if (lost == 0 && queue && taken(state) < state.rules.end.count &&
+        (queue->in_flight > 0 || queue->attributes.pause > 0))
         say_news(state, counted(taken(state), "message") + " arrived instead of " +
                             std::to_string(state.rules.end.count) + "; " +
                             where_the_rest_is(*queue));
@@ -205,9 +220,7 @@ void advance_ending(State& state) {
         return load(state, slot) + slot.tasks == 0 && (wanted(state) == 0 || slot.rests);
     };
     if (is_running(state) && std::ranges::all_of(state.slots, is_done)) {
-        if (wanted(state) > 0 && (state.ending.lost > 0 || is_drain(state)))
-            give(state, Lane::slot, 0, Look{Look::For::shortfall});
-        stop(state);
+        if (!looks_for_older(state)) conclude(state);
     }
     if (!is_running(state)) shut_down(state);
 }

@@ -68,6 +68,10 @@ struct Look {
     std::uint64_t activity = 0;
 };
 struct ListWorkers {};
+/// A task that fetches a page of the ready messages, without their bodies.
+struct ListReady {
+    std::uint64_t from = 0;  // a sequence
+};
 /// A task that asks which of the running jobs `cmq cancel --running` has removed.
 struct CheckCancelled {
     std::vector<client::Receipt> receipts{};
@@ -85,8 +89,8 @@ struct PrintUnstored {
 /// Tells a parallel worker that no more messages will come.
 struct Finish {};
 
-using Work = std::variant<Receive, Extend, Delete, Release, Look, ListWorkers, CheckCancelled,
-                          Start, PrintUnstored, Finish>;
+using Work = std::variant<Receive, Extend, Delete, Release, Look, ListWorkers, ListReady,
+                          CheckCancelled, Start, PrintUnstored, Finish>;
 struct Task {
     Lane lane = Lane::slot;
     std::uint32_t slot = 0;  // the slot (parallel worker) whose messages the task concerns
@@ -121,6 +125,9 @@ struct Looked {
 };
 struct WorkersListed {
     Result<broker::ConsumerList> list{};
+};
+struct ReadyListed {
+    Result<client::Peeked> page{};
 };
 struct CancelsChecked {
     CheckCancelled task{};
@@ -157,8 +164,9 @@ struct Finished {
 
 /// An event: an I/O operation that the consumer's state machine requested has finished.
 struct Answered {
-    using Answer = std::variant<std::monostate, Received, Extended, Deleted, Released, Looked,
-                                WorkersListed, CancelsChecked, Passed, JobEnded, Finished>;
+    using Answer =
+        std::variant<std::monostate, Received, Extended, Deleted, Released, Looked, WorkersListed,
+                     ReadyListed, CancelsChecked, Passed, JobEnded, Finished>;
     Lane lane = Lane::slot;
     std::uint32_t slot = 0;
     Answer answer{};

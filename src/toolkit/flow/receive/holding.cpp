@@ -49,7 +49,8 @@ Arrival classify(const State& state, const client::Message& message) {
     // `cmq chaos` repeats a message as a first receive, and a target must get it only once.
     if (message.receives == 1 && state.rules.use != Rules::Use::forward) return {};
     const auto& started = state.holding.started;
-    bool was_started = !started.empty() && started.contains(fingerprint_of(message));
+    bool was_started = is_started_and_rewound(state, message) ||
+                       (!started.empty() && started.contains(fingerprint_of(message)));
     for (const auto key : state.table.deliveries_of(message)) {
         const auto& held = state.table.at(key);
         if (held.arrived == state.now.steady) continue;       // One answer has no message twice.
@@ -218,10 +219,11 @@ void arrive(State& state, std::uint32_t slot, std::vector<client::Message>&& mes
         if (has_returned) {
             returned.push_back(key);
             if (has_groups) blocked.insert(one.group);
-        } else if (kind == Batch::surplus || blocked.contains(one.group)) {
+        } else if (kind == Batch::surplus || blocked.contains(one.group) ||
+                   !takes_part(state, one)) {
             unwanted.push_back(key);
         } else {
-            admit(state);
+            admit(state, one);
             state.slots[slot].waiting.push_back(key);
             if (state.rules.hides_for && is_running(state))
                 hide(state, lane, key, *state.rules.hides_for);
@@ -236,7 +238,7 @@ void end_hiding(State& state, Key key, const Result<Stamp>& until) {
     auto& held = state.table.at(key);
     if (!until && until.error().code == Code::not_found) {  // It comes again.
         std::erase(state.slots[held.slot].waiting, key);
-        withdraw(state, 1);
+        withdraw(state, *held.message);
         return remove(state, key);
     }
     if (until) held.message->next_visible = *until;
@@ -266,6 +268,7 @@ void hand_over(State& state, std::uint32_t slot) {
         auto& held = state.table.at(key);
         set_phase(state, held, Phase::working);
         held.is_started = true;
+        note_start(state, *held.message);
         its.waiting.pop_front();
     }
     if (count > 0) give(state, Lane::slot, slot, std::move(start));
@@ -341,7 +344,7 @@ void release_waiting(State& state, std::uint32_t slot,
     });
     if (keys.empty()) return;
     note_gap(state);
-    withdraw(state, keys.size());
+    for (const auto key : keys) withdraw(state, *state.table.at(key).message);
     release_unseen(state, keys);
 }
 

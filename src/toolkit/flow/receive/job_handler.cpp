@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/outcomes.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "cli/errors.h"
@@ -12,16 +13,6 @@
 #include "cli/text.h"
 
 namespace cmq::cmd::receiving {
-namespace {
-
-/// A single line of text loses its line end, as in `cmq send`.
-std::string body_of_output(std::string output) {
-    const bool is_text = is_utf8(output) && output.find('\0') == std::string::npos;
-    if (!is_text) return output;
-    return body_of_text(std::move(output));
-}
-
-}  // namespace
 
 Answered::Answer JobHandler::start(Start task) {
     std::vector<client::Message> messages;
@@ -40,7 +31,10 @@ Answered::Answer JobHandler::start(Start task) {
         const auto stored = store_output(answer.task.keys.front(), messages.front(), *run);
         const auto logged = log(messages, *run, started);
         answer.status = !run->printed ? run->printed : !stored ? stored : logged;
-        if (!run->is_cancelled) examine_failures(messages, answer);
+        if (run->is_cancelled)
+            keep_cancelled_output(messages.front(), *run);
+        else
+            examine_failures(messages, answer);
     }
     if (own != nullptr)
         for (const auto& message : messages) own->forget(message.handle);
@@ -77,8 +71,10 @@ Status JobHandler::store_output(Key key, const client::Message& message, JobRun&
     const auto& target = options_.job.rules.output_to;
     auto& failure = run.failures.front();
     if (target.empty() || failure) return {};
-    const std::vector bodies{
-        options_.job.rules.is_output_exact ? run.report.output : body_of_output(run.report.output)};
+    const auto& output = run.report.output;
+    // A single line of text loses its line end, as in `cmq send`.
+    const bool is_exact = options_.job.rules.is_exact || !is_plain_text(output);
+    const std::vector bodies{is_exact ? output : body_of_text(output)};
     if (bodies[0].empty()) return {};
     // A run that is repeated after a crash has the same id, unless its output differs. A run after
     // a rewind has another one, even within the same second.
@@ -104,6 +100,20 @@ Status JobHandler::store_output(Key key, const client::Message& message, JobRun&
     const bool has_given_up = options_.retry_for && now() - begun >= *options_.retry_for;
     if (is_refused || (client::may_pass(error) && !has_given_up)) return {};
     return explained(client_, "send to", target, error, Advice::create);
+}
+
+/// A named ticket still has the result of a cancelled job. Otherwise the output is printed here.
+void JobHandler::keep_cancelled_output(const client::Message& message, const JobRun& run) {
+    if (message.output_bytes_max == 0) return;
+    const auto& job = options_.job;
+    const auto told =
+        client_.release(job.queue, message.handle, {},
+                        {.report = report_for(message, run), .cancelled_id = message.id});
+    if (told && told->outcome == broker::outcomes::cancelled) return;
+    const bool prints = job.rules.output_to.empty() && !job.rules.lambda && !run.may_have_printed;
+    if (prints && !run.report.output.empty())
+        print_unstored({run.report.output, "warning: the output of the cancelled job " +
+                                               job_name(message) + " was not stored"});
 }
 
 /// One write appends the lines, so that several workers can share the file.

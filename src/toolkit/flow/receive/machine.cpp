@@ -26,6 +26,7 @@ std::optional<bool> answer_of_broker(const Answered& event) {
     if (const auto* one = std::get_if<Released>(answer)) return is_answered(one->outcome);
     if (const auto* one = std::get_if<Looked>(answer)) return is_answered(one->status);
     if (const auto* one = std::get_if<WorkersListed>(answer)) return is_answered(one->list);
+    if (const auto* one = std::get_if<ReadyListed>(answer)) return is_answered(one->page);
     return {};
 }
 

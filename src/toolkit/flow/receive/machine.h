@@ -12,7 +12,8 @@
 //
 // These invariants hold after each step, and tests/unit/flow/machine_invariants.h asserts them:
 // - A slot's counts and its list of waiting messages agree with the table.
-// - Admitted and requested messages together do not exceed the consumer's limit.
+// - Admitted and requested messages together do not exceed the consumer's limit. A drain may lift
+//   that limit, and has the same number again for messages that came after its start.
 // - No more messages are started than were admitted, so a returned message takes no place.
 // - Each lease that is due for renewal has its turn in the table, no later than that time.
 // - Only a drain remembers started messages, and only a drain holds returned ones.
@@ -25,6 +26,7 @@
 #pragma once
 
 #include <array>
+#include <bitset>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -103,7 +105,7 @@ struct Slot {
     bool rests = false;  // This worker has stopped receiving: no message came in the allowed time.
     /// When the last failed message should have been redelivered: its retry time plus two seconds.
     Steady retry_overdue = Steady::max();
-    bool may_get_more = false;  // This worker's last receive got all that it asked for.
+    bool may_get_more = false;  // This worker's last answer was full, by count or by bytes.
     // runs.cpp changes this field.
     bool asks_for_one = false;  // The last message could not share a run, so the next may not.
     std::uint32_t& count(Phase phase) { return counts.at(static_cast<std::size_t>(phase)); }
@@ -158,6 +160,7 @@ struct Ending {
     bool is_signalled = false;
     ReaderIs reader = ReaderIs::reading;
     std::uint64_t admitted = 0;  // the waiting and started messages, which count towards End::count
+    std::uint64_t newer = 0;     // those that are counted apart, as they came after a drain's start
     std::uint64_t activity = 0;  // a counter that rises when messages are received or disposed of
     Steady next_look{};
     /// Since when the queue has been empty, and the queue's count of sent messages at that time.
@@ -166,6 +169,18 @@ struct Ending {
     std::uint64_t lost = 0;  // an upper bound on the messages that lost responses have left hidden
     /// When messages whose receive response was lost become visible again; `--drain` awaits them.
     Steady hidden_until{};
+};
+
+/// Whether a drain has had all messages that are older than its start. draining.cpp changes it.
+struct Drain {
+    static constexpr std::uint64_t page = 512;
+    bool may_miss_some = false;  // Another message may have taken the place of one that was ready.
+    bool is_held_up = false;     // A newer message was sent back, so nothing more is asked for.
+    /// The sequence from which to look for older messages; nothing: none is ready.
+    std::optional<std::uint64_t> look_from = 0;
+    /// Ending::admitted when a look last found one. From the first time on, End::count is no limit.
+    std::optional<std::uint64_t> admitted_at_look{};
+    std::map<std::uint64_t, std::bitset<page>> started{};  // a bit for each sequence, by page
 };
 
 /// A message that a drain has started, and that has left the table without a confirmed delete.
@@ -217,6 +232,8 @@ struct State {
                       .next_attributes = queue ? begun + std::chrono::seconds{10} : Steady{}};
     Outage outage{.was_reached = queue.has_value(), .answered_at = begun};
     Ending ending{.deadline = rules.deadline, .active_at = begun};
+    Drain drain{.may_miss_some = rules.end.newer_from && queue->ready > 0 &&
+                                 (queue->undeleted() > queue->ready || queue->is_restoring)};
     Jobs jobs{Tally(rules.end.is_never()), queue ? expired_or_purged(*queue) : 0};
     Cancels cancels{};
     /// A job must run alone, so the slots receive one at a time, and only when all are idle.

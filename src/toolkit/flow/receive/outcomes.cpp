@@ -23,16 +23,6 @@ seconds backoff_after(std::uint64_t failures, seconds first, seconds most) {
     return std::min(seconds{first.count() << std::min<std::uint64_t>(failures - 1, 20)}, most);
 }
 
-std::optional<client::RunReport> report_for(const client::Message& message, const JobRun& run) {
-    if (!message.wants_report) return {};
-    auto report = run.report;
-    const auto most = message.output_bytes_max;
-    report.is_cut = most > 0 && (report.is_cut || report.output.size() > most);
-    report.is_open = most > 0 && report.is_open;
-    if (report.output.size() > most) report.output.resize(most);
-    return report;
-}
-
 /// Returns 0 if there is no limit.
 std::uint64_t attempts_max(const State& state, const client::Message& message) {
     if (message.attempts_max > 0 || !state.queue) return message.attempts_max;

@@ -7,6 +7,7 @@
 #include "cli/errors.h"
 #include "client/answer.h"
 #include "client/retry.h"
+#include "flow/inspect/observing.h"
 
 namespace cmq::cmd::receiving {
 
@@ -17,6 +18,12 @@ client::Options renewing(client::Options broker) {
     broker.answer_time = broker.patience = std::chrono::seconds{2};
     broker.on_clock_off = {};  // The command's own client says it.
     return broker;
+}
+
+std::optional<std::uint64_t> next_sequence(client::Client& client,
+                                           const client::QueueDetails& queue) {
+    const auto format = client.format();  // known from the answer that brought `queue`
+    return format && *format >= broker::format_21 ? queue.sent : std::nullopt;
 }
 
 Answered::Answer failure_of(Work work, const Error& error) {
@@ -206,6 +213,11 @@ Answered::Answer Requests::perform(Look& task) {
 Answered::Answer Requests::perform(ListWorkers& /*task*/) {
     const client::SkippingFaults skipping(client_);
     return WorkersListed{client_.admin().consumers(options_.queue)};
+}
+
+Answered::Answer Requests::perform(ListReady& task) {
+    const client::SkippingFaults skipping(client_);
+    return ReadyListed{client_.peek(options_.queue, {peeked_at_once, "ready", task.from, false})};
 }
 
 Answered::Answer Requests::perform(CheckCancelled& task) {

@@ -23,6 +23,10 @@ namespace cmq::cmd::receiving {
 /// broker, because the next renewal may get through.
 client::Options renewing(client::Options broker);
 
+/// Returns End::newer_from for a drain of `queue`; nothing if deliveries do not have sequences yet.
+std::optional<std::uint64_t> next_sequence(client::Client& client,
+                                           const client::QueueDetails& queue);
+
 /// Performs the broker requests of one consumer thread, pipelined where possible. Not thread-safe.
 class Requests {
 public:
@@ -62,6 +66,7 @@ private:
     Answered::Answer perform(Release& task);
     Answered::Answer perform(Look& task);
     Answered::Answer perform(ListWorkers& task);
+    Answered::Answer perform(ListReady& task);
     Answered::Answer perform(CheckCancelled& task);
 
     client::Client& client_;

@@ -36,6 +36,8 @@ void wake_at(State& state, Steady time);
 /// Issues receives until the prefetch window of the parallel worker `slot` is full. Prefetching
 /// receives never long-poll, and their empty responses never make the consumer exit.
 void ask(State& state, std::uint32_t slot);
+/// Makes the workers that have stopped receiving ask once more.
+void ask_again(State& state);
 /// Returns how many messages a receive asks for if there is room for them.
 std::uint32_t receive_size(const State& state);
 /// Asks for more messages for the waiting batch of `slot`. Returns false if none can be expected.
@@ -74,9 +76,9 @@ void abandon_if_hopeless(State& state);
 
 // ending.cpp: Ending
 /// Counts a new message towards the consumer's limit.
-void admit(State& state);
-/// Takes back `count` calls of `admit`, for messages that go back to the queue unstarted.
-void withdraw(State& state, std::size_t count);
+void admit(State& state, const client::Message& message);
+/// Takes back a call of `admit`, for a message that goes back to the queue unstarted.
+void withdraw(State& state, const client::Message& message);
 /// Records that a message has arrived, or has left.
 void note_arrival(State& state);
 void note_departure(State& state);
@@ -133,6 +135,18 @@ void release_unseen(State& state, const std::vector<Key>& keys);
 void release_remaining(State& state);
 void release(State& state, Lane lane, Release task);
 void on(State& state, Released&& answer);
+
+// draining.cpp: Drain
+/// Returns whether `message` came to the queue after the start of a drain.
+bool is_newer(const State& state, const client::Message& message);
+/// Returns whether the new `message` is processed. If not, it goes back, and the drain is held up.
+bool takes_part(State& state, const client::Message& message);
+void note_start(State& state, const client::Message& message);
+/// Returns whether this drain has started `message`, and a rewind has brought it back.
+bool is_started_and_rewound(const State& state, const client::Message& message);
+/// Returns whether an idle drain must first find out if older messages are left, and asks for that.
+bool looks_for_older(State& state);
+void on(State& state, ReadyListed&& answer);
 
 // runs.cpp: State::is_serial
 /// Returns how many of the waiting messages of the free worker `slot` form its next run; 0 if none

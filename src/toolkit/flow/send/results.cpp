@@ -57,7 +57,11 @@ std::string complaint_about(const client::JobResult& result) {
                                 "kept results count towards"
                               : ", the queue's --max-message-size")
                    : "";
-    if (result.outcome == "cancelled") return "was cancelled";
+    const auto errors = trimmed(result.run.errors);
+    const auto last_words = errors.empty() ? "" : '\n' + std::string(errors);
+    if (result.outcome == "cancelled") return "was cancelled" + last_words;
+    if (result.outcome == "unreported")
+        return "is unreported: its consumer ran no program, or the program deleted the message";
     if (result.outcome == "moved") return "was moved to another queue";
     if (result.outcome == "gone")
         return "is gone: " +
@@ -66,9 +70,7 @@ std::string complaint_about(const client::JobResult& result) {
     if (!result.reason.empty()) text += ": " + result.reason;
     if (result.may_not_have_run())
         text += "; it may not have run, as no worker reported on its last delivery";
-    if (const auto errors = trimmed(result.run.errors); !errors.empty())
-        text.append("\n").append(errors);
-    return text;
+    return text + last_words;
 }
 
 std::string remark_on(const broker::RemainingDeadLetter& letter) {
@@ -413,7 +415,7 @@ Status ResultCollector::print_result(const client::JobResult& result) {
         progress_.say("warning: " + name +
                       " left its output pipe open, so later output is missing");
     ++(complaint.empty() ? good_ : bad_);
-    if (result.ran_no_program() && ++without_program_ == 1) first_without_program_ = name;
+    if (result.outcome == "unreported") ++unreported_;
     if (is_halted_ && result.outcome == "cancelled")
         ++cancelled_;
     else if (!complaint.empty())
@@ -424,12 +426,6 @@ Status ResultCollector::print_result(const client::JobResult& result) {
 void ResultCollector::end_output() {
     if (form_.format == Format::json && !options_.is_detached)
         context_.out << (has_written_ ? "]}\n" : "{\"version\":1,\"results\":[]}\n");
-    if (without_program_ > 0)
-        progress_.say(
-            "warning: no output and no exit status for " + counted(without_program_, "job") +
-            ". Either the consumer ran no program (as with a plain cmq receive), or the program "
-            "deleted its own message and the worker printed the output; the first is " +
-            first_without_program_);
 }
 
 Status ResultCollector::finish() {
@@ -536,6 +532,9 @@ Status ResultCollector::verdict() {
     if (good < all)
         problems.push_back(std::to_string(all - good) + " of " + counted(all, "job") +
                            " did not succeed");
+    if (unreported_ > 0)
+        problems.emplace_back(
+            "--retry skips unreported jobs, so send them again (to a named ticket, with --rerun)");
     if (cancelled_ > 0) problems.push_back("cancelled " + counted(cancelled_, "job"));
     if (cancelled_ > 0 && is_named_) {
         // A retry without --halt would clear the stored limit.

@@ -112,10 +112,9 @@ private:
     broker::TicketCounts counts_{};  // the batch's job counts, from the latest page of results
     std::uint64_t sent_ = 0, last_id_ = 0;
     std::uint64_t closed_jobs_ = 0;  // sent jobs whose results another client took and deleted
-    std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, cancelled_ = 0, without_program_ = 0;
+    std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, cancelled_ = 0, unreported_ = 0;
     bool has_written_ = false;                          // A result has gone to standard output.
     std::optional<std::uint64_t> collected_earlier_{};  // number of results taken by earlier runs
-    std::string first_without_program_;
     std::uint64_t through_ = 0;  // The results of all jobs up to this number are printed.
     std::uint64_t printable_ = UINT64_MAX;  // the last job number whose result may be printed
     std::set<std::uint64_t> window_{};  // for --unordered: the lowest job numbers not yet printed

@@ -121,7 +121,7 @@ private:
         // No more may come before these are deleted, and a pause for the rate may be long.
         if (!receiving::may_run_ahead(ends_.from) || rate_.is_given())
             CMQ_TRY(outbox_.send_waiting());
-        if (taken_ < ends_.to_move()) rate_.keep(environment_, begun_, taken_);
+        if (taken_ != ends_.to_move()) rate_.keep(environment_, begun_, taken_);
         return {};
     }
 
@@ -289,6 +289,8 @@ Transferred transfer_messages(Ends& ends, const Environment& environment, const 
         .timeout = timeout,
         .retry_for = ends.here.retry_for,
         .deadline = ends.here.deadline.value_or(Steady::max())};
+    if (ends.most == receiving::unlimited)
+        rules.end.newer_from = receiving::next_sequence(ends.source, ends.from);
     if (ends.from.attributes.visibility_timeout < short_lease.count())
         rules.hides_for = stream_patience;
     // At the deadline the machine stops asking, and the requests under way get as long as a delete

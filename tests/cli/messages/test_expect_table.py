@@ -1,0 +1,126 @@
+"""Every condition of `cmq expect` can fail: alone and in pairs, as options and in a file, with and without --strict.
+
+A row has the keys of its condition, and the change that turns a sound run into one that violates it. A sound run sends
+three paid orders in sequence, each with its own id.
+"""
+
+import itertools
+import json
+import re
+import shlex
+
+import pytest
+
+MET, REFUSED, UNMET = 0, 2, 11
+ROWS = {
+    "count": ({"count": 3}, {"numbers": [1, 2]}),
+    "exactly": ({"exactly": 3}, {"extra": True}),
+    "no_extra": ({"no_extra": True, "count": 3}, {"extra": True}),
+    "match": ({"match": '/type == "paid"'}, {"type": "open"}),
+    "order_by": ({"order_by": "/seq"}, {"numbers": [3, 2, 1]}),
+    "unique_by": ({"unique_by": "/id"}, {"repeats_id": True}),
+    "none": ({"none": True}, {"is_silent": False}),
+    "ends_empty": ({"ends_empty": True}, {"is_drained": False}),
+    "within": ({"within": "150ms"}, {"is_silent": True}),
+    "settle": ({"settle": "50ms", "exactly": 3}, {"late_extra": True}),
+    "advance": ({"advance": "2h", "count": 3}, {"age": "3h"}),
+    "topic": ({"topic": "t"}, {"is_silent": True}),
+    "tag": ({"topic": "t", "tag": "red"}, {"label": "blue"}),
+    "binding_key": ({"topic": "t", "binding_key": "red"}, {"label": "blue"}),
+}
+# These change how the command runs or reports, not what it expects.
+NO_CONDITIONS = {"strict", "ignore", "quiet_period", "lease_grace", "consume", "fail_on_warning", "no_fail_on_warning",
+                 "file", "var", "ready_file", "junit"}
+# No one run serves both rows of these pairs.
+UNRELATED = [{"tag", "binding_key"}, {"none", "within"}, {"none", "topic"}, {"none", "match"}, {"none", "tag"},
+             {"none", "binding_key"}, *({"advance", row} for row in ("topic", "tag", "binding_key"))]
+CASES = [(row,) for row in ROWS] + [pair for pair in itertools.combinations(ROWS, 2) if set(pair) not in UNRELATED]
+
+
+def keys_of(rows):
+    keys = {"within": "100ms"}
+    for row in rows:
+        keys |= ROWS[row][0]
+    if "exactly" in keys and "count" not in rows:
+        keys.pop("count", None)
+    return keys if "topic" in keys else {"queue": "q", **keys}
+
+
+def is_refused(keys, is_strict):
+    return bool("ends_empty" in keys and ("topic" in keys or not is_strict) or {"count", "exactly"} <= set(keys) or
+                "none" in keys and set(keys) & {"count", "exactly", "order_by", "unique_by"})
+
+
+def script_of(keys, numbers=(1, 2, 3), type="paid", extra=False, repeats_id=False, is_silent=None, is_drained=True,
+              late_extra=False, age="1h", label="red"):
+    """Returns the program under test."""
+    def sending(*numbers):
+        lines = [json.dumps({"seq": number, "id": number % 2 if repeats_id else number, "type": type})
+                 for number in numbers]
+        return f"printf '%s\\n' {shlex.join(lines)} | $CMQ {way} --lines"
+
+    way = "send early" if "advance" in keys else "send q"
+    if "topic" in keys:
+        way = f"publish t --{'routing-key' if 'binding_key' in keys else 'tag'} {label}"
+    steps = [f"$CMQ queue set early --max-age {age} --dead-letter q"] if "advance" in keys else []
+    if not ("none" in keys if is_silent is None else is_silent):
+        steps.append(sending(*numbers, *[4] * extra))
+    if "ends_empty" in keys and is_drained:
+        steps.append("{ $CMQ receive q --follow --timeout 1m & echo $! > worker; }")
+    if late_extra:
+        steps.append(f"{{ sleep 0.3; {sending(4)}; }} & echo $! >> worker")
+    return "exec >/dev/null 2>&1; set -e; " + "; ".join([*steps, "true"])
+
+
+def status_of(cmq, keys, in_file, is_strict, **changes):
+    cmq("reset")
+    seed = {"queues": {"q": {}, "early": {}}}
+    if "topic" in keys:
+        routed = {"by_routing_key": True} if "binding_key" in keys else {}
+        kept = {"binding_key": "#"} if routed else {}
+        seed = {"topics": {"t": {**routed, "subscriptions": {"kept": kept}}}}
+    cmq("apply", "-", stdin=json.dumps(seed))
+    if changes.get("late_extra"):
+        keys = {**keys, "settle": "1m"}  # The extra message ends this wait.
+    if "advance" in keys and not is_strict:
+        keys = {**keys, "within": "500ms" if changes else "1m"}  # Here it also limits the steps of the clock.
+    if in_file:
+        (cmq.home / "expected.yaml").write_text(json.dumps([keys]))
+        words = ["--file", "expected.yaml"]
+    else:
+        words = [value if key == "queue" else f"--{key.replace('_', '-')}" + ("" if value is True else f"={value}")
+                 for key, value in keys.items()]
+    if is_strict:
+        words += ["--strict", "--quiet-period=20ms", "--no-fail-on-warning", "--ignore=t.kept"]
+    done = cmq.run("expect", *words, "--", "sh", "-c", script_of(keys, **changes), variables={"CMQ": cmq.binary},
+                   statuses=None)
+    cmq.execute("sh", "-c", "[ ! -e worker ] || { kill -9 $(cat worker); rm worker; }")
+    return done.returncode, done.stderr
+
+
+@pytest.mark.parametrize("is_strict", [False, True], ids=["plain", "strict"])
+@pytest.mark.parametrize("in_file", [False, True], ids=["options", "file"])
+@pytest.mark.parametrize("rows", CASES, ids="+".join)
+def test_a_sound_run_passes_and_each_violation_fails(file_broker, rows, in_file, is_strict):
+    cmq, keys = file_broker.cmq, keys_of(rows)
+    status, errors = status_of(cmq, keys, in_file, is_strict)
+    assert status == (REFUSED if is_refused(keys, is_strict) else MET), errors
+    for row in rows if status == MET else ():
+        status, errors = status_of(cmq, keys, in_file, is_strict, **ROWS[row][1])
+        assert status == UNMET, (row, errors)
+
+
+def test_every_option_has_a_row(cmq):
+    def options_of(*command):
+        return {name.replace("-", "_") for name in re.findall(r"(?m)^ +(?:-\w, )?--([a-z-]+)", cmq(*command, "--help"))}
+
+    assert options_of("expect") - options_of("queue", "show") - NO_CONDITIONS == set(ROWS)
+
+
+@pytest.mark.parametrize("action, status", [("SendMessage", MET), ("PublishMessage", UNMET)])
+def test_strict_mode_fails_if_a_fault_never_fired(broker, cmq, action, status):
+    cmq("queue", "create", "q")
+    cmq("chaos", "--fail-next=2", "--action", action)
+    cmq("expect", "q", "--none", "--within=0s")
+    cmq("expect", "q", "--none", "--within=0s", "--strict", "--quiet-period=20ms", "--",
+        "sh", "-c", '[ $1 != SendMessage ] || ! "$0" send q x', cmq.binary, action, statuses=[status])
