@@ -68,7 +68,7 @@ test-console test-console-short: $(BUILD)/cmq
 chaos: export CHAOS ?= 100
 chaos: $(BUILD)/cmq_test $(BUILD)/cmq
 	+$(for_tests) $(own_network) $< --test-suite=chaos
-	+$(for_tests) TEST_LONG=chaos $(own_network) $(pytest) tests/cluster -m long
+	+$(for_tests) TEST_LONG=chaos $(own_network) $(pytest) tests/cluster tests/cli/server -m long
 package:
 	+@$(if $(filter-out 0,$(OPTIMIZE)),src/packaging/record_profile.sh $(BUILD)/cmq $(profiled))
 	@$(MAKE) all $(BUILD)/cmq_static

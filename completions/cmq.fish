@@ -1658,7 +1658,7 @@ complete -c cmq -n '__cmq_begins repair' -l alone -d 'make this node a new singl
 complete -c cmq -n '__cmq_begins repair' -l color -xa 'auto always never' -d 'when to use color; by default on a terminal, unless NO_COLOR is set'
 complete -c cmq -n '__cmq_begins repair' -l help -s h -d 'show this help'
 complete -c cmq -n '__cmq_begins repair' -xa '(__fish_complete_directories)'
-complete -c cmq -n '__cmq_begins bench' -l queue -xa '(__cmq_names queue list)' -d 'queue to use; if it does not exist, it is created for the run and deleted afterwards (default: a temporary queue)'
+complete -c cmq -n '__cmq_begins bench' -l queue -xa '(__cmq_names queue list)' -d 'queue to use; if it does not exist, it is created for the run and deleted afterwards. It must hold only messages of cmq bench (default: a temporary queue)'
 complete -c cmq -n '__cmq_begins bench' -l senders -x -d 'number of senders, up to 1024; 0 to receive only'
 complete -c cmq -n '__cmq_begins bench' -l window -x -d 'outstanding requests per sender or receiver, 1 to 1024'
 complete -c cmq -n '__cmq_begins bench' -l batch -x -d 'messages per request, 1 to 16'

@@ -286,9 +286,10 @@ struct Bench final : Command {
             "The broker, or individual nodes, may be killed and restarted during the run. The "
             "queue must be empty, with a visibility timeout of at most one minute.");
         arguments
-            .option("--queue", options.queue,
-                    "queue to use; if it does not exist, it is created for the run and deleted "
-                    "afterwards (default: a temporary queue)")
+            .option(
+                "--queue", options.queue,
+                "queue to use; if it does not exist, it is created for the run and deleted "
+                "afterwards. It must hold only messages of cmq bench (default: a temporary queue)")
             .placeholder("QUEUE")
             .offers(Offer::queue);
         arguments.option("--senders", options.senders,

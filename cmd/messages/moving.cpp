@@ -286,7 +286,8 @@ struct QueueDrain final : Command {
             "Moves the messages that are ready at the start, in order. In-flight and delayed "
             "messages stay. Within one broker, a message keeps its id. The command stops at a "
             "message that exceeds the destination's --max-message-size, unless it is a dead letter "
-            "of that queue or you give --allow-oversize.");
+            "of that queue or you give --allow-oversize. It skips transactions that were never "
+            "committed, and then exits with 10.");
         arguments.about(
             "With --to-context, a message is deleted from the source only after the other broker "
             "has stored it, and is hidden from other consumers in the meantime. If the command "
@@ -340,22 +341,17 @@ struct QueueDrain final : Command {
         all.left_alone = after ? after->undeleted() : 0;
         if (!is_whole) all.left_alone -= std::min(all.left_alone, all.count);
         print(context.out,
-              "moved " + counted(all.count, "message") + " to " + to.text() +
-                  left(context, all, is_whole),
+              "moved " + counted(all.count, "message") + " to " + to.text() + left(all, is_whole),
               moving_record(queue, all), form);
-        return interrupt.happened() ? Status{} : ended;
+        if (interrupt.happened()) return {};
+        return ended ? check_none_skipped(all.skipped_transactions, queue) : ended;
     }
 
 private:
-    std::string left(const Context& context, const client::Moved& moved, bool is_whole) const {
+    std::string left(const client::Moved& moved, bool is_whole) const {
         if (moved.left_alone == 0) return {};
         auto text = "; " + std::to_string(moved.left_alone) + " left in " + in_quotes(queue);
-        if (moved.skipped_transactions > 0 && is_whole)
-            return text + ", including " +
-                   counted(moved.skipped_transactions, "uncommitted transaction") +
-                   ". To deliver one: cmq queue redrive " + queue + " --id ID" +
-                   context.namespace_option();
-        if (most) return text;
+        if (most || moved.skipped_transactions > 0) return text;
         return text + (is_whole ? ": in flight, delayed or new" : "; run it again");
     }
 
@@ -392,6 +388,7 @@ private:
         const auto timeout = CMQ_TRY(context.timeout());
         auto moved = transfer_messages(ends, environment, rate, timeout, context.err);
         all.count = moved.count;
+        all.skipped_transactions = moved.skipped_transactions;
         return std::move(moved.ended);
     }
 };
@@ -414,7 +411,8 @@ struct QueueCopy final : Command {
             "Copies the messages that are in the queue at the start, in order, including in-flight "
             "and delayed ones; copies keep the remaining delay. Consumers of QUEUE are not "
             "affected. If the command is interrupted, it prints how to resume; a delayed message "
-            "may then be stored twice. It stops at a damaged message and prints how to skip it.");
+            "may then be stored twice. It stops at a damaged message and prints how to skip it. "
+            "Transactions that were never committed are skipped, and the exit status is then 10.");
         arguments.queue(queue);
         to.describe(arguments);
         arguments
@@ -452,7 +450,9 @@ struct QueueCopy final : Command {
                   (copied.rest ? "; for the rest, run it again with --from " + next : ""),
               moving_record(queue, copied.count, next), form);
         if (interrupt.happened()) return {};
-        return copied.sent ? copied.read : copied.sent;
+        CMQ_TRY(copied.sent);
+        CMQ_TRY(copied.read);
+        return check_none_skipped(copied.skipped_transactions, queue);
     }
 };
 

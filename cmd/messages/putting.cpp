@@ -327,7 +327,7 @@ Records Putting::kind_of_records() const {
     return has_lines && takes_bytes() ? Records::exact_lines : Records::text_lines;
 }
 
-Result<RecordReader> Putting::open_records(const Context& context) const {
+Result<RecordReader> Putting::open_records(const Context& context) {
     if (!has_rows) return RecordReader(context.in, kind_of_records(), deadline_);
     auto table = CMQ_TRY(read_csv_file(context.in, csv, deadline_));
     if (table.empty_rows > 0)
@@ -405,6 +405,7 @@ OutgoingMessage Putting::position(std::uint64_t number, const RecordReader& reco
 Status Putting::fill_from_object(Context& context, std::string_view record,
                                  OutgoingMessage& message) {
     auto parsed = CMQ_TRY(parse_ndjson(record, common));
+    if (parsed.is_uncommitted) return fail(Code::invalid, uncommitted_line);
     if (parsed.was_decoded && !std::exchange(has_warned_of_base64_, true))
         context.err << "cmq: warning: from line " << message.line
                     << " on, bodies with cmq.encoding=base64 are decoded, and lose that "

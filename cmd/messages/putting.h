@@ -57,7 +57,8 @@ protected:
     /// Returns the only message, from the argument, the file or standard input.
     Result<OutgoingMessage> read_single(const Context& context) const;
     /// Opens the input. A CSV table is read and checked whole, so that a bad one sends nothing.
-    Result<RecordReader> open_records(const Context& context) const;
+    virtual Result<RecordReader> open_records(const Context& context);
+    Deadline deadline() const { return deadline_; }
     Status put_single(Context& context, Outbox& outbox) const;
     /// Sends each input record. A signal ends the reading; ids of stored messages are printed.
     Status put_stream(Context& context, client::Client& client, Progress::Where where,

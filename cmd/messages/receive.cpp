@@ -610,7 +610,9 @@ struct Subscribe : Taking {
             if (options.to.empty()) warn_of_unfed_queue(context, client, *name);
             return {};
         }
-        live_ = CMQ_TRY(LiveSubscription::begin(client, topic, std::move(options)));
+        live_ = CMQ_TRY(LiveSubscription::begin(
+            client, topic, std::move(options),
+            has_program() ? broker::live_worker_prefix : broker::watcher_prefix));
         queue = live_->queue();
         follows = true;
         keep_alive = [this](client::Client& with) { live_->renew(with); };

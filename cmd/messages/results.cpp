@@ -34,14 +34,6 @@ bool is_old(const broker::TicketCounts& ticket, std::int64_t age) {
     return ticket.finished >= ticket.jobs && ticket.unchanged_for >= age;
 }
 
-/// Returns whether it deleted `ticket`. It reads the ticket again, since a sender may have used it
-/// after it was listed with so many `jobs`.
-Result<bool> delete_if_old(client::Ticket ticket, std::uint64_t jobs, std::int64_t age) {
-    if (!is_old(CMQ_TRY(ticket.results_after(jobs)).counts, age)) return false;
-    CMQ_TRY(ticket.remove());
-    return true;
-}
-
 struct Results final : Command {
     Results() : Command("results", "List batches of jobs, or print, retry, cancel or delete one") {}
     std::string queue;
@@ -169,10 +161,11 @@ struct Results final : Command {
         auto client = CMQ_TRY(context.connect());
         const auto tickets = CMQ_TRY(
             explain(client, "list the tickets of", queue, client::Ticket::list(client, queue)));
+        CMQ_TRY(client.require_format(broker::format_21, "--older-than"));
         std::uint64_t count = 0;
         for (const auto& one : tickets) {
             if (!is_old(one, age)) continue;
-            const auto deleted = delete_if_old({client, queue, one.name}, one.jobs, age);
+            const auto deleted = client::Ticket(client, queue, one.name).remove_if_older(age);
             if (!deleted && api::is(deleted.error(), broker::Reason::ticket_missing)) continue;
             if (CMQ_TRY(explain(client, "delete a ticket of", queue, deleted))) ++count;
         }

@@ -1,4 +1,6 @@
 // `cmq send` and `cmq import` put messages into a queue.
+#include <unistd.h>
+
 #include <algorithm>
 #include <set>
 
@@ -13,6 +15,7 @@
 #include "cmd/commands.h"
 #include "cmd/messages/putting.h"
 #include "config/times.h"
+#include "flow/send/ndjson.h"
 
 namespace cmq::cmd {
 namespace {
@@ -307,6 +310,23 @@ struct Import final : Send {
         has_objects = true;
     }
     std::set<std::string_view> warnings;  // given so far
+    Descriptor input;
+
+    /// Reads the input twice, so that nothing is stored if any line is an uncommitted transaction.
+    Result<RecordReader> open_records(const Context& context) override {
+        input = CMQ_TRY(as_file(context.in, deadline()));
+        const auto start = ::lseek(input.get(), 0, SEEK_CUR);
+        RecordReader lines(input.get(), Records::text_lines, deadline());
+        // The second reading reports a bad line, and stops where this one does.
+        while (const auto line = lines.next().value_or(std::nullopt))
+            if (line->find("uncommitted") != line->npos &&
+                parse_ndjson(*line, {}).value_or(OutgoingMessage{}).is_uncommitted)
+                return fail(Code::invalid, "nothing was imported; line " +
+                                               std::to_string(lines.line()) + ": " +
+                                               uncommitted_line);
+        ::lseek(input.get(), start, SEEK_SET);
+        return RecordReader(input.get(), Records::text_lines, deadline());
+    }
 
     /// An import into a FIFO queue keeps the order of the whole file, even across retries.
     Outbox::Pace pace(Context& context, client::Client& client) override {
@@ -342,7 +362,8 @@ struct Import final : Send {
             "timestamps are "
             "new, and other differences are named on standard error. If some messages fail, the "
             "rest are sent, the failed lines are listed, and the "
-            "exit status is 10.");
+            "exit status is 10. Sending begins once the input has ended, and not at all if a line "
+            "is an uncommitted transaction.");
         arguments.about(
             "Blank lines, a byte order mark, CRLF and UTF-16 are accepted. A body that is not "
             "valid UTF-8 must be in base64: either as \"body_base64\", or as \"body\" with the "

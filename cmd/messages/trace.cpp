@@ -37,7 +37,8 @@ struct Trace final : Command {
             "Queues and topics record what happens to their messages on a development broker, and "
             "while tracing is on (cmq queue set QUEUE --trace on). A message keeps its id as it "
             "moves, so its trace covers "
-            "every queue and topic that it passes through. Traces are kept for three days.");
+            "every queue and topic that it passes through. Traces are kept for three days, in up "
+            "to a sixteenth of the disk.");
         arguments.optional("id", id,
                            "message id from cmq send or cmq publish, or a MessageId of SQS or SNS");
         arguments
@@ -81,7 +82,11 @@ struct Trace final : Command {
         const auto from = ago && !id ? client.broker_time() - *ago : start;
         auto events =
             CMQ_TRY(id ? events_of_id(client) : client.admin().track({}, queue, from, most));
-        if (events.empty()) return nothing(client);
+        const auto cut = take_cut(events);
+        if (cut)
+            context.err << "cmq: the trace is complete only after " << to_rfc3339(*cut)
+                        << "; earlier events were deleted to make room\n";
+        if (events.empty()) return nothing(client, cut.has_value());
         if (events.size() == most)
             context.err << "cmq: only the latest " << most << " events were read\n";
         events = folded(std::move(events));
@@ -108,9 +113,10 @@ private:
         const auto parsed = amazon::parse_message_id(*id);
         std::vector<client::TrackEvent> publishes;
         if (amazon::is_uuid(*id)) publishes = CMQ_TRY(client.admin().track(*id, {}, {}, most));
-        const auto own_id = !publishes.empty() ? publishes.front().id
-                            : parsed           ? parsed->digits()
-                                               : "";
+        const auto own_id = !publishes.empty() && publishes.back().event != "cut"
+                                ? publishes.back().id
+                            : parsed ? parsed->digits()
+                                     : "";
         if (own_id.empty()) return publishes;
         return client.admin().track(own_id, {}, {}, most);
     }
@@ -129,6 +135,16 @@ private:
         return {};
     }
 
+    /// Removes the marks of missing events, and returns the time of the latest.
+    static std::optional<Stamp> take_cut(std::vector<client::TrackEvent>& events) {
+        std::optional<Stamp> latest;
+        std::erase_if(events, [&latest](const client::TrackEvent& event) {
+            if (event.event == "cut") latest = std::max(latest, std::optional(event.at));
+            return event.event == "cut";
+        });
+        return latest;
+    }
+
     /// Merges successive extensions of a lease into the latest one.
     static std::vector<client::TrackEvent> folded(std::vector<client::TrackEvent> all) {
         std::vector<client::TrackEvent> kept;
@@ -142,13 +158,15 @@ private:
         return kept;
     }
 
-    Status nothing(client::Client& client) const {
+    Status nothing(client::Client& client, bool is_cut) const {
         const bool traces_all = CMQ_TRY(client.admin().is_development());
         if (queue.empty())
-            return fail(Code::empty,
-                        "nothing is known of message " + *id + ": it never existed, or " +
-                            (traces_all ? "it came in a batch of 16 or more, and " : "") +
-                            "its queue had --trace off; see cmq queue set --trace");
+            return fail(
+                Code::empty,
+                "nothing is known of message " + *id + ": it never existed" +
+                    (is_cut ? ", or is older" : "") +
+                    (traces_all ? ""
+                                : ", or its queue had --trace off; see cmq queue set --trace"));
         const auto details = client.queue(queue);
         if (!details && is_queue_missing(details.error()) && !client.topics().find(queue))
             return explained(client, "trace", queue, details.error());

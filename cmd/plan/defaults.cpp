@@ -35,7 +35,7 @@ broker::Attributes new_queue(const QueueWish& queue, std::optional<std::int64_t>
     auto usual = broker::usual_attributes();
     (void)broker::change(broker::queue_table, usual, with_queue_defaults({}));  // all are in range
     if (queue.has_amazon_rules) usual.retention = broker::retention.usual;
-    usual.rewind = new_rewind(retention.value_or(usual.retention));
+    usual.rewind = queue.has_amazon_rules ? 0 : new_rewind(retention.value_or(usual.retention));
     return usual;
 }
 

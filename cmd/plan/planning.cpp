@@ -363,6 +363,7 @@ private:
         if (sends || (action != Action::keep && (given->delay || given->retention)))
             CMQ_TRY(check_delay(queue, *after));
         if (is_new) given->retention = after->retention;
+        if (is_new) given->rewind = after->rewind;
         auto& step = steps.emplace_back(Step{action, "queue", queue.name, std::move(all)});
         if (is_new) plan_creation(step, queue, with_queue_defaults(*given));
         if (action == Action::change) CMQ_TRY(plan_change(step, queue, *given));
@@ -386,9 +387,11 @@ private:
     /// Gives `step` the request that changes the queue, and its loss.
     Status plan_change(Step& step, const QueueWish& queue,
                        const broker::AttributeChanges& given) const {
-        CMQ_TRY(note_loss(step, queue.place, loss_of(client_, queue.name, given)));
-        step.run = [&queue, given, check = check_for(step)](client::Client& client) -> Status {
-            const auto loss = try_change(client, queue.name, given, check);
+        CMQ_TRY(note_loss(step, queue.place,
+                          try_change(client_, queue.name, given, dry_run_for(queue, step))));
+        step.run = [&queue, &err = err_, given,
+                    check = check_for(queue, step)](client::Client& client) -> Status {
+            const auto loss = run_change(client, err, check, queue.name, given);
             if (loss) return check_unrefused(queue.name, *loss);
             return explained(client, "change", queue.name, queue.given, loss.error());
         };
@@ -417,10 +420,40 @@ private:
         return {};
     }
 
+    /// Returns whether lost history needs consent. It always does if --defaults shortens a period
+    /// that the entry does not name.
+    bool guards_history(const auto& wish, const Step& step) const {
+        const auto names = [&wish](std::string_view key) {
+            return std::ranges::count(wish.written, key, &Pairs::value_type::first) > 0;
+        };
+        const auto is_implied = [&](const Difference& one) {
+            return (one.key == "rewind" || one.key == "retention") && !names(one.key) &&
+                   !names("retention");
+        };
+        return context_.options.guards_history || std::ranges::any_of(step.differences, is_implied);
+    }
+
+    broker::LossCheck dry_run_for(const auto& wish, const Step& step) const {
+        return guards_history(wish, step) ? broker::LossCheck::dry_run_with_history
+                                          : broker::LossCheck::dry_run;
+    }
+
     /// A step with a loss runs only if the user has accepted that loss, which a seed never does.
-    broker::LossCheck check_for(const Step& step) const {
-        const bool is_accepted = context_.options.may_drop || (!step.loss.empty() && !is_seed());
-        return is_accepted ? broker::LossCheck::none : broker::LossCheck::refuse;
+    std::optional<broker::LossCheck> check_for(const auto& wish, const Step& step) const {
+        const bool is_told = !step.loss.empty() && !is_seed();
+        if (is_told || context_.options.occasion == Occasion::reset) return std::nullopt;
+        if (context_.options.may_drop) return broker::LossCheck::none;
+        return guards_history(wish, step) ? broker::LossCheck::refuse_with_history
+                                          : broker::LossCheck::refuse;
+    }
+
+    /// Without a `check`, the user knows of the loss already.
+    static Result<std::string> run_change(client::Client& client, std::ostream& err,
+                                          std::optional<broker::LossCheck> check,
+                                          const auto&... change) {
+        if (check && !counts_history(*check))
+            return try_change_of_period(client, err, *check, change...);
+        return try_change(client, change..., check.value_or(broker::LossCheck::none));
     }
 
     bool is_seed() const { return context_.options.occasion == Occasion::seed; }
@@ -693,7 +726,8 @@ private:
     Status plan_change(Step& step, const SubscriptionWish& wish,
                        const client::SubscribeOptions& given, bool clears_tags) const {
         if (step.action == Action::change) {
-            const auto loss = loss_of(client_, wish.topic, wish.name, given);
+            const auto loss =
+                try_change(client_, wish.topic, wish.name, given, dry_run_for(wish, step));
             // The other settings of the entry, such as its secret, are for the new server, too.
             if (is_seed() && !loss && api::is(loss.error(), broker::Reason::other_server)) {
                 step = skipped_step(step.kind, step.name, loss.error().message);
@@ -701,9 +735,9 @@ private:
             }
             CMQ_TRY(note_loss(step, wish.place, loss));
         }
-        step.run = [&wish, clears_tags, given,
-                    check = check_for(step)](client::Client& client) -> Status {
-            const auto loss = try_change(client, wish.topic, wish.name, given, check);
+        step.run = [&wish, &err = err_, clears_tags, given,
+                    check = check_for(wish, step)](client::Client& client) -> Status {
+            const auto loss = run_change(client, err, check, wish.topic, wish.name, given);
             if (!loss) return explained(client, "change", wish.full_name(), given, loss.error());
             CMQ_TRY(check_unrefused(wish.full_name(), *loss));
             if (!clears_tags) return {};

@@ -51,7 +51,8 @@ struct PlanOptions {
     Omitted omitted = Omitted::keep;
     std::filesystem::path secrets{};  // the directory for the secrets of new keys
     Occasion occasion = Occasion::apply;
-    bool may_drop = false;  // whether the user accepts any loss in advance
+    bool may_drop = false;        // whether the user accepts any loss in advance
+    bool guards_history = false;  // as Consent::guards_history
 };
 
 /// What `cmq apply` needs to plan its changes: options, a connection and the user's access key.

@@ -362,8 +362,11 @@ private:
                         file.string() +
                             ": names nothing, and --prune would delete everything on the broker");
         const PlanOptions options{prunes ? Others::go : Others::stay,
-                                  resets ? Omitted::reset : Omitted::keep, secrets, Occasion::apply,
-                                  consent.is_given()};
+                                  resets ? Omitted::reset : Omitted::keep,
+                                  secrets,
+                                  Occasion::apply,
+                                  consent.is_given(),
+                                  consent.guards_history(context)};
         auto plan = CMQ_TRY(make_plan(context, wanted, options));
         Steps steps;
         for (const auto& part : plan)

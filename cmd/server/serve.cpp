@@ -17,6 +17,7 @@
 #include "config/files.h"
 #include "launch/background.h"
 #include "launch/main_thread.h"
+#include "launch/other_broker.h"
 #include "launch/restart_advice.h"
 #include "launch/running.h"
 
@@ -307,6 +308,8 @@ struct Serve final : Command, ServeOptions {
         if (may_reuse && (!dev || !file.empty()))
             return fail(Code::invalid,
                         "--if-not-running needs --dev, and cannot be used with --config");
+        if (dev && background && !print_env && port_file.empty())
+            CMQ_TRY(check_commands_reach_dev(*files, *this));
         if (background) apart = CMQ_TRY(begin_background());
         log::buffer_output();
         LocalBroker local;

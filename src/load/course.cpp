@@ -141,6 +141,12 @@ void LoadCourse::give_up(Error error) {
     receivers_stop_ = true;
 }
 
+void LoadCourse::met_foreign(std::string handle) {
+    give_up({Code::exists, "stopped at a message that is not from cmq bench, or was changed"});
+    const std::lock_guard lock(mutex_);
+    foreign_handles_.push_back(std::move(handle));
+}
+
 void LoadCourse::join(Party party) {
     const std::lock_guard lock(mutex_);
     ++present_[static_cast<std::size_t>(party)];

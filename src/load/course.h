@@ -10,6 +10,8 @@
 #include <functional>
 #include <mutex>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "check/checker.h"
 #include "load/load.h"
@@ -62,6 +64,10 @@ public:
     void end();
     /// Ends the run with an error.
     void give_up(Error error);
+    /// Ends the run, because a receiver has got a message that no run has sent.
+    void met_foreign(std::string handle);
+    /// Returns the handles of those messages. Call it when all receivers have left.
+    const std::vector<std::string>& foreign_handles() const { return foreign_handles_; }
 
     enum class Party { sender, receiver, connecting };  // the last: a line, before the run begins
     void join(Party party);
@@ -116,6 +122,7 @@ private:
     std::condition_variable left_;
     std::array<unsigned, 3> present_{};
     std::optional<Error> failure_;
+    std::vector<std::string> foreign_handles_;
 };
 
 }  // namespace cmq::load

@@ -63,6 +63,7 @@ public:
         auto found = client.queue(options.queue);
         if (found) {
             CMQ_TRY(check_found(options, *found));
+            if (found->undeleted() > 0) CMQ_TRY(check_first_messages(options, client));
             return LoadQueue(options.broker,
                              std::chrono::seconds{found->attributes.visibility_timeout});
         }
@@ -93,6 +94,18 @@ public:
 private:
     LoadQueue(client::Options broker, std::chrono::seconds lease)
         : broker_(std::move(broker)), lease_(lease) {}
+
+    /// A key that may only send can neither see nor delete them.
+    static Status check_first_messages(const LoadOptions& options, client::Client& client) {
+        const auto first = client.peek(options.queue, {.phase = "undeleted"});
+        if (!first && first.error().code == Code::forbidden && options.receivers == 0) return {};
+        CMQ_TRY(first);
+        const auto is_ours = [](const auto& one) { return read_load_body(one.body).has_value(); };
+        if (std::ranges::all_of(first->messages, is_ours)) return {};
+        return fail(Code::exists, "\"" + options.queue +
+                                      "\" has messages that are not from cmq bench; leave out "
+                                      "--queue, or name a new one");
+    }
 
     static Status check_found(const LoadOptions& options, const client::QueueDetails& found) {
         if (static_cast<std::uint64_t>(found.attributes.max_message_bytes) < options.body_bytes)
@@ -224,6 +237,15 @@ private:
         }
         return {};
     }
+    Status release_foreign() const {
+        if (course_.foreign_handles().empty()) return {};
+        auto client = CMQ_TRY(client::Client::open(options_.broker));
+        for (const auto& handle : course_.foreign_handles())
+            if (const auto released = client.unreceive(options_.queue, handle); !released)
+                return fail_in("could not release a message that is not from cmq bench",
+                               released.error());
+        return {};
+    }
     /// Handshakes are no part of what is measured.
     void connect_all() {
         for (auto& sender : senders_) sender->connect();
@@ -254,6 +276,7 @@ Status LoadMachine::run(const LoadWatcher& watcher) {
     }
     course_.drain();
     course_.wait_for(LoadCourse::Party::receiver, tell);
+    CMQ_TRY(release_foreign());
     return course_.failure();
 }
 
@@ -307,6 +330,8 @@ Result<LoadReport> run_load(const LoadOptions& given, const LoadWatcher& watcher
     if (!options.duration && !options.count) options.duration = load_duration_default;
     auto queue = CMQ_TRY(LoadQueue::open(options));
     auto report = measure(options, queue.lease(), watcher);
+    // Somebody has sent to the queue, so it stays even if the run has created it.
+    if (!report && report.error().code == Code::exists) return report;
     const auto closed = queue.close();
     if (report && !closed) return tl::unexpected(closed.error());
     return report;

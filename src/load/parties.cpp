@@ -347,9 +347,10 @@ void LoadReceiver::take(check::Moment asked, LoadAnswer& answer) {
 }
 
 void LoadReceiver::take_one(check::Span span, LoadAnswer::Item& item, Leased& leased) {
-    const auto& handle = leased.handles.emplace_back(std::move(item.handle));
     const auto body = read_load_body(item.body);
-    if (!body || body->run != course_.run()) {
+    if (!body) return course_.met_foreign(std::move(item.handle));
+    const auto& handle = leased.handles.emplace_back(std::move(item.handle));
+    if (body->run != course_.run()) {
         if (course_.verifies())
             course_.record(check::ReceivedForeign{xxh3(item.body), span.answered});
         return leased.names.push_back(foreign);

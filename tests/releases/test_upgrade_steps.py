@@ -46,10 +46,12 @@ COMPLETED = {
     "cmq results QUEUE TICKET --retry":
         "cmq receive QUEUE --follow -- true & cmq results QUEUE TICKET --retry --detach; kill $!",
     "cmq send --csv": "echo a,b | cmq send logged-orders --csv",
+    "cmq send --ndjson": """echo '{"body": "x"}' | cmq send logged-orders --ndjson""",
     "cmq send --rerun": "cmq send QUEUE x --ticket weekly --rerun --detach",
     "cmq send --results": "cmq send QUEUE x --ticket daily --results --detach",
     "cmq serve --dev": "cmq serve --dev --listen localhost --background --data own --port 0 --port-file own.json; "
                        "cmq stop --data own",
+    "cmq serve --dev --background": "cmq serve --dev --background --data own --port 0 && exit 1 || [ $? = 7 ]",
     "cmq subscription set --tag ''": "cmq subscription set TOPIC NAME --tag '' && exit 1 || [ $? = 2 ]",
 }
 

@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/activity.h"
 #include "broker/shards/owners.h"
 #include "broker/shards/shard_view.h"
 #include "cluster/shards/courier.h"
@@ -257,6 +258,11 @@ public:
             subscribe(queue, {Protocol::queue, queue, {}});
             REQUIRE(site_.apply(AddSchedule{queue, queue, "run", 86'400}));
         }
+        REQUIRE(site_.apply(CreateTopic{"news", defaults_.topic}));
+        REQUIRE(site_.apply(Subscribe{.topic = "news",
+                                      .name = "tagged",
+                                      .tags = {"wanted"},
+                                      .attributes = defaults_.subscription}));
         site_.first.endpoint = [this](const push::Letter& letter) { return webhook(letter); };
     }
 
@@ -357,6 +363,24 @@ private:
         if (wants()) send_job();
         if (wants()) publish();
         if (wants()) run_schedules();
+        if (wants()) publish_news(wants() ? "wanted" : "mistyped", wants());
+    }
+
+    /// A watcher sees every message. Half of them unsubscribe, and the others let that expire.
+    void publish_news(std::string_view tag, bool is_watched) {
+        const auto watcher = std::string(watcher_prefix) + std::to_string(day_);
+        if (is_watched)
+            REQUIRE(site_.apply(Subscribe{.topic = "news", .name = watcher, .lifetime = 60}));
+        const auto body = body_of("news");
+        Publish news{"news", {}, {}, {body}};
+        news.properties.tags = {tag};
+        if (site_.apply(news))
+            owe("news", "tagged");
+        else if (is_watched)
+            note("refused although watched");
+        if (!is_watched) return;
+        REQUIRE(consume("news." + watcher, Kind::subscription) == 1);
+        if (day_ % 2 == 0) REQUIRE(site_.apply(Unsubscribe{"news", watcher}));
     }
 
     void send_job() {
@@ -419,6 +443,7 @@ private:
         if (!has(Trouble::subscriber_away) && consume("shop.pulled", Kind::subscription) == 0 &&
             has(Trouble::subscription_paused))
             note("subscription paused");
+        consume("news.tagged", Kind::subscription);
         run_jobs();
         if (!has(Trouble::results_uncollected)) collect_results();
     }
@@ -508,7 +533,7 @@ TEST_SUITE("simulation") {
              {"outage", "restart", "queue paused", "subscription paused", "backlog full",
               "target full", "target missing", "remote target full", "remote target missing",
               "larger than its target takes", "push beyond a day's attempts",
-              "check-back beyond the usual number"})
+              "check-back beyond the usual number", "refused although watched"})
             CHECK_MESSAGE(findings.events[event] > 0, event);
         for (const auto& route : troubled_routes())
             CHECK_MESSAGE(findings.longest_wait[route] > spell_days / 2, route);

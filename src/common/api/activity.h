@@ -91,6 +91,9 @@ inline bool is_watcher_name(std::string_view subscription) {
                std::string_view::npos;
 }
 
+/// That of `cmq subscribe` with a program is a consumer, and has this prefix instead.
+inline constexpr std::string_view live_worker_prefix = "live-worker-";
+
 /// The lease on an in-flight message: one that a consumer has received and not yet deleted.
 struct ActiveLease {
     std::string name{};        // the queue or subscription; NAMESPACE/NAME in other namespaces

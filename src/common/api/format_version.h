@@ -97,6 +97,11 @@
 //         a development broker traces every queue; a publish that stores nothing is traced
 //     21  format_21: the loss check counts the backlog of failing pushes that a change gives up
 //         a worker can report on a job that was cancelled while it ran
+//         the loss check can count history; a rewind keeps within the limits of a subscription
+//         a ticket can be deleted by its age; every drain skips uncommitted transactions
+//         watchers change no answer to a publish; a publish that nobody takes is traced
+//         a schedule waits for room; a damaged FIFO message counts as dropped
+//         a development broker traces a large request as one event
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

@@ -80,7 +80,9 @@ struct ScheduleView {
     /// How far tests have advanced the broker's clock since the schedule was added. The leader
     /// matches `cron` against wall time plus this. Since cluster format version 16.
     std::chrono::milliseconds advanced{0};
+    bool lacks_room = false;  // Its queue is full. Only for the leader; neither stored nor sent.
 };
+inline constexpr std::string_view full_queue_failure = "the queue is full";
 
 struct TopicView {
     QueueView queue;  // `queue.ready` is the total backlog of the topic's subscriptions

@@ -39,7 +39,7 @@ std::optional<uid_t> sudo_caller() {
 }
 
 bool is_trusted(uid_t owner) {
-    return owner == ::geteuid() || owner == 0 || owner == sudo_caller();
+    return owner == ::geteuid() || owner == 0 || owner == sudo_caller().value_or(0);
 }
 
 /// Whether the group has the user's name: distributions with umask 002 make such a group for each

@@ -150,10 +150,9 @@ const std::vector<std::string_view>& bodies_of(const Action& action) {
 }
 
 bool is_dry_run(const Action& action) {
-    if (const auto* set = std::get_if<SetQueueAttributes>(&action))
-        return set->loss_check == LossCheck::dry_run;
+    if (const auto* set = std::get_if<SetQueueAttributes>(&action)) return is_dry(set->loss_check);
     const auto* set = std::get_if<SetSubscription>(&action);
-    return set != nullptr && set->loss_check == LossCheck::dry_run;
+    return set != nullptr && is_dry(set->loss_check);
 }
 
 Command with_bodies(Command command, std::size_t first, std::size_t count) {

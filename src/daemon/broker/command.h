@@ -78,7 +78,8 @@ struct CreateQueue {
 /// Returns the traits of a change of settings that has `check`, given those that it has without.
 inline Traits with_loss_check(Traits traits, LossCheck check) {
     if (check != LossCheck::none) traits.format = std::max(traits.format, format_20);
-    if (check != LossCheck::dry_run) return traits;
+    if (counts_history(check)) traits.format = format_21;
+    if (!is_dry(check)) return traits;
     traits.repetition = Repetition::harmless;
     traits.needs = Verb::inspect;
     return traits;
@@ -259,9 +260,13 @@ struct DeleteMessages {
     /// A handle holds beyond its lease, until the message is received again. Since version 9.
     bool may_be_late = false;
     std::optional<Report> report{};  // needs a single handle
+    /// From the leader: no node can read the messages, so they count as dropped. Since version 21.
+    bool is_damaged = false;
 
     Traits traits() const {
-        return acknowledging(queue, may_be_late ? sqs_format : oldest_format, report);
+        auto all = acknowledging(queue, may_be_late ? sqs_format : oldest_format, report);
+        if (is_damaged) all.format = format_21;
+        return all;
     }
 };
 /// Ours: hides a received message for `timeout` from now; 0 gives it back.
@@ -329,6 +334,9 @@ struct ChangeTicket {
     std::uint64_t after = 0;  // it begins after this job, or the input ends there
     /// The ticket halts after so many failures; 0: never; nothing: as before. Since version 18.
     std::optional<std::uint64_t> halt_after{};
+    /// A removal happens only if all jobs have ended, and the ticket has not changed for so many
+    /// seconds. The reply then counts the ticket. Since version 21.
+    std::optional<std::int64_t> older_than{};
 
     Traits traits() const {
         const bool retries = operation == TicketOperation::retry;
@@ -336,7 +344,8 @@ struct ChangeTicket {
             return first <= operation && operation <= last;
         };
         using enum TicketOperation;
-        const auto format = operation == rerun                           ? format_20
+        const auto format = older_than                                   ? format_21
+                            : operation == rerun                         ? format_20
                             : is_within(mark_read, restart_if_read)      ? format_19
                             : halt_after || is_within(set_halt, restart) ? outcome_format
                                                                          : successor_format;

@@ -135,7 +135,9 @@ void binary_fields(auto& visit, MaybeConst<Receive> auto& v) {
 void binary_fields(auto& visit, MaybeConst<DeleteMessages> auto& v) {
     visit(v.queue);
     visit.fixed(v.handles);
-    if (visit.version >= ledger_format) {
+    if (visit.version >= format_21) {
+        visit(v.may_be_late, v.report, v.is_damaged);
+    } else if (visit.version >= ledger_format) {
         visit(v.may_be_late);
         visit.implied(v.report);
     } else {
@@ -208,6 +210,7 @@ void binary_fields(auto& visit, MaybeConst<DeleteResults> auto& v) {
 void binary_fields(auto& visit, MaybeConst<ChangeTicket> auto& v) {
     visit(v.queue, v.ticket, v.operation, v.after);
     visit.since(outcome_format, v.halt_after);
+    visit.since(format_21, v.older_than);
 }
 
 void binary_fields(auto& visit, MaybeConst<DeliverOutbox> auto& v) {

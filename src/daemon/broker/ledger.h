@@ -33,7 +33,7 @@ enum class Ending : std::uint8_t {
     missing_target,
     undecided_transaction,
     subscription_expired,
-    damage,  // lost to disk damage, and dropped by a repair
+    damage,  // lost to disk damage
     uncollected_result,
 };
 inline constexpr std::size_t ending_count =

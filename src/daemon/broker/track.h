@@ -38,6 +38,13 @@ enum class Happening : std::uint8_t {
     waits = 20,    // for its endpoint, or its consumer
     arrived = 21,  // from another queue
     edited = 22,
+    rejected = 23,  // No subscription took a publish. The detail is only for keys that may peek.
+    cut = 24,       // Never stored: the first line of a track whose earlier events are missing.
+};
+
+/// Message ids that follow each other; at most `long_batch.most`.
+struct IdRun {
+    std::uint64_t first = 0, last = 0;
 };
 
 struct TrackEvent {
@@ -48,6 +55,8 @@ struct TrackEvent {
     Stamp at;            // as clients' clocks showed it
     std::string caller;  // the client: address and key id; empty: a timer
     std::string detail;  // for people; that of an SNS publish ends with its MessageId
+    /// If the event is about a whole request, all its messages. They are stored, but not sent.
+    std::vector<IdRun> runs{};
 };
 
 /// As the id of a QueryTrack, asks for the publish whose SNS MessageId is in `queue`. No message

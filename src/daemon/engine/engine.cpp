@@ -356,14 +356,21 @@ void Engine::Parts::run(StateJob job) {
 void Engine::Parts::state_loop() {
     name_thread("state-writer");
     std::vector<std::optional<StateJob>> batch;
+    // Each commit of the track rewrites pages of all its indexes, so there is one a second.
+    Steady track_due{};
     for (bool ends = false; !ends;) {
-        state_work.take(batch, {});
+        auto& writer = host->state_writer();
+        state_work.take(batch,
+                        writer.has_unwritten_track() ? std::optional(track_due) : std::nullopt);
         for (auto& work : batch) {
             ends = !work;
             if (ends) break;
             run(*std::move(work));
         }
-        host->state_writer().write_track();
+        const auto now = std::chrono::steady_clock::now();
+        if (!writer.has_unwritten_track() || (now < track_due && !ends)) continue;
+        writer.write_track();
+        track_due = now + std::chrono::seconds{1};
     }
 }
 

@@ -47,9 +47,12 @@ void Host::make_workers() {
         BackgroundWorker::Options{options_.log.segment_bytes, options_.group.disk_reserve_bytes,
                                   options_.log.headroom_bytes},
         BackgroundWorker::Ports{ports_.event, ports_.state, ports_.tidied});
-    const StateWriter::Options options{state_folder(options_.directory),
-                                       track_folder(options_.directory),
-                                       options_.group.newest_format, options_.snapshots};
+    const StateWriter::Options options{
+        state_folder(options_.directory),
+        track_folder(options_.directory),
+        options_.group.newest_format,
+        options_.snapshots,
+        {options_.group.track_bytes, options_.group.track_free_bytes}};
     state_writer_ = std::make_unique<StateWriter>(
         files_, store_, options, StateWriter::Ports{tell, ports_.background, ports_.stops});
 }
@@ -99,8 +102,7 @@ GroupPorts Host::group_ports() {
 void Host::take_track(TrackJob job) {
     const auto* write = std::get_if<WriteTrack>(&job);
     if (write && ports_.track) ports_.track(*write);
-    if (write && node_->disk.is_full()) return;
-    if (write && !state_writer_->takes_track(write->lines.size())) return;
+    if (write && !state_writer_->takes_track(write->lines)) return;
     ports_.state(std::move(job));
 }
 

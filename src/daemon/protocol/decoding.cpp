@@ -48,8 +48,9 @@ Decoded<bool> has_any_range(const Fields& fields) {
 
 Decoded<broker::LossCheck> loss_check_of(const Fields& fields) {
     const bool refuses = CMQ_TRY(truth(fields, "refuseLoss")).value_or(false);
-    if (CMQ_TRY(truth(fields, "dryRun")).value_or(false)) return broker::LossCheck::dry_run;
-    return refuses ? broker::LossCheck::refuse : broker::LossCheck::none;
+    auto check = refuses ? broker::LossCheck::refuse : broker::LossCheck::none;
+    if (CMQ_TRY(truth(fields, "dryRun")).value_or(false)) check = broker::LossCheck::dry_run;
+    return CMQ_TRY(truth(fields, "withHistory")).value_or(false) ? with_history(check) : check;
 }
 
 Decoded<Place> place_of(const Fields& fields, broker::Namespace space) {

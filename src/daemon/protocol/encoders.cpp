@@ -83,6 +83,10 @@ std::string_view name_of(broker::Happening what) {
             return "arrive";
         case edited:
             return "edit";
+        case rejected:
+            return "reject";
+        case cut:
+            return "cut";
     }
     return "";
 }
@@ -269,7 +273,7 @@ void JsonFields::element(const std::string& text, unsigned shown) {
 }
 
 void JsonFields::write(const broker::TrackLine& line) {
-    const auto& [what, space, queue, id, at, caller, detail] = line.event;
+    const auto& [what, space, queue, id, at, caller, detail, runs] = line.event;
     const auto blank = std::min(caller.find(' '), caller.size());
     write(broker::TraceEntry{at, std::string(name_of(what)), queue,
                              id.value == 0 ? "" : std::to_string(id.value), caller.substr(0, blank),

@@ -492,6 +492,10 @@ Decoded<Call> change_ticket(const Fields& fields, broker::Namespace space) {
     if (broker::is_only_replayed(command.operation)) return refuse(Row::out_of_range, "operation");
     if (operation == "setHalt") CMQ_TRY(fields.required("haltAfter"));
     command.halt_after = CMQ_TRY(halt_after_of(fields));
+    command.older_than = CMQ_TRY(
+        within(fields, "olderThanSeconds", broker::Range{0, broker::finite_retention_max, 0}));
+    if (command.older_than && operation != "delete")
+        return refuse(Row::out_of_range, "olderThanSeconds");
     return call_of(space, broker::Action{command});
 }
 

@@ -68,7 +68,10 @@ broker::Answer visible_track(broker::Answer answer, const auth::Key& client,
     if (!answer.outcome) return answer;
     auto& lines = std::get<broker::TrackFound>(*answer.outcome).lines;
     std::erase_if(lines, [&](const auto& line) {
-        return router.objection_to(client, {broker::Verb::inspect, line.event.queue}).has_value();
+        using enum broker::Happening;
+        const auto verb =
+            line.event.what == rejected ? broker::Verb::browse : broker::Verb::inspect;
+        return line.event.what != cut && router.objection_to(client, {verb, line.event.queue});
     });
     for (auto& line : lines)
         if (router.objection_to(client, {broker::Verb::manage, line.event.queue}))

@@ -15,17 +15,31 @@ Result<std::string> loss_in(const Status& changed) {
     return tl::unexpected(changed.error());
 }
 
+broker::LossCheck as_known(client::Client& client, broker::LossCheck check) {
+    if (!counts_history(check) || client.format().value_or(broker::format_21) >= broker::format_21)
+        return check;
+    return is_dry(check) ? broker::LossCheck::dry_run : broker::LossCheck::refuse;
+}
+
 }  // namespace
+
+std::string as_done(const std::string& loss) {
+    constexpr std::string_view tense = "would drop";
+    auto text = loss.substr(0, loss.rfind(" ("));  // without the number of the error
+    if (const auto at = text.find(tense); at != text.npos)
+        text.replace(at, tense.size(), "dropped");
+    return text;
+}
 
 Result<std::string> try_change(client::Client& client, const std::string& queue,
                                const broker::AttributeChanges& changes, broker::LossCheck check) {
-    return loss_in(client.set_queue(queue, changes, check));
+    return loss_in(client.set_queue(queue, changes, as_known(client, check)));
 }
 
 Result<std::string> try_change(client::Client& client, const std::string& topic,
                                const std::string& name, const client::SubscribeOptions& options,
                                broker::LossCheck check) {
-    return loss_in(client.topics().set_subscription(topic, name, options, check));
+    return loss_in(client.topics().set_subscription(topic, name, options, as_known(client, check)));
 }
 
 void Consent::describe(Arguments& arguments, const std::string& help_of_yes) {

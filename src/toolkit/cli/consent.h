@@ -4,6 +4,7 @@
 // dropped. The broker counts it. Errors are those of the change itself, and are not explained.
 #pragma once
 
+#include <ostream>
 #include <string>
 
 #include "api/attribute_values.h"
@@ -15,22 +16,38 @@
 namespace cmq::cmd {
 
 /// Makes the change as `check` says, and returns the loss that has kept it from being made. With
-/// LossCheck::none there is never one; with LossCheck::dry_run nothing is changed.
+/// LossCheck::none there is never one; with LossCheck::dry_run nothing is changed. A broker counts
+/// history only from format 21 on.
 Result<std::string> try_change(client::Client& client, const std::string& queue,
                                const broker::AttributeChanges& changes, broker::LossCheck check);
 Result<std::string> try_change(client::Client& client, const std::string& topic,
                                const std::string& name, const client::SubscribeOptions& options,
                                broker::LossCheck check);
 
-/// Returns what the change would drop, and changes nothing.
-inline Result<std::string> loss_of(client::Client& client, const std::string& queue,
-                                   const broker::AttributeChanges& changes) {
-    return try_change(client, queue, changes, broker::LossCheck::dry_run);
+/// Returns whether a change sets a period that decides how long deleted messages are kept.
+inline bool sets_period(const std::string& /*queue*/, const broker::AttributeChanges& changes) {
+    return changes.rewind || changes.retention;
 }
-inline Result<std::string> loss_of(client::Client& client, const std::string& topic,
-                                   const std::string& name,
-                                   const client::SubscribeOptions& options) {
-    return try_change(client, topic, name, options, broker::LossCheck::dry_run);
+inline bool sets_period(const std::string& /*topic*/, const std::string& /*name*/,
+                        const client::SubscribeOptions& options) {
+    return options.attributes.rewind || options.attributes.retention;
+}
+
+/// Returns `loss` in the past tense, for a change that has been made.
+std::string as_done(const std::string& loss);
+
+/// Makes a change for which lost history is no obstacle, and says on `err` how much went. `check`
+/// and `change` are as for try_change, and so is the result.
+Result<std::string> try_change_of_period(client::Client& client, std::ostream& err,
+                                         broker::LossCheck check, const auto&... change) {
+    // A key may be allowed to make a change, but not to preview it.
+    const auto preview =
+        sets_period(change...)
+            ? try_change(client, change..., broker::LossCheck::dry_run_with_history)
+            : std::string();
+    auto loss = CMQ_TRY(try_change(client, change..., check));
+    if (loss.empty() && preview && !preview->empty()) err << "cmq: " << as_done(*preview) << '\n';
+    return loss;
 }
 
 /// The options --yes and --refuse-loss.
@@ -43,6 +60,11 @@ struct Consent {
                       "do not ask before dropping messages; required for that without a terminal");
     /// Whether the options alone allow a loss.
     bool is_given() const { return is_sure && !refuses; }
+    /// Returns whether lost history needs consent. A script that names a shorter period goes on,
+    /// because that is the remedy for a full disk.
+    bool guards_history(const Context& context) const {
+        return refuses || (!is_sure && context.can_ask());
+    }
     /// Succeeds if `loss` is empty or the user accepts it, by --yes or when asked on a terminal.
     /// errors  exists: --refuse-loss, or there is no terminal; internal: the answer is no.
     Status ask(const Context& context, const std::string& loss) const;
@@ -50,7 +72,10 @@ struct Consent {
     /// Makes a change that drops nothing, or that the user accepts. `change` is as for try_change.
     Status change(const Context& context, client::Client& client, const auto&... change) const {
         using enum broker::LossCheck;
-        const auto loss = CMQ_TRY(try_change(client, change..., is_given() ? none : refuse));
+        const auto loss = CMQ_TRY(
+            guards_history(context)
+                ? try_change(client, change..., refuse_with_history)
+                : try_change_of_period(client, context.err, is_given() ? none : refuse, change...));
         if (loss.empty()) return {};
         CMQ_TRY(ask(context, loss));
         CMQ_TRY(try_change(client, change..., none));

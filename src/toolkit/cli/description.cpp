@@ -42,7 +42,7 @@ std::string as_option(const Arguments& arguments, const std::string& name,
 Pairs amazon_settings(const auto&) { return {}; }
 
 Pairs amazon_settings(const QueueWish& queue) {
-    Pairs settings{{"max_message_size", "1MiB"}, {"rewind", "0s"}};
+    Pairs settings{{"max_message_size", "1MiB"}};
     if (!queue.given.dead_letter().value_or("").empty()) settings.emplace_back("sqs_redrive", "on");
     return settings;
 }

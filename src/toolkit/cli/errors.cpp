@@ -89,4 +89,10 @@ bool is_silence(Code code) {
 
 bool is_queue_missing(const Error& error) { return api::is(error, broker::Reason::queue_missing); }
 
+Status check_none_skipped(std::uint64_t transactions, const std::string& queue) {
+    if (transactions == 0) return {};
+    return fail(Code::partial, "skipped " + counted(transactions, "uncommitted transaction") +
+                                   "; to deliver one: cmq queue redrive " + queue + " --id ID");
+}
+
 }  // namespace cmq::cmd

@@ -1,5 +1,6 @@
 #include "cli/input.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 
 #include "base/text.h"
 #include "cli/interrupt.h"
+#include "cli/temporary_file.h"
 
 namespace cmq::cmd {
 namespace {
@@ -62,6 +64,19 @@ std::string body_of_text(std::string text) {
     if (!text.empty() && text.find('\n') == text.size() - 1)
         text.resize(text.size() - (text.ends_with("\r\n") ? 2 : 1));
     return text;
+}
+
+Result<Descriptor> as_file(int descriptor, Deadline deadline) {
+    if (struct stat about{}; ::fstat(descriptor, &about) == 0 && S_ISREG(about.st_mode))
+        return Descriptor(::fcntl(descriptor, F_DUPFD_CLOEXEC, 0));
+    Descriptor file;
+    for (bool is_ended = false; !is_ended;) {
+        std::string bytes;
+        is_ended = CMQ_TRY(read_some(descriptor, bytes, deadline)) == 0;
+        CMQ_TRY(append_to_temporary(file, bytes));
+    }
+    ::lseek(file.get(), 0, SEEK_SET);
+    return file;
 }
 
 bool is_plain_text(std::string_view bytes) {

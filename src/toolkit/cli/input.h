@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "base/descriptor.h"
 #include "base/result.h"
 #include "base/text_input.h"
 
@@ -29,6 +30,10 @@ Result<std::string> read_all(int descriptor, std::size_t bytes_max, Deadline dea
 std::string body_of_text(std::string text);
 /// Returns whether `bytes` are UTF-8 without a NUL byte.
 bool is_plain_text(std::string_view bytes);
+
+/// Returns the rest of the input as a file that can be read again. All but a file is first copied
+/// to a temporary one. errors  as read_all.
+Result<Descriptor> as_file(int descriptor, Deadline deadline);
 
 /// Returns the name of the file that is open there, or "the input".
 std::string name_of_input(int descriptor);

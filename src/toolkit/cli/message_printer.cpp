@@ -56,6 +56,7 @@ void add_failure(Record& record, const client::KnownMessage& message) {
                              origin ? or_none(origin->reason) : Value{}});
     record.fields.push_back(
         {{"dead_letter_stderr", ""}, origin ? or_none(origin->errors) : Value{}});
+    if (message.is_uncommitted()) record.fields.push_back({{"uncommitted", ""}, true});
 }
 
 Separator line_separator(bool is_single, bool is_base64) {

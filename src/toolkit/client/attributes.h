@@ -25,8 +25,9 @@ void add_texts_and_booleans(auth::Parameters& parameters, const auto& table, con
 }
 
 inline void add_check(auth::Parameters& parameters, broker::LossCheck check) {
-    if (check == broker::LossCheck::refuse) add_choice(parameters, "refuseLoss", true);
-    if (check == broker::LossCheck::dry_run) add_choice(parameters, "dryRun", true);
+    if (check == broker::LossCheck::none) return;
+    add_choice(parameters, is_dry(check) ? "dryRun" : "refuseLoss", true);
+    if (counts_history(check)) add_choice(parameters, "withHistory", true);
 }
 
 // The calls behind Client::create_queue, Topics::create and Topics::subscribe, for a pipeline.

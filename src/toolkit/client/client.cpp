@@ -104,7 +104,7 @@ Status Client::set_queue(std::string_view queue, const broker::AttributeChanges&
     if (unbinds) add_choice(parameters, "deadLetterQueueNameCleared", true);
     if (check != broker::LossCheck::none) CMQ_TRY(format());  // An old broker would ignore it.
     add_check(parameters, check);
-    const auto repeat = check == broker::LossCheck::dry_run ? Repeat::elsewhere : Repeat::never;
+    const auto repeat = is_dry(check) ? Repeat::elsewhere : Repeat::never;
     return decode_done(CMQ_TRY(session_->call("SetQueueAttributes", parameters, repeat)));
 }
 
@@ -520,6 +520,14 @@ Result<Moved> Ticket::retry(std::uint64_t after, std::int64_t halt) {
 }
 Result<std::uint64_t> Ticket::cancel() { return change_all("cancel"); }
 Result<std::uint64_t> Ticket::remove() { return change_all("delete"); }
+
+Result<bool> Ticket::remove_if_older(std::int64_t seconds) {
+    auto parameters = parameters_;
+    parameters.emplace_back("operation", "delete");
+    parameters.emplace_back("olderThanSeconds", std::to_string(seconds));
+    const auto answer = CMQ_TRY(session_.call("ChangeTicket", parameters, Repeat::once));
+    return CMQ_TRY(decode_moved(answer)).count > 0;
+}
 
 Result<Moved> Ticket::change(std::string_view operation, std::uint64_t after,
                              std::optional<std::int64_t> halt) {

@@ -304,6 +304,9 @@ public:
     Result<std::uint64_t> cancel();
     Status set_halt(std::int64_t failures);  // 0: no limit
     Result<std::uint64_t> remove();          // with all its jobs
+    /// Deletes the ticket if its jobs have ended, and it has not changed for that long. Returns
+    /// whether it did. A broker of 0.7.0 ignores the age, so call Client::require_format first.
+    Result<bool> remove_if_older(std::int64_t seconds);
 
 private:
     Result<Moved> change(std::string_view operation, std::uint64_t after,

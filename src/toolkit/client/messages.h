@@ -17,6 +17,7 @@
 #include "api/format_version.h"
 #include "api/outcomes.h"
 #include "api/results.h"
+#include "api/uncommitted.h"
 #include "api/views.h"
 #include "base/ids.h"
 #include "base/result.h"
@@ -56,6 +57,11 @@ struct KnownMessage {
     std::optional<Origin> origin{};
     std::int64_t priority = 0;
     std::uint64_t copy = 0;  // distinguishes the copies of one published message, which share `id`
+
+    /// Returns whether this is the dead letter of a transaction that was never committed.
+    bool is_uncommitted() const {
+        return origin && broker::was_never_committed(origin->queue, origin->reason);
+    }
 };
 
 struct Message : KnownMessage {

@@ -92,13 +92,12 @@ TEST_SUITE("cli") {
             "MessageAttributes.entry.1.Value.StringValue=";
         const std::string filter = R"( did not match filter policy {"type": ["paid"]})";
         check_rows(test.failure(publish + "payed", {"billing"}),
-                   {"topic shop 1 1 0\n",
-                    "subscription shop.paid 0 1 0 0 0 0 0" + filter +
-                        "; the last rejected message had type=\"payed\"\n",
+                   {"topic shop 1 1 0 the last message that nobody took had type=\"payed\"\n",
+                    "subscription shop.paid 0 1 0 0 0 0 0" + filter + '\n',
                     "queue billing 0 0 0 0 0 0 0\n"});
         check_rows(test.failure(publish + "paid; " + publish + "Paid; cmq subscribe shop late",
                                 {"billing", "--count", "2", "--strict", "--quiet-period", "1ms"}),
-                   {"topic shop 2 1 0\n", "subscription shop.paid 1 1 0 0 1 0 0" + filter,
+                   {"topic shop 2 1 0 ", "subscription shop.paid 1 1 0 0 1 0 0" + filter,
                     "queue billing 1 0 0 0 0 0 1\n"});
         const auto totals = test.failure("true");
         CHECK(has(totals, "no message arrived during the run"));
@@ -108,18 +107,18 @@ TEST_SUITE("cli") {
         CHECK_FALSE(std::regex_search(watched, std::regex("subscription shop\\.(?!paid|late)")));
     }
 
-    SCENARIO("a failure shows what each filter rejected, to a key that may peek at the topic") {
+    SCENARIO("a failure shows the message that nobody took, to a key that may peek at the topic") {
         const FlowTest test;
         test.prepare(
             R"(cmq topic create news; cmq subscribe news a --tag a; cmq subscribe news b --tag b
             cmq subscribe news big --filter-policy '{"n":[6,7,9]}' --filter-scope body)");
         const auto output = test.failure(
-            R"(printf '{"n":%s}\n' 6 2 7 | cmq publish news --lines --tag b; cmq publish news '{"n":9}' --tag a)",
+            R"(cmq publish news '{"n":1}' --tag c || [ $? = 3 ]
+            printf '{"n":%s}\n' 6 2 | cmq publish news --lines --tag b; cmq publish news '{"n":9}' --tag a)",
             {"--topic", "news", "--tag", "a", "--count", "2"});
-        const std::string had = "; the last rejected message had ";
-        for (const auto& text :
-             {"did not match tag a" + had + "tag b\n", "did not match tag b" + had + "tag a\n",
-              had + "the body {\"n\":2}\n", std::string("\n watcher of news 1 3 ")})
+        for (const std::string text :
+             {"did not match tag a\n", "did not match tag b\n",
+              "had tag c, and the body {\"n\":1}\n", "\n watcher of news 1 3 "})
             CHECK_MESSAGE(has(output, text), text, " in\n", output);
         CHECK_FALSE(has(output, "live-"));
         const auto narrow = run(
@@ -129,6 +128,7 @@ TEST_SUITE("cli") {
                          "cmq expect out --within 0s"),
             test.broker.options());
         CHECK_MESSAGE(has(narrow.err, "did not match tag a\n"), narrow.err);
+        CHECK_FALSE(has(narrow.err, "tag c"));
     }
 
     SCENARIO("a failure names a deduplication id that was reused") {

@@ -207,13 +207,10 @@ TEST_SUITE("cli") {
         }
         CHECK(has(good(broker, {"queue", "redrive", "d"}).out, "2 uncommitted"));
         good(broker, {"send", "d", "direct"});
-        CHECK(has(good(broker, {"queue", "drain", "d", "q"}).out, "2 uncommitted"));
+        CHECK(broker.cmq({"queue", "drain", "d", "q"}).status == 10);
         CHECK(good(broker, {"receive", "q", "--drain"}).out == "direct\n");
         CHECK(redrive({"--id", ids.substr(0, ids.find('\n'))}) == "1 0\n");
-        good(broker, {"queue", "create", "aside"});
-        CHECK(has(good(broker, {"queue", "drain", "d", "aside"}).err, "1 uncommitted"));
-        good(broker, {"queue", "drain", "aside", "q"});
-        CHECK(good(broker, {"receive", "q", "--drain"}).out == "1\n2\n");
+        CHECK(good(broker, {"receive", "q", "--drain"}).out == "1\n");
     }
 
     TEST_CASE("messages are copied and moved to another broker, in order") {

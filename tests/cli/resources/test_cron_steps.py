@@ -31,4 +31,4 @@ def test_a_broker_starts_with_one_and_keeps_it_until_it_is_changed(cmq):
     cmq("reset")
     cmq("apply", "seed.yaml")
     cmq("apply", "-", stdin=seed("*/120 * * * *", "other"), statuses=[2])
-    assert cmq("schedule", "list", "-o", "template={cron} {body}") == "*/120 * * * * go\n"
+    assert cmq("schedule", "list", "-o", "template={when} {body}").endswith("*/120 * * * * go\n")

@@ -75,7 +75,7 @@ inline auto logged(Receive& v) {
                     v.peers, v.just_failed);
 }
 inline auto logged(DeleteMessages& v) {
-    return std::tie(v.queue, v.handles, v.may_be_late, v.report);
+    return std::tie(v.queue, v.handles, v.may_be_late, v.report, v.is_damaged);
 }
 inline auto logged(ChangeVisibility& v) {
     return std::tie(v.queue, v.handle, v.timeout, v.delay, v.reason, v.dead_letter, v.report,
@@ -173,7 +173,7 @@ inline auto logged(RetireShard& v) { return std::tie(v.shard); }
 inline auto logged(DropShard& v) { return std::tie(v.shard, v.is_lost); }
 inline auto logged(NoteUsage& v) { return std::tie(v.shard, v.usage); }
 inline auto logged(ChangeTicket& v) {
-    return std::tie(v.queue, v.ticket, v.operation, v.after, v.halt_after);
+    return std::tie(v.queue, v.ticket, v.operation, v.after, v.halt_after, v.older_than);
 }
 inline auto logged(EditMessage& v) {
     return std::tie(v.queue, v.message, v.bodies, v.replaced, v.block);

@@ -158,6 +158,10 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<Send>([](auto& c) { c.redeliveries = 1; }) == 17);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{}; }) == 16);
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.cancelled = MessageId{1}; }) == 21);
+        CHECK(version_with<DeleteMessages>([](auto& c) { c.is_damaged = true; }) == 21);
+        CHECK(version_with<ChangeTicket>([](auto& c) { c.older_than = 0; }) == 21);
+        CHECK(version_with<SetQueueAttributes>(
+                  [](auto& c) { c.loss_check = LossCheck::refuse_with_history; }) == 21);
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.report = Report{}; }) == 16);
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.needs_lease = true; }) == 17);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{{.is_open = true}}; }) ==

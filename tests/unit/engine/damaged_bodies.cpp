@@ -79,6 +79,7 @@ TEST_SUITE("unit/engine") {
         world.settle();
         CHECK(world.receive() == "second ");
         CHECK(world.group.figures().messages_set_aside == 3);
+        CHECK(world.state.overview(0, {}).dropped.dropped() == 3);
     }
 
     SCENARIO("a receive that hides nothing sets damaged messages aside, too") {

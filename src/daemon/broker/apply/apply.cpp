@@ -252,15 +252,15 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
         return refuse(Reason::delay_out_of_range, "retention");
     if (const auto count = count_cut_off(core, queue, attributes->retention); count > 0)
         return refuse(Reason::delay_out_of_range, std::to_string(count));
-    if (command.loss_check == LossCheck::dry_run) {
-        CMQ_TRY(check_loss(core, queue, changes, *attributes));
+    if (is_dry(command.loss_check)) {
+        CMQ_TRY(check_loss(core, queue, changes, *attributes, command.loss_check));
         return AttributesSet{queue.id(), attributes_at(queue, context.now)};
     }
     if (auto refusal =
             check_dead_letters(core, &queue, queue.space, queue.name, *attributes, changes))
         return tl::unexpected(std::move(*refusal));
     if (command.loss_check != LossCheck::none)
-        CMQ_TRY(check_loss(core, queue, changes, *attributes));
+        CMQ_TRY(check_loss(core, queue, changes, *attributes, command.loss_check));
     core.store.flush.touch(queue);
     leave_rewind_period(core.store, queue, attributes->rewind, context.now);
     if (!attributes->results) end_tickets(core, queue);

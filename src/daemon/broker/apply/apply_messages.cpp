@@ -260,6 +260,7 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
                                           : queue.attributes.visibility_timeout;
     Received received;
     received.deliveries.reserve(leased.size());
+    std::vector<MessageId> traced;
     for (auto* held : leased) {
         // One that does not fit into the answer must be given back before it becomes a dead letter.
         const bool needs_time =
@@ -279,9 +280,13 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
         const auto sent_in = Arrivals::period_of(received.deliveries.back().enqueued);
         if (sent_in + 1 < Arrivals::period_of(context.now)) queue.arrivals.add(1, context.now);
         // For pushed messages, which have no caller, Settle says it all.
-        if (!core.tracing.caller.empty() && core.traces(queue, leased.size()))
+        if (core.tracing.caller.empty()) continue;
+        if (core.traces(queue, leased.size()))
             core.track(queue, held->stored.id, Happening::received, "receive ", held->receives);
+        else if (core.traces_as_one(queue))
+            traced.push_back(held->stored.id);
     }
+    core.track_as_one(queue, traced, Happening::received);
     if (queue.attributes.fifo && !received.deliveries.empty()) core.wake(queue);
     // What was promised to this receive may be left for others.
     if (!receive.peers.empty() && !queue.held.failed_by_workers().empty()) core.wake(queue);
@@ -304,6 +309,7 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
     }
     const bool was_full = !has_room(queue, 1);
     Deleted deleted;
+    std::vector<MessageId> traced;
     for (const auto handle : command.handles) {
         auto* held = find_deletable(queue, command, handle, context.now);
         if (held == nullptr) {
@@ -311,10 +317,17 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
             queue.flow.note("delete",
                             "delete failed: the receipt handle is invalid or has expired");
             deleted.outcomes.push_back(outcome_of_ended(core, queue, handle));
+        } else if (command.is_damaged) {
+            core.track(queue, held->stored.id, Happening::dropped, "it is damaged on every node");
+            if (queue.attributes.results)
+                conclude_by_delete(core, context, queue, *held, command.report);
+            finish(core.store, queue, *held, Ending::damage, Fate::gone);
         } else {
             deleted.holder = held->holder;
             if (core.traces(queue, command.handles.size()))
                 core.track(queue, held->stored.id, Happening::deleted);
+            else if (core.traces_as_one(queue))
+                traced.push_back(held->stored.id);
             const auto fate = queue.attributes.results
                                   ? conclude_by_delete(core, context, queue, *held, command.report)
                                   : Fate::deleted;
@@ -323,6 +336,7 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
             count_delivered(core, queue);
         }
     }
+    core.track_as_one(queue, traced, Happening::deleted);
     if (queue.in_order || queue.attributes.fifo) core.wake(queue);  // these may have held up others
     if (was_full && has_room(queue, 1)) core.feed(queue);
     core.reschedule(queue);

@@ -233,6 +233,12 @@ tl::expected<Moved, Refusal> drain_outboxes(Core& core, Queue& queue, Queue& to,
             const auto first = first_ready(core.store, *outbox);
             if (!first) break;
             if (moved.count == command.count) return moved;
+            const auto origin =
+                core.store.blocks.get(outbox->id(), *first / block_messages).origin(*first);
+            if (core.format >= format_21 && is_uncommitted(origin.get())) {
+                ++moved.skipped_transactions;
+                break;
+            }
             if (!takes_moved(core, *outbox, *first, to)) {
                 moved.full = destination_of(to);
                 return moved;
@@ -244,8 +250,7 @@ tl::expected<Moved, Refusal> drain_outboxes(Core& core, Queue& queue, Queue& to,
             }
             auto& held = *take_ready(core.store, *outbox, *first);
             core.track(queue, held.stored.id, Happening::redriven, "to ", destination_of(to));
-            const auto& block = core.store.blocks.get(outbox->id(), *first / block_messages);
-            if (is_uncommitted(block.origin(*first).get())) ++moved.uncommitted;
+            if (is_uncommitted(origin.get())) ++moved.uncommitted;
             core.move(*outbox, held, to, core.clock);
             core.shards.outboxes.note_change();
         }
@@ -299,11 +304,12 @@ tl::expected<Queue*, Refusal> named_target(Core& core, Queue& queue, const MoveM
     return way;
 }
 
-/// Returns whether a move leaves a dead letter alone, because it was never committed. A drain to
-/// the dead letter's source would deliver it just as a redrive does.
+/// Returns whether a move leaves a dead letter alone, because it was never committed. In format 20,
+/// a drain does so only if its target is the dead letter's source.
 bool skips_transaction(const Core& core, const MoveMessages& command, const Origin* origin) {
     return core.format >= format_20 && is_uncommitted(origin) &&
-           (command.to.empty() || command.is_redrive || command.to == origin->queue);
+           (core.format >= format_21 || command.to.empty() || command.is_redrive ||
+            command.to == origin->queue);
 }
 
 bool is_selection(const std::vector<Selected>& messages) {

@@ -633,6 +633,16 @@ Queue* way_to(Core& core, const ScheduleView& schedule) {
                       {OutboxSource::schedule, schedule.name, schedule.queue});
 }
 
+bool lacks_room(Core& core, const ScheduleView& schedule) {
+    if (schedule.failure != full_queue_failure) return false;
+    const auto* outbox =
+        find_outbox(core, schedule.space, {OutboxSource::schedule, schedule.name, schedule.queue});
+    if (outbox && outbox->tally.undeleted > 0)
+        return !has_room(*outbox, 1) || refusal_of_target(*outbox) == Reason::queue_full;
+    const auto* target = core.find(schedule.space, schedule.queue);
+    return target != nullptr && !has_room(*target, 1);
+}
+
 Queue* way_of_move(Core& core, const Queue& source, Namespace target_space, std::string_view target,
                    const TargetCapacities& targets) {
     if (core.format < ledger_format) return way_to(core, source, target_space, target);

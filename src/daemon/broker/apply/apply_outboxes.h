@@ -41,6 +41,8 @@ bool may_exist(Core& core, Namespace space, std::string_view name);
 /// `target` names a queue, or a subscription if dead letters are being redriven to it.
 Queue* way_to(Core& core, const Queue& source, Namespace target_space, std::string_view target);
 Queue* way_to(Core& core, const ScheduleView& schedule);
+/// Returns whether the queue of `schedule` was full at its last try, and still is. Changes nothing.
+bool lacks_room(Core& core, const ScheduleView& schedule);
 /// Returns the queue to append to when a client moves messages to `target`: that queue itself, or a
 /// relay to its shard. Returns null if `target` does not exist. `targets` gives its size limits.
 Queue* way_of_move(Core& core, const Queue& source, Namespace target_space, std::string_view target,

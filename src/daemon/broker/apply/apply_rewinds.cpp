@@ -5,6 +5,7 @@
 #include "base/result.h"
 #include "base/text.h"
 #include "broker/apply/core.h"
+#include "broker/apply/subscription_limits.h"
 
 namespace cmq::broker {
 namespace {
@@ -62,6 +63,7 @@ Outcome on(Core& core, const Context& context, const RewindQueue& command) {
     const auto to = core.store.time.at_wall(command.to);
     const auto from = rewind_start(core, queue, queue.floors, to, context.now);
     if (!from) return tl::unexpected(from.error());
+    CMQ_TRY(check_room_to_restore(core, queue, 0, *from));
     if (const auto revived = rewind_to(core.store, queue, *from); revived > 0) {
         track_rewind(core, queue, command.to, revived);
         if (queue.groups) queue.due.sweep = context.now;  // they take their places at once
@@ -79,6 +81,7 @@ Outcome on(Core& core, const Context& context, const RestoreMessages& command) {
     auto& queue = *CMQ_TRY(core.reach(context, command.queue));
     const auto since = CMQ_TRY(restore_start(core, queue, command.since, context.now));
     if (queue.restore) return refuse(Reason::too_many_rewinds, "inProgress");
+    CMQ_TRY(check_room_to_restore(core, queue, second_of(since), 0));
     raise_deletion_floor(core.store, queue, deletion_floor_at(core.store, queue, context.now));
     note_ready_from(core.store, queue);
     begin_restore(core.store, queue, second_of(since));

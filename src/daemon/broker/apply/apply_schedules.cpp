@@ -94,7 +94,7 @@ std::string_view failure_of_run(const Core& core, const Refusal& refusal) {
         return "the namespace has reached its quota of delayed messages";
     if (refusal.field == quota_field) return "the namespace has reached its quota of stored bytes";
     if (reason == Reason::queue_missing) return "the queue is missing";
-    if (reason == Reason::queue_full) return "the queue is full";
+    if (reason == Reason::queue_full) return full_queue_failure;
     if (core.format >= content_format && reason == Reason::body_too_large)
         return "the message is larger than the queue allows";
     if (core.format >= content_format && reason == Reason::delay_out_of_range)
@@ -122,6 +122,12 @@ Outcome on(Core& core, const Context& context, const RunSchedule& command) {
     const auto sent = send_run(core, of_owner, view, command.bodies);
     core.tracing.caller = asked;
     view.failure = sent ? "" : failure_of_run(core, sent.error());
+    // The run stays due, and the leader repeats it once there is room.
+    if (core.format >= format_21 && view.failure == full_queue_failure &&
+        core.store.time.wall(context.now) < command.next) {
+        core.schedules.change(*schedule, command.due);
+        return Done{};
+    }
     ++(sent ? view.runs : view.missed);
     view.last = command.due;
     return Done{};

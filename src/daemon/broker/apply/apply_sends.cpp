@@ -621,11 +621,11 @@ std::size_t count_subscriptions(const std::vector<Copy>& copies, std::uint32_t p
     return static_cast<std::size_t>(std::ranges::count(copies, place, &Copy::place));
 }
 
-/// Adds a publish of `count` messages to the track. If it has no copies, its messages have no ids.
+/// Adds a publish of `count` messages to the track. If `first` is 0, its messages have no ids.
 void track_publish(Core& core, const Queue& queue, const Topic& topic, const Publish& publish,
                    std::size_t count, MessageId first, const std::vector<Copy>& copies) {
     for (std::uint32_t at = 0; core.traces(queue) && at < count; ++at)
-        core.track(queue, {copies.empty() ? 0 : first.value + at}, Happening::published, "for ",
+        core.track(queue, {first.value == 0 ? 0 : first.value + at}, Happening::published, "for ",
                    count_subscriptions(copies, at), " of ", topic.subscriptions.size(),
                    " subscriptions", details_of(publish));
 }
@@ -654,25 +654,20 @@ std::string filtered_properties(const Properties& properties) {
     return all.empty() ? "no tag, routing key or attribute" : all.substr(2);
 }
 
-/// Notes in Queue::flow of each subscription what its filter has rejected. A large topic is left
-/// out, because its publishes must not visit every subscription.
-void note_rejections(Core& core, const Topic& topic, const Properties& properties,
-                     std::span<const std::string_view> messages, std::span<const Copy> copies) {
-    constexpr std::size_t noted_subscriptions_max = 32;
-    const auto count = topic.subscriptions.size();
-    if (count > noted_subscriptions_max || copies.size() == count * messages.size()) return;
-    const std::string start = "the last rejected message had ";
-    const auto text = start + filtered_properties(properties);
-    for (const auto& [id, subscription] : topic.subscriptions) {
-        if (confirmation::is_missing(subscription.attributes.confirmation)) continue;
-        std::size_t place = 0;  // of the first message without a copy
-        for (const auto& copy : copies) place += copy.to == &subscription && copy.place == place;
-        if (place == messages.size()) continue;
-        auto& flow = core.queues.at(id.value).flow;
-        if (subscription.filter.policy_of_body)
-            flow.note("rejected", (start + "the body ").append(messages[place].substr(0, 200)));
-        else
-            flow.note("rejected", text);
+/// Keeps what the filters saw of the messages that have none of the `copies`, in the topic's flow
+/// and track. A message that any subscription takes is no evidence of a mistake.
+void note_rejections(Core& core, Queue& queue, const Topic& topic, const Properties& properties,
+                     std::span<const std::string_view> messages, const std::vector<Copy>& copies) {
+    const auto reads_body = [](const auto& entry) { return entry.second.filter.policy_of_body; };
+    for (std::uint32_t at = 0; at < messages.size(); ++at) {
+        if (std::ranges::find(copies, at, &Copy::place) != copies.end()) continue;
+        auto seen = filtered_properties(properties);
+        if (std::ranges::any_of(topic.subscriptions, reads_body))
+            seen.append(", and the body ").append(messages[at].substr(0, 200));
+        queue.flow.note("rejected", "the last message that nobody took had " + seen);
+        if (core.format >= format_21)
+            core.track(queue, {}, Happening::rejected,
+                       to_utf8_lossy(seen.substr(0, flow_text_bytes_max)));
     }
 }
 
@@ -687,6 +682,23 @@ Outcome count_unrouted(Queue& topic, std::size_t messages, const Refusal& refusa
 bool is_watcher(const Core& core, const Queue& topic, QueueId subscription) {
     const std::string_view name = core.queues.at(subscription.value).name;
     return is_watcher_name(name.substr(topic.name.size() + 1));
+}
+
+/// Returns the copies that count towards the answer to a publish: those of watchers do only if the
+/// topic has no lasting subscription. Returns nothing if all count.
+std::optional<std::vector<Copy>> without_watchers(const Core& core, const Queue& queue,
+                                                  const Topic& topic,
+                                                  const std::vector<Copy>& copies) {
+    const auto watches = [&](const Copy& copy) {
+        return copy.to->lifetime != 0 && is_watcher(core, queue, copy.to->id());
+    };
+    const auto lasts = [](const auto& entry) { return entry.second.lifetime == 0; };
+    if (core.format < format_21 || std::ranges::none_of(copies, watches) ||
+        std::ranges::none_of(topic.subscriptions, lasts))
+        return std::nullopt;
+    auto others = copies;
+    std::erase_if(others, watches);
+    return others;
 }
 
 /// Without its watchers, such a topic would refuse a publish, whatever their filters are.
@@ -893,6 +905,11 @@ Outcome send_to_queue(Core& core, const Context& context, const Send& send, Size
                                             : "comes after " + std::to_string(wait) + " s";
     for (std::uint32_t at = 0; at < sent.count && core.traces(queue, sent.count); ++at)
         core.track(queue, {sent.first.value + at}, Happening::sent, delayed);
+    if (!core.traces(queue, sent.count) && core.traces_as_one(queue)) {
+        std::vector<MessageId> ids;
+        for (std::uint32_t at = 0; at < sent.count; ++at) ids.push_back({sent.first.value + at});
+        core.track_as_one(queue, ids, Happening::sent);
+    }
     if (!send.stream.source.empty())
         core.streams.advance(queue.id(), source, positions.back(), context.now);
     remember(core, queue, context, send, sent);
@@ -978,15 +995,18 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
     const auto planned = topic->subscriptions.empty()
                              ? refuse(Reason::nobody_subscribes)
                              : plan_copies(*topic, publish, messages, core.format);
-    if (planned || planned.error().reason == Reason::nothing_matches)
-        note_rejections(core, *topic, publish.properties, messages,
-                        planned ? std::span<const Copy>(*planned) : std::span<const Copy>());
     if (!planned && planned.error().reason != Reason::out_of_range && core.format >= format_20)
         track_publish(core, queue, *topic, publish, messages.size(), {}, {});
+    if (!planned && planned.error().reason == Reason::nothing_matches)
+        note_rejections(core, queue, *topic, publish.properties, messages, {});
     if (!planned) return count_unrouted(queue, messages.size(), planned.error());
-    const auto& copies = *planned;
-    if (auto refusal = check_room(core, queue.space, publish, copies))
+    const auto unwatched = without_watchers(core, queue, *topic, *planned);
+    const auto& taken = unwatched ? *unwatched : *planned;
+    if (auto refusal = taken.empty() ? std::nullopt : check_room(core, queue.space, publish, taken))
         return tl::unexpected(std::move(*refusal));
+    // Watchers go without their copies if a quota has no room for them.
+    const auto& copies =
+        unwatched && check_room(core, queue.space, publish, *planned) ? taken : *planned;
     const Subscription* last = nullptr;
     for (const auto& [to, place, copy] : copies) {  // first, as new dead letters need lower ids
         if (std::exchange(last, to) == to || to->protocol != Protocol::queue) continue;
@@ -994,11 +1014,13 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
             core.fire_due(*target, context.now);
     }
     const auto first = number(core, context, publish.bodies);
-    track_publish(core, queue, *topic, publish, messages.size(), first.id, copies);
+    track_publish(core, queue, *topic, publish, messages.size(), first.id, taken);
+    note_rejections(core, queue, *topic, publish.properties, messages, taken);
     deliver_copies(core, publish, first, copies);
-    count_routed(queue, messages.size(), copies);
+    count_routed(queue, messages.size(), taken);
+    if (taken.empty()) return refuse(Reason::nothing_matches);
     if (core.format >= shard_format) core.topics.count_published(*topic, messages.size());
-    const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, copies.size()};
+    const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, taken.size()};
     remember(core, queue, context, publish, sent);
     core.reschedule(queue);
     return sent;

@@ -276,6 +276,13 @@ Outcome on(Core& core, const Context& context, const ChangeTicket& command) {
         return Moved{1};
     }
     if (!ticket) return refuse(Reason::ticket_missing);
+    if (command.older_than && operation == remove) {
+        const auto counts = describe_ticket(core, queue, *ticket, context.now);
+        if (counts.finished < counts.jobs || counts.unchanged_for < command.older_than)
+            return Moved{};
+        delete_ticket(core, queue, *ticket);
+        return Moved{1};
+    }
     if (operation == mark_printed || operation == mark_read)
         return mark_as_printed(core, queue, *ticket, command);
     if (operation == retry) return retry_ticket(core, context, queue, *ticket, command);

@@ -541,7 +541,7 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         core.look_up(space_of(context.space, Kind::subscription), name_of(**topic, command.name));
     if (!found) return tl::unexpected(found.error());
     auto& subscription = *core.topics.subscription((*found)->id());
-    const bool is_dry = command.loss_check == LossCheck::dry_run;
+    const bool is_dry = broker::is_dry(command.loss_check);
     if (auto refusal = check_change(rights_of(core, context), command, subscription);
         refusal && !is_dry)
         return tl::unexpected(std::move(*refusal));

@@ -7,6 +7,7 @@
 
 #include "api/limits.h"
 #include "api/quotas.h"
+#include "base/text.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_results.h"
 #include "broker/apply/quotas.h"
@@ -297,6 +298,20 @@ void Core::end(Queue& queue, Stamp now) {
 void Core::note(const Queue& queue, MessageId id, Happening what, std::string detail) {
     tracing.events.push_back({what, space_of(queue.space, Kind::queue), queue.name, id,
                               store.time.wall(clock), tracing.caller, std::move(detail)});
+}
+
+void Core::track_as_one(const Queue& queue, std::span<const MessageId> ids, Happening what) {
+    if (ids.empty()) return;
+    std::vector<IdRun> runs;
+    for (const auto id : ids) {
+        if (runs.empty() || runs.back().last + 1 != id.value) runs.push_back({id.value, id.value});
+        runs.back().last = id.value;
+    }
+    auto detail = counted(ids.size(), "message") + ':';
+    for (const auto& [first, last] : runs)
+        detail += ' ' + std::to_string(first) + (last == first ? "" : '-' + std::to_string(last));
+    note(queue, ids.front(), what, std::move(detail));
+    tracing.events.back().runs = std::move(runs);
 }
 
 void Core::wake(Queue& queue) {

@@ -165,9 +165,8 @@ struct Core {
     void set_attributes(Queue& queue, const Attributes& attributes);
     /// Returns how many messages a send, receive or delete may have. Each API has its own limit.
     Range batch_range() const { return format >= format_20 ? long_batch : batch; }
-    /// Returns whether `queue` keeps a track of a request for `count` messages. Unless its
-    /// attribute is on, requests for `batch.most` or more are left out: they belong to streams,
-    /// which tracing would slow down (M8).
+    /// Returns whether `queue` keeps an event for each message of a request for `count`. Unless its
+    /// attribute is on, it does not for `batch.most` or more, as that would slow streams down (M8).
     bool traces(const Queue& queue, std::size_t count = 1) const {
         if (queue.attributes.trace) return true;
         // Events are numbered within their entry, so an old entry must give the same ones again.
@@ -175,6 +174,9 @@ struct Core {
                count < static_cast<std::size_t>(batch.most) && queue.role != QueueRole::outbox &&
                queue.role != QueueRole::ticket;
     }
+    /// Returns whether such a larger request gets a single event, which `track_as_one` adds.
+    bool traces_as_one(const Queue& queue) const { return traces(queue) && format >= format_21; }
+    void track_as_one(const Queue& queue, std::span<const MessageId> ids, Happening what);
     /// Adds an event to the track, if `queue` keeps one. `detail` are texts and numbers, joined to
     /// one text.
     template <class... Detail>

@@ -40,9 +40,6 @@ FlowRow flow_row_of(Core& core, const Queue& queue, const Rights& rights) {
             counts.filtered = topic->published - queue.published;
         if (counts.filtered > 0)
             counts.note("filter", why_filtered(*subscription), counts.filtered);
-        // The rejected message comes after the filter that it failed.
-        std::ranges::stable_partition(
-            counts.errors, [](const FlowError& error) { return error.kind != "rejected"; });
     }
     // Consumers and producers write these texts, so they may quote a message.
     if (!permits(rights, Verb::browse, queue.name))

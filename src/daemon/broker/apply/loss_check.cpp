@@ -12,6 +12,8 @@
 #include "base/text.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/ticket.h"
+#include "broker/queue/floors.h"
+#include "broker/queue/history.h"
 
 namespace cmq::broker {
 namespace {
@@ -242,6 +244,25 @@ std::uint64_t count_lost_results(Core& core, Queue& queue, const Attributes& aft
     return count;
 }
 
+/// Counts the deleted messages that no rewind could restore under these periods. What lies beyond
+/// one page of a preview counts as lost.
+std::uint64_t count_lost_history(Core& core, Queue& queue, std::int64_t rewind,
+                                 std::int64_t retention) {
+    const auto& before = queue.attributes;
+    if (before.rewind == 0 || (rewind >= before.rewind && retention >= before.retention)) return 0;
+    auto view = view_at(core.store, queue, core.clock);
+    const auto all = view.tally.done - count_lapsed(core.store, queue, view.floors);
+    if (rewind == 0) return all;
+    const auto ago = [&core](std::int64_t period) {
+        return core.store.time.born_by(core.clock, seconds(period));
+    };
+    if (retention != forever)
+        view.floors.retention =
+            std::max(view.floors.retention, first_born_after(core.store, queue, ago(retention)));
+    return excess_of(
+        all, preview_restore(core.store, queue, view.floors, second_of(ago(rewind)), 0).count);
+}
+
 /// The two ways in which a subscription drops a message whose push fails. Follows fail_push.
 struct PushDrops {
     bool at_final_status = false, after_last_retry = false;
@@ -255,12 +276,14 @@ PushDrops push_drops_of(const SubscriptionAttributes& attributes, Protocol proto
     return {attributes.final_4xx, has_last_retry && protocol != Protocol::stream};
 }
 
-tl::expected<void, Refusal> refuse_if_any(std::uint64_t messages, std::uint64_t transactions = 0,
+tl::expected<void, Refusal> refuse_if_any(std::uint64_t messages, std::uint64_t history,
+                                          std::uint64_t transactions = 0,
                                           std::uint64_t results = 0) {
     std::string text;
     for (const auto& [count, thing] : {std::pair{messages, std::string_view("message")},
                                        {transactions, "undecided transaction"},
-                                       {results, "result"}})
+                                       {results, "result"},
+                                       {history, "rewindable message"}})
         if (count > 0) text.append(text.empty() ? "" : " and ").append(counted(count, thing));
     if (text.empty()) return {};
     return refuse(Reason::would_drop, std::move(text));
@@ -269,7 +292,7 @@ tl::expected<void, Refusal> refuse_if_any(std::uint64_t messages, std::uint64_t 
 }  // namespace
 
 tl::expected<void, Refusal> check_loss(Core& core, Queue& queue, const AttributeChanges& changes,
-                                       const Attributes& after) {
+                                       const Attributes& after, LossCheck check) {
     const DropCounter counter(core, queue);
     const auto messages =
         counter.count(counter.rules_of(queue.attributes), counter.rules_of(after));
@@ -277,7 +300,9 @@ tl::expected<void, Refusal> check_loss(Core& core, Queue& queue, const Attribute
     if (auto* waiting = core.undecided(queue))
         transactions = count_lost_transactions(
             core, *waiting, undecided_attributes(core, *waiting, after, changes));
-    return refuse_if_any(messages, transactions, count_lost_results(core, queue, after));
+    const auto history =
+        counts_history(check) ? count_lost_history(core, queue, after.rewind, after.retention) : 0;
+    return refuse_if_any(messages, history, transactions, count_lost_results(core, queue, after));
 }
 
 tl::expected<void, Refusal> check_loss(Core& core, const Subscription& subscription,
@@ -303,7 +328,10 @@ tl::expected<void, Refusal> check_loss(Core& core, const Subscription& subscript
             (later.after_last_retry && !old.after_last_retry))
             count = counter.count_between(counter.first_kept(before), waiting.next);
     }
-    return refuse_if_any(count);
+    const auto rewind = command.attributes.rewind.value_or(waiting.attributes.rewind);
+    return refuse_if_any(count, counts_history(command.loss_check)
+                                    ? count_lost_history(core, waiting, rewind, rules.retention)
+                                    : 0);
 }
 
 }  // namespace cmq::broker

@@ -37,7 +37,7 @@ Outcome on(Core& core, Namespace space, Stamp, const ListSchedules&, const Right
     for (const auto& [id, schedule] : core.schedules.all())
         if ((space == Namespace{} || schedule.view.space == space) && !schedule.is_foreign &&
             permits(rights, Verb::inspect, schedule.view.queue))
-            list.schedules.push_back(schedule.view);
+            list.schedules.emplace_back(schedule.view).lacks_room = lacks_room(core, schedule.view);
     return list;
 }
 

@@ -6,6 +6,9 @@
 #include <utility>
 
 #include "api/limits.h"
+#include "base/text.h"
+#include "broker/queue/floors.h"
+#include "broker/queue/history.h"
 
 namespace cmq::broker {
 namespace {
@@ -119,6 +122,32 @@ bool fits_backlog(const Core& core, const Queue& queue, std::uint64_t bytes) {
         queue.tally.undeleted == 0)
         return true;
     return queue.stored_bytes() + bytes <= most_bytes(core, *found->second);
+}
+
+tl::expected<void, Refusal> check_room_to_restore(Core& core, Queue& queue, Second since,
+                                                  std::uint64_t from) {
+    const auto* subscription = core.topics.subscription(queue.id());
+    if (core.format < format_21 || subscription == nullptr) return {};
+    const auto& limits = subscription->attributes;
+    const auto exceeds = [&](std::uint64_t count, std::uint64_t bytes) {
+        return (limits.max_messages != no_backlog_limit &&
+                std::cmp_greater(queue.tally.undeleted + count, limits.max_messages)) ||
+               (limits.max_bytes != no_backlog_limit &&
+                std::cmp_greater(queue.stored_bytes() + bytes, limits.max_bytes));
+    };
+    if (!exceeds(queue.tally.done, queue.added.bytes)) return {};
+    const auto floors = view_at(core.store, queue, core.clock).floors;
+    RestorePreview all{.next = from};
+    while (all.next && !exceeds(all.count, all.added_bytes)) {
+        const auto page = preview_restore(core.store, queue, floors, since, *all.next);
+        all = {all.count + page.count, all.added_bytes + page.added_bytes, 0, page.next};
+    }
+    if (all.count == 0 || !exceeds(all.count, all.added_bytes)) return {};
+    return refuse(Reason::would_drop,
+                  "messages at the next publish: restoring " + counted(all.count, "message") +
+                      (all.next ? " or more" : "") + " beside the " +
+                      std::to_string(queue.tally.undeleted) +
+                      " in the backlog exceeds its --max-messages or --max-size");
 }
 
 void expire_messages(Core& core, Queue& queue, Stamp now) {

@@ -28,6 +28,12 @@ std::optional<Refusal> check_capacity(Core& core, const Subscription& subscripti
 /// limit or capacity. A redrive checks this, because the next publish trims an oversized backlog.
 bool fits_backlog(const Core& core, const Queue& queue, std::uint64_t bytes);
 
+/// Refuses to restore what was deleted in second `since` or later, from sequence `from` on, if that
+/// would take the backlog `queue` beyond a named limit. The next publish would drop the oldest.
+/// errors  would_drop.
+tl::expected<void, Refusal> check_room_to_restore(Core& core, Queue& queue, Second since,
+                                                  std::uint64_t from);
+
 /// Removes expired messages. If `queue` is a subscription's backlog, counts them as dropped.
 void expire_messages(Core& core, Queue& queue, Stamp now);
 

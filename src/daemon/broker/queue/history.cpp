@@ -213,13 +213,16 @@ RestorePreview preview_restore(Store& store, Queue& queue, const Floors& floors,
                               chunk.deletions.first >= std::max(since, floors.deletion);
         if (is_whole) {
             preview.count += chunk.tally.done;
+            preview.added_bytes += chunk.added.bytes;
             number = next_deleted_since(queue, chunk.first_block() + chunk_blocks, since);
             continue;
         }
         const auto& block = store.blocks.get(queue.id(), *number);
         const auto done = block.masks(queue.rewinds, floors).done;
         const auto kept = done & ~block.lapsed(done, floors);
-        preview.count += ones(kept & ~block.deleted_before(since, kept));
+        const auto restored = kept & ~block.deleted_before(since, kept);
+        preview.count += ones(restored);
+        preview.added_bytes += block.bytes_of(restored & block.added);
         if (const auto lost = block.masks(queue.rewinds, {}).done & ~kept; lost != 0)
             preview.lost_until = std::max(preview.lost_until, block.deletions(lost).last + 1);
         number = next_deleted_since(queue, *number + 1, since);

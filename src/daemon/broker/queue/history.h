@@ -47,6 +47,7 @@ bool continue_restore(Store& store, Queue& queue, std::int64_t& budget);
 
 struct RestorePreview {
     std::uint64_t count = 0;
+    std::uint64_t added_bytes = 0;  // of those that are in the added history
     Second lost_until = 0;  // as in Queue, but with the messages of this page that are not swept
     std::optional<std::uint64_t> next{};  // the sequence at which the next page begins
 };

@@ -82,7 +82,7 @@ function editCommand(queue, values) {
 
 /**
  * Changes the settings of a queue or subscription. Until the user has confirmed, it throws a Warning
- * in place of a change that would drop messages.
+ * in place of a change that would drop messages, also those that a rewind could restore.
  * @param {Context} context
  * @param {Task} task
  * @param {string} name
@@ -93,7 +93,8 @@ export async function changeSettings({ api }, { isConfirmed }, name, changes) {
     ? ["SetSubscriptionAttributes", subscriptionParams(name)]
     : ["SetQueueAttributes", { queueName: name, anyRange: true }];
   const refuseLoss = !isConfirmed || undefined;
-  await api.change(action, { ...target, ...changes, refuseLoss }).catch((error) => {
+  const withHistory = (refuseLoss && api.hasFormat21()) || undefined;
+  await api.change(action, { ...target, ...changes, refuseLoss, withHistory }).catch((error) => {
     throw error instanceof ApiError && error.wouldDrop ? new Warning(error.message) : error;
   });
 }

@@ -3,7 +3,7 @@
 import { phaseBadge } from "./body.js";
 import { command } from "./command.js";
 import { h } from "./dom.js";
-import { counted, preciseTime, span } from "./format.js";
+import { counted, preciseTime, span, time } from "./format.js";
 import { MessageSearch } from "./message_search.js";
 import { messagePanel } from "./message_tools.js";
 import { isMessageId, splitSubscription } from "./names.js";
@@ -128,6 +128,8 @@ function untraced() {
 export function messageView(context, id) {
   /** @type {TraceEvent[] | undefined} */
   let trace;
+  /** @type {number | undefined} The time up to which events were deleted to make room. */
+  let cutAt;
   const search = new MessageSearch(context, id);
   const title = id ? `Message ${id}` : "Trace a message";
   return {
@@ -140,8 +142,10 @@ export function messageView(context, id) {
         { msgId: id, limit: eventsMax },
         signal,
       );
-      await search.advance(traceList, signal);
-      trace = traceList;
+      const recorded = traceList.filter(({ event }) => event !== "cut");
+      await search.advance(recorded, signal);
+      cutAt = traceList.find(({ event }) => event === "cut")?.time;
+      trace = recorded;
     },
     draw() {
       const head = heading({ title, actions: idForm(id) });
@@ -168,7 +172,10 @@ export function messageView(context, id) {
           : counted(trace.length, "event");
       const history = card(
         "Trace",
-        { note, tools: commandLine(command("trace", [id])) },
+        {
+          note: cutAt ? `${note}; complete only after ${time(cutAt)}` : note,
+          tools: commandLine(command("trace", [id])),
+        },
         trace.length > 0 ? timeline(trace) : untraced(),
       );
       return [head, h("div.trace", history, content(context, search))];

@@ -53,6 +53,8 @@ struct GroupOptions {
     std::size_t cold_cache_bytes = 16u << 20;
     std::uint64_t disk_reserve_bytes = 1u << 30;  // sends are refused below it (disk_space.h)
     std::uint64_t disk_floor_bytes = 0;  // for a start and compaction; 0: no level is told to peers
+    std::uint64_t track_bytes = UINT64_MAX;        // for the traces of messages
+    std::uint64_t track_free_bytes = 0;            // Traces are deleted to keep so much free.
     std::string directory = "the data directory";  // for messages about its disk
     std::string secret;                            // 32 random bytes, for a new log only
     raft::Options raft;

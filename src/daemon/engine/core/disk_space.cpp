@@ -13,10 +13,8 @@ void DiskSpace::looked(const log::Room& room) {
     const bool was_full = is_full();
     room_ = room;
     if (is_full() && !was_full)
-        log::error("disk_full", {{"detail",
-                                  "this node writes no traces and may fall behind until "
-                                  "there is room in " +
-                                      directory_}});
+        log::error("disk_full",
+                   {{"detail", "this node may fall behind until there is room in " + directory_}});
     if (stops_log_) return;  // though room is reported: a quota, or no inodes
     const bool was_low = is_low();
     why_.clear();

@@ -1,10 +1,11 @@
 // engine/core/disk_space.h: what a node does when its disk is nearly full, or full (D14).
 //
-//     near the reserve    the leader gives up the added history (broker::EndAddedHistory)
+//     near the reserve    the leader gives up the added history (broker::EndAddedHistory), and
+//                         each node its traces
 //     below the reserve   sends are refused; deletes, receives and consensus go on
 //     below half of it    workers' reports lose their output
-//     below the floor     a follower takes no entries that the others can commit without it; no
-//                         traces are written, and no log is kept for other nodes
+//     below the floor     a follower takes no entries that the others can commit without it, and
+//                         no log is kept for other nodes
 //     the log waits       everything that would be written is refused; what was proposed waits
 //
 // Meanwhile the state is flushed every second (engine/core/write_behind.h), because only a flush

@@ -169,9 +169,6 @@ Continuation Receives::adding_facts(Continuation done) const {
 
 void Receives::add_damage(broker::QueueFacts& queue) const {
     const auto& damage = damage_.at({queue.id});
-    const auto ago = std::chrono::floor<std::chrono::seconds>(group_.now() - damage.last);
-    if (damage.given_up > 0 && ago < broker::drop_window)
-        queue.drops.push_back({"damage", damage.given_up, ago});
     if (damage.hidden.empty()) return;
     const broker::Query find{queue.space, broker::FindMessages{queue.name, damage.hidden}};
     if (const auto found = group_.state.ask(find, group_.state.clock(), {}))
@@ -321,10 +318,8 @@ void Receives::set_aside(const Waiter& waiter, std::vector<broker::Delivery> dam
     if (damaged.empty()) return;
     group_.figures.messages_set_aside += damaged.size();
     auto& damage = damage_[waiter.queue];
-    damage.last = group_.now();
-    if (group_.state.attributes(waiter.queue).value_or(broker::Attributes{}).fifo) {
-        damage.given_up += damaged.size();  // The ledger counts them as deleted.
-    } else if (broker::kind_of(waiter.poll.space) == broker::Kind::queue) {
+    if (!group_.state.attributes(waiter.queue).value_or(broker::Attributes{}).fifo &&
+        broker::kind_of(waiter.poll.space) == broker::Kind::queue) {
         for (const auto& delivery : damaged)
             damage.hidden.insert(damage.hidden.begin(), delivery.id);
         damage.hidden.resize(std::min(damage.hidden.size(), broker::selected_max));
@@ -342,6 +337,7 @@ void Receives::set_aside(const Waiter& waiter, std::uint64_t handle) {
     const auto attributes = group_.state.attributes(waiter.queue);
     if (attributes && attributes->fifo) {
         broker::DeleteMessages deletion{queue, {handle}};
+        deletion.is_damaged = group_.formats.in_force() >= broker::format_21;
         if (attributes->results)  // Its sender must not hear of a success.
             deletion.report = broker::Report{{.status = 1}, {""}, "its body is damaged"};
         commands_.enqueue({space, deletion}, {});

@@ -97,8 +97,6 @@ private:
     /// What receives at this node have found damaged on every replica.
     struct Damage {
         std::vector<broker::MessageId> hidden{};  // the latest, up to selected_max
-        std::uint64_t given_up = 0;
-        Steady last{};
     };
     std::map<broker::QueueId, Damage> damage_;
     std::map<broker::QueueId, std::uint64_t> expected_;      // messages in the next commit

@@ -15,7 +15,7 @@ StateWriter::StateWriter(store::Files& files, StateStore& store, const Options& 
       newest_(options.newest),
       ports_(std::move(ports)),
       snapshots_(files, options.states, options.newest, options.snapshots),
-      tracks_(files, options.tracks) {}
+      tracks_(files, options.tracks, options.track_limits) {}
 
 Status StateWriter::run(StateJob job) {
     return std::visit([this](auto& kind) { return on(std::move(kind)); }, job);
@@ -24,6 +24,7 @@ Status StateWriter::run(StateJob job) {
 /// Syncs the track first: a restart applies and tracks again only what comes after the checkpoint.
 Status StateWriter::on(FlushJob job) {
     write_track();
+    if (const auto room = tracks_.make_room(); !room) note_track_failure(room.error());
     if (const auto synced = tracks_.sync(); !synced) note_track_failure(synced.error());
     const auto done = store_.checkpoint->write(job);
     if (!done && done.error().code != Code::disk_full) return done;
@@ -74,16 +75,19 @@ Status StateWriter::on(const TakeState& job) {
     return {};
 }
 
-bool StateWriter::takes_track(std::size_t lines) {
+bool StateWriter::takes_track(const std::vector<broker::TrackLine>& lines) {
     constexpr std::size_t most = 200'000;
     const bool takes = track_waits_ <= most;
-    if (takes) track_waits_ += lines;
+    if (takes) track_waits_ += lines.size();
+    if (!takes) track_cut_ = lines.back().event.at;
     if (!track_lacks_.exchange(!takes) && !takes)
         log::warn("track_incomplete", {{"detail", "more happens than can be written"}});
     return takes;
 }
 
 void StateWriter::write_track() {
+    if (const auto cut = track_cut_.exchange({}); cut != Stamp{})
+        if (const auto noted = tracks_.note_cut(cut); !noted) note_track_failure(noted.error());
     if (untracked_.empty()) return;
     track_waits_ -= untracked_.size();
     if (const auto written = tracks_.write(std::exchange(untracked_, {})); !written)

@@ -22,6 +22,7 @@ public:
         std::filesystem::path states, tracks;  // folders
         broker::FormatVersion newest = broker::newest_format();
         SnapshotOptions snapshots{};
+        TrackFiles::Limits track_limits{};
     };
     struct Ports {
         std::function<void(Event)> tell;                // the group
@@ -34,11 +35,12 @@ public:
 
     /// errors  those that end the process.
     Status run(StateJob job);
-    /// Writes the lines of the track that came with the last jobs. Call after some jobs.
+    /// Writes the lines of the track that wait. Call it soon after they have come.
     void write_track();
+    bool has_unwritten_track() const { return !untracked_.empty(); }
     /// Any thread: call before giving it `lines`. False: too many wait already. If clients send
     /// faster than a track can be written, the track gets gaps, but the broker keeps its memory.
-    bool takes_track(std::size_t lines);
+    bool takes_track(const std::vector<broker::TrackLine>& lines);
 
 private:
     Status on(FlushJob job);
@@ -57,6 +59,7 @@ private:
     std::vector<broker::TrackLine> untracked_;  // to be written together
     std::atomic<std::size_t> track_waits_ = 0;  // lines that are not written yet
     std::atomic<bool> track_lacks_ = false;     // some were dropped
+    std::atomic<Stamp> track_cut_{};            // the time of the last one, until that is written
 };
 
 }  // namespace cmq::engine

@@ -6,6 +6,8 @@
 #include <cerrno>
 
 #include "base/text.h"
+#include "engine/storage/stores.h"
+#include "engine/storage/track_files.h"
 #include "log/pool.h"
 
 namespace cmq::node {
@@ -20,6 +22,7 @@ constexpr std::uint64_t start_bytes = 1u << 20;
 /// gets a 64th of them for each part that it has.
 constexpr std::uint64_t parts_max = 64;
 constexpr std::uint64_t reserve_bytes_max = 1u << 30;
+constexpr std::uint64_t dev_track_bytes_max = 1u << 30;
 constexpr std::uint64_t headroom_bytes_min = 4u << 20;
 
 Result<std::uint64_t> bytes_in(store::Files& files, const fs::path& folder) {
@@ -33,6 +36,7 @@ Result<std::uint64_t> bytes_in(store::Files& files, const fs::path& folder) {
 }
 
 Status release_spare_files(store::Files& files, const fs::path& data) {
+    CMQ_TRY(engine::TrackFiles(files, engine::track_folder(data), {.bytes = 0}).make_room());
     if (!CMQ_TRY(files.exists(data / "log/pool"))) return {};
     const log::Options options{.directory = data / "log"};
     return log::Pool(files, options).release_all();
@@ -63,7 +67,7 @@ Status check_disk(store::Files& files, const fs::path& data) {
 
 Result<std::uint64_t> usable_bytes(store::Files& files, const fs::path& data) {
     auto sum = CMQ_TRY(files.free_bytes(data));
-    for (const auto* folder : {"log", "log/pool", "state"})
+    for (const auto* folder : {"log", "log/pool", "state", "track"})
         sum += CMQ_TRY(bytes_in(files, data / folder));
     return sum;
 }
@@ -83,6 +87,8 @@ void fit_into(std::uint64_t usable, std::optional<std::uint64_t> reserve_bytes,
     log.headroom_bytes =
         stays_small ? 2 * log.grow_bytes : std::max(log.segment_bytes / 2 * 3, headroom_bytes_min);
     group.disk_floor_bytes = log.headroom_bytes + log.segment_bytes;
+    group.track_bytes = std::min(usable / 16, group.development ? dev_track_bytes_max : usable);
+    group.track_free_bytes = std::max(2 * group.disk_reserve_bytes, group.disk_floor_bytes);
 }
 
 }  // namespace cmq::node

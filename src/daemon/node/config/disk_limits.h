@@ -17,11 +17,12 @@ namespace cmq::node {
 /// With less space, a new broker would refuse sends almost at once.
 inline constexpr std::uint64_t disk_bytes_min = 32u << 20;
 
-/// Deletes the spare files of the log if a start needs their space.
+/// Deletes the traces and the spare files of the log if a start needs their space.
 /// errors  disk_full: too little free space to start there; io: the directory is not writable.
 Status check_disk(store::Files& files, const std::filesystem::path& data);
 
-/// Returns the free space and what log and state already use. Only while no broker runs there.
+/// Returns the free space and what log, state and traces already use. Only while no broker runs
+/// there.
 Result<std::uint64_t> usable_bytes(store::Files& files, const std::filesystem::path& data);
 
 /// Sets the limits in `options`. Without `reserve_bytes`, the reserve is an eighth of `usable`, at

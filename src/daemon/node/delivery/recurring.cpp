@@ -132,6 +132,7 @@ void Recurring::run(const broker::ScheduleView& schedule, Stamp now, Course cour
         broker::RunSchedule run{schedule.id, due, *next};
         const auto grace = std::max<Stamp::duration>(*next - due, late);
         const bool is_wanted = course == Course::usual || now < due + grace;
+        if (is_wanted && schedule.lacks_room && now < *next) break;
         const auto obstacle = is_wanted ? charge(schedule.space) : std::string_view();
         if (!obstacle.empty() && now >= due + late && (runs > 0 || schedule.failure != obstacle))
             tell({schedule.id, due, due, {}, obstacle});

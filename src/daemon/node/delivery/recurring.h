@@ -3,7 +3,7 @@
 // A run is missed if there was no leader, or none that could be reached, until the next run was
 // due. It is logged and counted; so after an outage, only the latest run is sent. While this node
 // leads without a break, no run is missed: if many are due at once, somebody has moved the clock.
-// A run that a rate or a suspension holds back waits as long, and is then missed in any case.
+// A run that a full queue, a rate or a suspension holds back waits as long, and is then missed.
 // A schedule whose time zone the leader lacks shows that as its failure, and is tried at each look.
 #pragma once
 

@@ -58,11 +58,11 @@ Status check_interval(std::chrono::milliseconds interval) {
 }
 
 Result<LiveSubscription> LiveSubscription::begin(client::Client& client, const std::string& topic,
-                                                 client::SubscribeOptions filter) {
+                                                 client::SubscribeOptions filter,
+                                                 std::string_view prefix) {
     filter = CMQ_TRY(suited(client, topic, std::move(filter)));
     filter.lifetime = lifetime;
-    LiveSubscription begun(topic,
-                           std::string(broker::watcher_prefix) + std::to_string(random_number()));
+    LiveSubscription begun(topic, std::string(prefix) + std::to_string(random_number()));
     CMQ_TRY(explain(client, "subscribe to", topic,
                     client.topics().subscribe(topic, begun.name_, filter), Advice::create));
     return begun;

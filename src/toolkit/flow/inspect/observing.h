@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/text.h"
 #include "client/client.h"
 
 namespace cmq::cmd {
@@ -40,8 +41,13 @@ class LiveSubscription {
 public:
     /// `filter` has tags or binding keys. errors  of the broker, explained.
     static Result<LiveSubscription> begin(client::Client& client, const std::string& topic,
-                                          client::SubscribeOptions filter);
-    static bool is_name(std::string_view name) { return broker::is_watcher_name(name); }
+                                          client::SubscribeOptions filter,
+                                          std::string_view prefix = broker::watcher_prefix);
+    static bool is_name(std::string_view name) {
+        return broker::is_watcher_name(name) ||
+               (name.starts_with(broker::live_worker_prefix) &&
+                parse_digits(name.substr(broker::live_worker_prefix.size())));
+    }
 
     std::string queue() const { return topic_ + '.' + name_; }
     /// To be called often: renews it once a minute.

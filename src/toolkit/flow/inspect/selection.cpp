@@ -5,7 +5,6 @@
 #include <ostream>
 #include <utility>
 
-#include "api/uncommitted.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "flow/inspect/observing.h"
@@ -122,8 +121,7 @@ Result<SelectionResult> SelectionPass::run(
         if (!expect::fulfils(message.body, conditions, message.attributes, origin_fields(message)))
             return true;
         if (!ids.take(message)) return true;
-        if (skips_uncommitted && message.origin &&
-            broker::was_never_committed(message.origin->queue, message.origin->reason)) {
+        if (skips_uncommitted && message.is_uncommitted()) {
             ++result.skipped_transactions;
             return true;
         }

@@ -1,16 +1,15 @@
 #include "flow/jobs/job_output.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdlib>
 #include <system_error>
 #include <utility>
 
 #include "cli/output.h"
+#include "cli/temporary_file.h"
 
 namespace cmq::cmd {
 namespace {
@@ -49,7 +48,8 @@ bool is_same_file(int descriptor, int other) {
 }
 
 void OutputRelay::add(std::string_view bytes) {
-    if (status_ && !bytes.empty() && waiting_.size() >= waiting_bytes_max) status_ = spill();
+    if (status_ && !bytes.empty() && waiting_.size() >= waiting_bytes_max)
+        status_ = append_to_temporary(spilled_, std::exchange(waiting_, {}));
     if (!status_) return;
     // A newline may be inside a NUL-ended record, and a NUL inside a line, so no cut is safe.
     if (together_ == Together::lines && bytes.find('\0') != bytes.npos) together_ = Together::jobs;
@@ -64,20 +64,6 @@ void OutputRelay::finish() {
     if (!status_ || !has_rest()) return;
     if (::isatty(to_) != 0 && !waiting_.ends_with('\n')) waiting_ += '\n';
     status_ = flush();
-}
-
-Status OutputRelay::spill() {
-    const char* chosen = std::getenv("TMPDIR");
-    const std::string directory = chosen != nullptr && *chosen != '\0' ? chosen : "/tmp";
-    if (!spilled_.is_open()) {
-        auto name = directory + "/cmq-XXXXXX";
-        spilled_ = Descriptor(::mkostemp(name.data(), O_CLOEXEC));
-        if (spilled_.is_open()) ::unlink(name.c_str());
-    }
-    auto written = spilled_.is_open() ? write_fully(spilled_.get(), std::exchange(waiting_, {}))
-                                      : Status(last_system_error());
-    if (!written) written.error().message.insert(0, "a temporary file in " + directory + ": ");
-    return written;
 }
 
 Status OutputRelay::flush() {

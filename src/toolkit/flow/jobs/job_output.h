@@ -41,7 +41,6 @@ public:
     const Status& status() const { return status_; }
 
 private:
-    Status spill();
     Status flush();
 
     Progress& progress_;

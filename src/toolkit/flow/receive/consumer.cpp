@@ -177,7 +177,7 @@ void Consumer::show_jobs(const Environment& environment, client::Client& client,
         const auto queue = client.queue(options_.queue);
         asked_at = scheduler.steady();
         if (!queue) continue;  // The receives report it.
-        const auto [done, failed] = shell_->counts();
+        const auto [done, failed, skipped] = shell_->counts();
         auto backlog = queue->ready + queue->in_flight + queue->retrying.value_or(0);
         auto wanted = backlog;
         if (!options_.end.allows_retries()) {

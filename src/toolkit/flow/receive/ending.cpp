@@ -92,7 +92,8 @@ void shut_down(State& state) {
 
 /// Stops a consumer that has nothing more to ask for.
 void conclude(State& state) {
-    const bool is_short = is_drain(state) && state.ending.admitted < state.rules.end.count;
+    const bool is_short =
+        is_drain(state) && state.ending.admitted + state.holding.skipped < state.rules.end.count;
     if (is_short || (state.ending.lost > 0 && (wanted(state) > 0 || state.drain.may_miss_some)))
         give(state, Lane::slot, 0, Look{Look::For::shortfall});
     stop(state);

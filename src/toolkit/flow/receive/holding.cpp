@@ -210,7 +210,9 @@ void arrive(State& state, std::uint32_t slot, std::vector<client::Message>&& mes
             if (has_groups) blocked.insert(one.group);
             continue;
         }
-        const bool has_returned = arrival.kind == Arrival::Kind::returned;
+        const bool is_skipped = state.rules.use == Rules::Use::forward && one.is_uncommitted();
+        if (is_skipped) ++state.holding.skipped;
+        const bool has_returned = arrival.kind == Arrival::Kind::returned || is_skipped;
         const auto phase = has_returned ? Phase::returned : Phase::waiting;
         const auto key = state.table.add(
             {phase, slot, std::move(message), {}, state.now.steady, is_ahead, has_returned});

@@ -194,6 +194,7 @@ struct Holding {
     std::unordered_map<std::string, Started> started{};  // by fingerprint_of(message)
     // Message counts: printed or forwarded; failed to delete; printed but left unread in the pipe.
     std::uint64_t passed = 0, undeleted = 0, unread = 0;
+    std::uint64_t skipped = 0;  // uncommitted transactions, which are held instead of forwarded
     bool is_release_unanswered = false;
 };
 

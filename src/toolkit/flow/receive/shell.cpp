@@ -257,7 +257,9 @@ bool Shell::is_job_cancelled(Key key) {
 
 Shell::Counts Shell::counts() {
     const std::lock_guard lock(mutex_);
-    return machine_ ? Counts{taken(*machine_), machine_->jobs.tally.failed()} : Counts{};
+    return machine_
+               ? Counts{taken(*machine_), machine_->jobs.tally.failed(), machine_->holding.skipped}
+               : Counts{};
 }
 
 }  // namespace cmq::cmd::receiving

@@ -73,7 +73,7 @@ public:
     /// Returns whether the broker has said that the running job `key` was cancelled.
     bool is_job_cancelled(Key key);
     struct Counts {
-        std::uint64_t taken = 0, failed = 0;
+        std::uint64_t taken = 0, failed = 0, skipped = 0;
     };
     Counts counts();
 

@@ -23,7 +23,7 @@ enum class Phase : std::uint8_t {
     working,
     passed,    // It was printed or forwarded.
     failed,    // Its job has failed, and it is released at the exit.
-    returned,  // A drain has started an earlier delivery of it, so it is not started again.
+    returned,  // A drain has started an earlier delivery of it, or must skip it. It is not started.
     settling   // It is being deleted or released.
 };
 inline constexpr auto phase_count = static_cast<std::size_t>(Phase::settling) + 1;

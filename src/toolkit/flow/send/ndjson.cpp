@@ -105,6 +105,10 @@ Status take_key(OutgoingMessage& message, const std::string& key, const nlohmann
     if (key == "receives") message.was_received = value.is_number() && value != 0;
     if (key == "dead_letter_from") message.was_dead_letter = value.is_string();
     if (is_from_receive(key) || (value.is_null() && key != "body")) return {};
+    if (key == "uncommitted") {
+        message.is_uncommitted = value != false;
+        return {};
+    }
     if (key == "priority") return take_priority(message, value);
     if (key == "tags") return take_tags(message, value);
     if (key == "attributes") return take_attributes(message, value);

@@ -19,4 +19,8 @@ inline constexpr std::size_t ndjson_depth_max = 8, ndjson_values_max = 1'000;
 /// errors  invalid: names the key.
 Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions others);
 
+inline constexpr auto uncommitted_line =
+    "this transaction was never committed. To deliver it, remove the key \"uncommitted\" from its "
+    "line; to omit such lines, filter the input: jq -c 'select(.uncommitted | not)'";
+
 }  // namespace cmq::cmd

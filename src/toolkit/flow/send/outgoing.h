@@ -33,6 +33,8 @@ struct OutgoingMessage {
     std::uint64_t line = 0;    // of the input; 0: it is not from a line
     bool was_decoded = false;  // its "body" was taken for Base64, because of its attribute
     bool was_exported = false, was_received = false, was_dead_letter = false;  // as its line says
+    bool is_uncommitted =
+        false;  // Its line has the mark of a transaction that was never committed.
 };
 
 /// Returns the refusal of `message` with its real cause, if that is a size that no queue or topic

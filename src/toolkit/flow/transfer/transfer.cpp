@@ -304,6 +304,7 @@ Transferred transfer_messages(Ends& ends, const Environment& environment, const 
     Transfer handler(ends, shell, environment, rate, err);
     const auto received = shell.run(environment, {std::move(rules), ends.from, {&handler}});
     auto moved = handler.outcome();
+    moved.skipped_transactions = shell.counts().skipped;
     if (moved.ended && !received && received.error().code != Code::empty) moved.ended = received;
     return moved;
 }
@@ -357,6 +358,7 @@ Copying::Copied Copying::run(Place place) {
     Copied copied;
     copied.sent = outbox_.finish();
     copied.count = outbox_.sent();
+    copied.skipped_transactions = skipped_transactions_;
     if (!is_read) copied.read = tl::unexpected(is_read.error());
     bool is_stopped = false;
     for (const auto& [origin, message] : unstored_) {
@@ -401,6 +403,10 @@ Result<bool> Copying::copy(Place& place) {
             }
             ++read;
             place.sequence = message.sequence + 1;
+            if (message.is_uncommitted()) {
+                ++skipped_transactions_;
+                continue;
+            }
             if (place.skips(message.sequence)) {
                 ++skipped;
                 continue;

@@ -75,6 +75,7 @@ struct Ends {
 struct Transferred {
     std::uint64_t count = 0;  // messages stored at the target
     Status ended;
+    std::uint64_t skipped_transactions = 0;  // uncommitted ones, which stay at the source
 };
 /// Moves the messages that are ready now from the source broker to the target broker. `timeout` is
 /// the value of --timeout; the caller must already have set that deadline in `ends`.
@@ -107,6 +108,7 @@ public:
         std::uint64_t count = 0;
         std::optional<Place> rest;  // where to resume; nothing: all messages were copied
         Status read, sent;
+        std::uint64_t skipped_transactions = 0;  // uncommitted ones
     };
 
     /// `ends` and `err` must outlive this object.
@@ -129,6 +131,7 @@ private:
     std::map<std::string, Unstored> unstored_;  // unconfirmed sends, by OutgoingMessage::origin
     /// Messages that were stored although an earlier one failed; a resumed copy skips them.
     std::vector<Place::Range> stored_late_;
+    std::uint64_t skipped_transactions_ = 0;
     Outbox outbox_;
 };
 

@@ -1,0 +1,34 @@
+#include "cli/temporary_file.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <string>
+#include <system_error>
+
+namespace cmq::cmd {
+
+Status append_to_temporary(Descriptor& file, std::string_view bytes) {
+    const char* chosen = std::getenv("TMPDIR");
+    const std::string directory = chosen != nullptr && *chosen != '\0' ? chosen : "/tmp";
+    const auto failure = [&directory] {
+        return fail(Code::io, "a temporary file in " + directory + ": " +
+                                  std::generic_category().message(errno));
+    };
+    if (!file.is_open()) {
+        auto name = directory + "/cmq-XXXXXX";
+        file = Descriptor(::mkostemp(name.data(), O_CLOEXEC));
+        if (!file.is_open()) return failure();
+        ::unlink(name.c_str());
+    }
+    while (!bytes.empty()) {
+        const auto count = ::write(file.get(), bytes.data(), bytes.size());
+        if (count < 0) return failure();
+        bytes.remove_prefix(static_cast<std::size_t>(count));
+    }
+    return {};
+}
+
+}  // namespace cmq::cmd
