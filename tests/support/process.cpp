@@ -211,7 +211,8 @@ struct ExitStatus::Unread {
     ~Unread() {
         if (failure.empty() || std::uncaught_exceptions() > 0) return;
         if (failed_while_polling) {
-            failed_while_polling = failure;
+            failed_while_polling =
+                std::string(place.file_name()) + ':' + std::to_string(place.line()) + ' ' + failure;
         } else {
             ADD_FAIL_CHECK_AT(place.file_name(), static_cast<int>(place.line()), failure);
         }

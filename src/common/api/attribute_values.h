@@ -22,13 +22,15 @@ enum class LossCheck : std::uint8_t {
     refuse,   // It refuses with Reason::would_drop.
     dry_run,  // It answers as for `refuse`, but never makes the change.
     // The same two, but messages that a rewind could restore count, too. Since format version 21.
-    refuse_with_history,
-    dry_run_with_history,
+    refuse_with_history = 0x11,
+    dry_run_with_history = 0x12,
 };
 constexpr bool is_dry(LossCheck check) {
     return check == LossCheck::dry_run || check == LossCheck::dry_run_with_history;
 }
-constexpr bool counts_history(LossCheck check) { return check >= LossCheck::refuse_with_history; }
+constexpr bool counts_history(LossCheck check) {
+    return check == LossCheck::refuse_with_history || check == LossCheck::dry_run_with_history;
+}
 constexpr LossCheck with_history(LossCheck check) {
     if (check == LossCheck::none) return check;
     return is_dry(check) ? LossCheck::dry_run_with_history : LossCheck::refuse_with_history;

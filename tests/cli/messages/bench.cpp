@@ -87,8 +87,9 @@ TEST_SUITE("cli") {
         REQUIRE_MESSAGE(paced.status == 0, paced.err);
         CHECK(Json::parse(paced.out)["sent"] == 101);
         CHECK(Json::parse(paced.out)["seconds"] >= 0.5);
+        FakeQueue empty(loops, Exists::yes, 1s);
         const auto rare = bench(
-            queue.url(), {"--count", "16", "--rate", "1", "--batch", "16", "--senders", "200"});
+            empty.url(), {"--count", "16", "--rate", "1", "--batch", "16", "--senders", "200"});
         REQUIRE_MESSAGE(rare.status == 0, rare.err);
         CHECK(Json::parse(rare.out)["sent"] == 16);
         CHECK(bench(queue.url(), {"--rate", "0"}).status == 2);

@@ -117,8 +117,8 @@ TEST_SUITE("cli") {
             printf '{"n":%s}\n' 6 2 | cmq publish news --lines --tag b; cmq publish news '{"n":9}' --tag a)",
             {"--topic", "news", "--tag", "a", "--count", "2"});
         for (const std::string text :
-             {"did not match tag a\n", "did not match tag b\n",
-              "had tag c, and the body {\"n\":1}\n", "\n watcher of news 1 3 "})
+             {"did not match tag a\n", "did not match tag b\n", "had tag c, and the body {\"n\":1}",
+              "\n watcher of news 1 3 "})
             CHECK_MESSAGE(has(output, text), text, " in\n", output);
         CHECK_FALSE(has(output, "live-"));
         const auto narrow = run(

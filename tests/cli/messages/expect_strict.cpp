@@ -42,7 +42,8 @@ public:
               {"expected no warning (--fail-on-warning)\n     " + text});
     }
     bool is_frozen() const {
-        return has(shell("cmq expect out --within 0s").err, "the clock is frozen");
+        return has(shell("cmq expect out --within 0s").with_status({11}).err,
+                   "the clock is frozen");
     }
 
 private:
@@ -196,7 +197,7 @@ TEST_SUITE("cli") {
                    11, {"warning: news: a message was published, but the only subscriber is"});
         test.check("cmq subscribe news filtering --tag x; " + test.strict("{topic: news}") +
                        R"( --fail-on-warning -- "$0" publish news a)",
-                   0, {});
+                   1, {"(10730)"});
         test.check("cmq subscribe news mail; " + test.strict("{topic: news}, {queue: news.mail}") +
                        R"( --fail-on-warning -- "$0" publish news a)",
                    0, {});

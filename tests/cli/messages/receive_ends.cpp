@@ -190,7 +190,7 @@ TEST_SUITE("cli") {
         CHECK(good(shell(own, no_reader)).out != "0\n");
         const auto* late_reader = R"({ "$0" results q n; touch ended; } | {
             until [ -e ended ] || [ $((n += 1)) -gt 900 ]; do sleep 0.1; done; ls ended; cat; })";
-        CHECK(good(shell(own, late_reader)).out == "ended\nx");
+        CHECK(good(shell(own, late_reader)).out == "ended\nx\n");
     }
 
     TEST_CASE("a cancelled job does not run again when its worker is stopped") {

@@ -50,7 +50,7 @@ TEST_SUITE("cli") {
         const auto done = tasks.exec(
             {}, {"sh", "-c", "cat; echo \" $CMQ_QUEUE $CMQ_MESSAGE_RECEIVES $CMQ_MESSAGE_ID\""});
         CHECK(done.status == 0);
-        CHECK(done.out.rfind("one " + tasks.name + " 1 ", 0) == 0);
+        CHECK(done.out.rfind("one\n " + tasks.name + " 1 ", 0) == 0);
         CHECK(done.err.empty());
         CHECK(tasks.left() == "1 0\n");
     }
@@ -60,7 +60,7 @@ TEST_SUITE("cli") {
         const auto done =
             tasks.exec({"--drain", "--parallel", "3"}, {"sh", "-c", "cat; sleep 0.1"});
         CHECK(done.status == 0);
-        CHECK(done.out == "1234");
+        CHECK(done.out == "1\n2\n3\n4\n");
         CHECK(done.err == "");
     }
 
@@ -118,7 +118,7 @@ TEST_SUITE("cli") {
 
     TEST_CASE("the words behind -- are the program") {
         const Tasks tasks("one\ntwo\n");
-        CHECK(broker().cmq({"receive", tasks.name, "--", "cat", "-"}).out == "one");
+        CHECK(broker().cmq({"receive", tasks.name, "--", "cat", "-"}).out == "one\n");
         CHECK(tasks.left() == "1 0\n");
     }
 
@@ -126,7 +126,7 @@ TEST_SUITE("cli") {
         const Tasks tasks("1\n2\n3\n", {"--visibility-timeout", "1s"});
         const auto tried = tasks.exec({"--drain"}, {"sh", "-c", "cat; sleep 1.5; exit 1"});
         CHECK(tried.status == 1);
-        CHECK(tried.out == "123");
+        CHECK(tried.out == "1\n2\n3\n");
         CHECK(tasks.left() == "3 0\n");
     }
 
@@ -225,7 +225,7 @@ TEST_SUITE("cli") {
         CHECK_MESSAGE(done.status == 10, done.err);
         CHECK(done.err.find("was processed but not deleted, so it will be delivered again") !=
               std::string::npos);
-        CHECK(tasks.exec({}, {"cat"}).out == "1");
+        CHECK(tasks.exec({}, {"cat"}).out == "1\n");
     }
 
     TEST_CASE("a program that a signal kills has failed") {
@@ -298,7 +298,8 @@ TEST_SUITE("cli") {
     TEST_CASE("the program follows a queue whose name begins with a hyphen") {
         REQUIRE(broker().cmq({"queue", "create", "--", "-odd"}).status == 0);
         REQUIRE(broker().cmq({"send", "--", "-odd", "one"}).status == 0);
-        CHECK(broker().cmq({"receive", "--drain", "--", "-odd", "tr", "a-z", "A-Z"}).out == "ONE");
+        CHECK(broker().cmq({"receive", "--drain", "--", "-odd", "tr", "a-z", "A-Z"}).out ==
+              "ONE\n");
     }
 
     TEST_CASE("a signal that comes twice within a moment, as from `timeout`, is one wish") {

@@ -235,16 +235,17 @@ TEST_SUITE("cli") {
         }
     }
 
-    TEST_CASE("--csv reads quoted cells, and --colsep alone warns of them once") {
+    TEST_CASE("--csv reads quoted cells, and --colsep alone fails their jobs") {
         const ReplacingWorker worker;
         const std::string rows = "a,\"Paris, day 1\"\r\n\"b\",\"640\"\r\n";
         worker.send(rows + rows);
         const auto read = good(worker.receive("--count 2 --replace --csv -- echo {1}:{2}"));
         CHECK(read.out == "a:Paris, day 1\nb:640\n");
         CHECK(read.err.empty());
-        const auto kept = good(worker.receive("--count 2 --replace --colsep , -- echo {2}"));
-        CHECK(kept.out == "\"Paris\n\"640\"\n");
-        CHECK(count(kept.err, "add --csv") == 1);
+        const auto kept = worker.receive("--count 2 --replace --colsep , -- echo {2}");
+        CHECK(kept.status == 1);
+        CHECK(kept.out.empty());
+        CHECK(count(kept.err, "add --csv") == 2);
         CHECK(has(worker.receive("--csv -- echo").err, "--csv needs --replace"));
     }
 
@@ -328,8 +329,8 @@ TEST_SUITE("cli") {
                     out/{})sh");
         };
         good(under("-Sn 64"));
-        CHECK(!has(good(under("-n 224")).err, "open files"));
-        const auto warned = good(run_among_files(worker.broker, R"sh(ulimit -n 223
+        CHECK(!has(good(under("-n 256")).err, "open files"));
+        const auto warned = good(run_among_files(worker.broker, R"sh(ulimit -n 255
             "$0" send q one > /dev/null
             "$0" receive q --drain --parallel 32 -- cat)sh"));
         CHECK(warned.out.starts_with("one"));

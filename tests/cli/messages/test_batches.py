@@ -58,7 +58,7 @@ def is_running(pid: str) -> bool:
         return False
 
 
-@pytest.mark.parametrize("script, options", [("echo $(cat)$(env | grep ^CMQ_MESS)", []), ('echo "$@"', ["--arg"])])
+@pytest.mark.parametrize("script, options", [("echo $(cat)$(env | grep ^CMQ_MESS | grep -v _ID=)", []), ('echo "$@"', ["--arg"])])
 def test_a_run_gets_up_to_the_batch_size(queue: Queue, script: str, options: list[str]) -> None:
     queue.send(*range(250))
     assert queue.work(script, "--batch-size=100", *options) == 0
@@ -169,7 +169,7 @@ def test_options_that_do_not_fit_a_batch_are_refused(queue: Queue, options: list
     assert queue.counts() == [1, 0]
 
 
-@pytest.mark.parametrize("variable", ["$CMQ_MESSAGE_ID", "${CMQ_ATTRIBUTE_NAME}"])
+@pytest.mark.parametrize("variable", ["$CMQ_MESSAGE_HANDLE", "${CMQ_ATTRIBUTE_NAME}"])
 def test_a_batch_refuses_the_variables_of_one_message(queue: Queue, variable: str) -> None:
     queue.send("a", "b", "c")
     assert queue.work(f'cat > "out{variable}"', "--batch-size=2") == 2
@@ -181,7 +181,7 @@ def test_a_cancel_ends_every_process_of_its_job_and_no_other_job(queue: Queue) -
     """The first two jobs also see a check, because they start no later than the third."""
     wait = "n=0; until [ -e go -o $((n += 1)) -gt 3000 ]; do sleep 0.1; done"
     hidden = queue.send("cancelled", "batched")
-    batch = queue.start(f"echo $$ >> others; {wait}; echo batch", "--batch-size=2")
+    batch = queue.start(f"cat > /dev/null; echo $$ >> others; {wait}; echo batch", "--batch-size=2")
     wait_until("the batch", lambda: queue.lines("others"))
     queue.send("gone")
     delete = f'"{queue.cmq.binary}" delete "$CMQ_QUEUE" "$CMQ_MESSAGE_HANDLE" > /dev/null'
